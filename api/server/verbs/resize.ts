@@ -1,8 +1,9 @@
 /**
- * PUT and PATCH tasks/{name}/resize: changes cpu and memory of a running task. The task and the allocation record
- * of its node are written in one transaction, so what is set aside never exceeds what the node has (guarantee R6);
- * what a shrinking task gives back is free when its agent has applied it (R8). Without a change it is a new try
- * to admit what was deferred. A unit of a reservation runs nothing: it has its new size at once, or is refused it.
+ * Handles PUT and PATCH tasks/{name}/resize, which changes the CPU and memory of a running task. The task and
+ * its node's allocation record are written in one transaction, so allocations never exceed the node's
+ * capacity (guarantee R6). Resources released by shrinking become free only after the node agent has applied
+ * the change (R8). A request without changes retries a deferred resize. A reservation unit (a placeholder
+ * task) runs nothing, so its resize succeeds or fails immediately.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { names } from '../../kinds/names.ts';
@@ -70,7 +71,9 @@ async function resize(call: Call, propose: Proposal): Promise<ApiResponse> {
   return objectAnswer(call, object);
 }
 
-/** Whoever is asked may refuse it. It is decided on the task as it is then. */
+/**
+ * Runs admission for a resize against the current task. Admission can reject the resize but cannot modify it.
+ */
 async function askAbout(call: Call, propose: Proposal): Promise<void> {
   const review = reviewOf(call, 'UPDATE', { isFixed: true });
   if (!review) return;
@@ -93,7 +96,7 @@ function decideResize(
   checkPreconditions(kind, old, { uid, resourceVersion });
   const before = asTask(old);
   if (before.metadata.deletionTimestamp !== undefined || isTerminal(before.status.phase))
-    throw conflict(kind, before.metadata.name, 'it is over, or about to be');
+    throw conflict(kind, before.metadata.name, 'the task has terminated or is being deleted');
   const next = asTask(structuredClone(old));
   next.spec = withResources(before.spec, asTask(proposed).spec);
   const isUnit = before.spec.reservation !== undefined;
@@ -110,7 +113,10 @@ function decideResize(
   return { object: asAny(next), allocation: decided };
 }
 
-/** The tasks in it stay. Throws ApiError Conflict when its node has no room for what is new. */
+/**
+ * Resizes a reservation unit without affecting the tasks in it. Throws ApiError Conflict if its node lacks
+ * the capacity.
+ */
 function unitOfSize(unit: Task, { allocation, node }: AllocatedSpace, key: string): Allocation {
   const held = allocation.tasks[key];
   if (!held || !node) return allocation;
@@ -123,10 +129,13 @@ function unitOfSize(unit: Task, { allocation, node }: AllocatedSpace, key: strin
   );
   if (short === undefined) return next;
   const missing = formatAmount(short, after[short]! - (room[short] ?? 0));
-  throw conflict(names.Task, unit.metadata.name, `its node has ${missing} ${short} too little for that size`);
+  throw conflict(names.Task, unit.metadata.name, `its node is short of ${missing} ${short} for the new size`);
 }
 
-/** Sets aside what the task wants beside what it has, if there is room; says on the task what came of it. */
+/**
+ * Allocates the larger of the task's current and new requests if the node has capacity, and records the
+ * outcome in the task's resize conditions.
+ */
 function reserve(
   { backend }: Call,
   next: Task,
@@ -164,24 +173,24 @@ function shortage(
     const from = lent ? lentNames[name] : name;
     const [want = 0, has = 0, total = 0] = [wanted[name], held[name], room[from]];
     if (want <= has) continue;
-    const wants = `the task wants ${name} ${formatAmount(name, want)}`;
+    const wants = `the task requests ${name} ${formatAmount(name, want)}`;
     if (want > total && !lent)
       return {
         ...pending,
         reason: 'Infeasible',
-        message: `${wants}, and its node has ${formatAmount(name, total)}`,
+        message: `${wants}, but its node has only ${formatAmount(name, total)}`,
       };
     const free = Math.max(0, total - (used[from] ?? 0) + (unit ? Math.max(0, leftIn(unit, name)) : 0));
     if (want > free)
       return {
         ...pending,
         reason: 'Deferred',
-        message: `${wants}, and ${formatAmount(name, free)} of its node's ${formatAmount(name, total)} is free for it`,
+        message: `${wants}, but only ${formatAmount(name, free)} of its node's ${formatAmount(name, total)} is available to it`,
       };
   }
   return undefined;
 }
 
-/** Safe because the schema of the kind let the object in. */
+/** This cast is safe because the object has passed schema validation. */
 const asTask = (object: AnyObject): Task => object as unknown as Task;
 const asAny = (task: Task): AnyObject => task as unknown as AnyObject;

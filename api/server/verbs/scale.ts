@@ -1,4 +1,7 @@
-/** How many replicas: the scale subresource of any kind that has them, as autoscaling/v1 Scale, and the demand for a job. */
+/**
+ * Handles the `scale` subresource (autoscaling/v1 Scale) of scalable kinds, and the `demand` subresource of
+ * jobs.
+ */
 
 import { durationMs } from '../../../lib/duration.ts';
 import { isJsonObject } from '../../../lib/json.ts';
@@ -50,7 +53,10 @@ async function changeScale(call: Call, propose: (scale: AnyObject) => unknown): 
   return scaleAnswer(call, object);
 }
 
-/** Throws ApiError Invalid where the object does not let anybody choose. */
+/**
+ * Returns the object with a new replica count. Throws ApiError Invalid if the object cannot be scaled
+ * manually.
+ */
 export function withReplicas(kind: AnyKind, stored: AnyObject, replicas: number): AnyObject {
   const refusal = kind.scale!.refusal?.(stored);
   if (refusal === undefined) return kind.scale!.withReplicas(stored, replicas);
@@ -78,10 +84,10 @@ export function readScale(
 }
 
 /**
- * POST jobs/{name}/demand: somebody wants to reach the tasks of the job. Said by the agents of nodes whose tasks or users
- * connect to its services, and by the proxies of ways in; the autoscaler makes of it that a job with `scale.min: 0` has a
- * task, and keeps it. All that a caller can choose is when, and of that the job remembers the last time, roughly.
- * Throws ApiError NotFound.
+ * Handles POST jobs/{name}/demand, which reports that a client is trying to reach the job's tasks. Node
+ * agents and ingress proxies send it. The autoscaler uses it to scale a job with `scale.min: 0` up from zero
+ * and keep it running. The request carries no data; the job records only the approximate time of the last
+ * demand. Throws ApiError NotFound.
  */
 export async function noteDemand(call: Call): Promise<ApiResponse> {
   const nowMs = call.backend.clock.now();
@@ -96,7 +102,10 @@ export async function noteDemand(call: Call): Promise<ApiResponse> {
   return jsonResponse(201, { kind: 'Status', apiVersion: 'v1', metadata: {}, status: 'Success', code: 201 });
 }
 
-/** Many nodes say so all the time; a few times in each `idleAfter` is enough to know. Also when a clock went back. */
+/**
+ * Returns whether `lastDemandTime` needs an update. Many nodes report demand constantly, so it is written
+ * only a few times per `idleAfter` period, or after the clock has moved backward.
+ */
 function isNews({ spec: { scale }, status }: Job, nowMs: number): boolean {
   if (!scale || scale.min > 0) return false;
   const { lastDemandTime } = status.scale ?? {};

@@ -1,11 +1,11 @@
 /**
- * Streams to running tasks: opens the one to the node's agent first, so that what the agent refuses is an HTTP
- * answer to the client. The listener joins the two (http/upgrade.ts).
+ * Handles streaming subresources of running tasks. The stream to the node agent is opened first, so that an
+ * agent error reaches the client as a normal HTTP response. http/upgrade.ts then relays between the two.
  *
- *   GET|POST tasks/{name}/exec, attach, portforward
- *   GET tasks/{name}/messages, and POST for one: between executors of frameworks and their schedulers
+ * - GET or POST tasks/{name}/exec, attach and portforward.
+ * - GET and POST tasks/{name}/messages: messages between a framework's executor and its scheduler.
  *
- * Each has a second form, for a task that is known already: for kinds that are views of tasks.
+ * Each handler has a variant that takes an already loaded task, for kinds that are views of tasks.
  */
 import type { WebSocket } from 'ws';
 import type { Task } from '../../kinds/tasks/task.ts';
@@ -36,18 +36,19 @@ export async function taskAttach(call: Call): Promise<ApiResponse> {
   return attachTo(call, await runningTaskOf(call));
 }
 
-/** What the executor says, a message in each line, for as long as the client stays. */
+/** Streams the executor's messages, one per line, until the client disconnects. */
 export async function hearMessages(call: Call): Promise<ApiResponse> {
   const { backend, request } = call;
   const said = await agentClient(backend).stream(messagesUrl(call, await taskOf(call)), request.signal);
   return bytesResponse(200, said);
 }
 
-/** Tells the executor one: `{ data }`, in base64. Nobody promises that it arrives. */
+/** Sends one message (`{ data }`, base64-encoded) to the executor. Delivery is best effort. */
 export async function sendMessage(call: Call): Promise<ApiResponse> {
   const { backend, request } = call;
   const { data } = Object(jsonBody(call)) as { data?: unknown };
-  if (typeof data !== 'string') throw new ApiError('BadRequest', 'a message has data, in base64');
+  if (typeof data !== 'string')
+    throw new ApiError('BadRequest', 'the message must have a base64-encoded "data" field');
   const url = messagesUrl(call, await taskOf(call));
   const answer = await agentClient(backend).stream(
     url,
@@ -78,7 +79,10 @@ async function attachTo(call: Call, task: Task): Promise<ApiResponse> {
   return openChannels(call, url, request);
 }
 
-/** Over a WebSocket of messages the port is in the URL; over SPDY every connection names its own. */
+/**
+ * Handles port-forward. With WebSocket, the ports are in the URL; with SPDY, each forwarded connection
+ * specifies its own.
+ */
 async function forwardTo(call: Call, task: Task): Promise<ApiResponse> {
   const { over, protocol, headers, form } = portTransport(call.request);
   const { signal } = call.request;
@@ -86,12 +90,12 @@ async function forwardTo(call: Call, task: Task): Promise<ApiResponse> {
     openPort(call.backend, { task, port }, { protocol, signal });
   if (over === 'websocket')
     return joined(headers, { over, form, agent: await openAll(portsOf(call.query), open) });
-  // What the agent could not be asked at all is told before the upgrade.
+  // Resolve the agent's URL now, so that a failure is reported before the upgrade.
   portUrl(call.backend, { task, port: 1 });
   return joined(headers, { over: over === 'spdy ports tunnel' ? over : 'spdy ports', open });
 }
 
-/** Throws what the first port says that cannot be had. */
+/** Opens a stream to each port. If any fails, closes the others and throws the first error. */
 async function openAll(
   ports: readonly number[],
   open: (port: number) => Promise<WebSocket>,

@@ -1,4 +1,4 @@
-/** Which function answers which verb on which subresource. One table for all kinds. */
+/** The dispatch table from verb and subresource to handler, shared by all kinds. */
 import { names } from '../../kinds/names.ts';
 import type { Verb } from '../access/authorize.ts';
 import { connecting, posting } from '../admission/reviews/parts.ts';
@@ -51,7 +51,7 @@ const everyMethod = (handle: VerbFunction): Verbs => ({
 });
 const serviceVerbs = everyMethod(connecting(proxyToService));
 
-/** What only a task has: it runs. */
+/** The subresources that only tasks have. */
 const taskSubresources: ReadonlyMap<string, Verbs> = new Map<string, Verbs>([
   ['binding', { create: posting(binding, bindTask, jsonBody) }],
   ['ephemeralcontainers', { get: getObject, update: updateObject, patch: patchObject }],

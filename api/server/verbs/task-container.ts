@@ -1,23 +1,29 @@
-/** Which task a call is about, and which of its containers: for logs and streams. */
+/** Resolves the task and container that a log or streaming request targets. */
 import type { Task } from '../../kinds/tasks/task.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { Call } from '../call.ts';
 import { readObject } from './get.ts';
 
-/** The task a call is about; throws ApiError NotFound. */
+/** Returns the task named in the request. Throws ApiError NotFound. */
 export async function taskOf(call: Call): Promise<Task> {
-  // Safe because the schema of the kind let the object in.
+  // This cast is safe because the object has passed schema validation.
   return (await readObject(call)).parse() as unknown as Task;
 }
 
-/** The task in whose containers it runs: of one that an executor runs, that of the executor. Throws ApiError NotFound. */
+/**
+ * Returns the task that owns the containers: the executor's task if an executor runs the requested task,
+ * otherwise the task itself. Throws ApiError NotFound.
+ */
 export async function runningTaskOf(call: Call): Promise<Task> {
   const task = await taskOf(call);
   const { executor } = task.spec;
   return executor ? taskOf({ ...call, path: { ...call.path, name: executor.task } }) : task;
 }
 
-/** The container asked for, init containers included, or the only main one. Throws ApiError BadRequest. */
+/**
+ * Validates the requested container name, which may be an init or ephemeral container. Defaults to the main
+ * container if there is only one. Throws ApiError BadRequest.
+ */
 export function containerOf({ metadata, spec }: Task, wanted: string | null): string {
   const { initContainers = [], ephemeralContainers = [] } = spec;
   const all = [...spec.containers, ...initContainers, ...ephemeralContainers].map(({ name }) => name);

@@ -1,4 +1,7 @@
-/** POST serviceaccounts/<name>/token: a TokenRequest, answered with a token and its end. Nothing is stored. */
+/**
+ * Handles POST serviceaccounts/<name>/token, which responds to a TokenRequest with a token and its expiry
+ * time. Nothing is stored.
+ */
 
 import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
 import { apiVersionOf, names } from '../../kinds/names.ts';
@@ -58,31 +61,38 @@ function accountOf(call: Call): Account {
   return { namespace, name, uid: live.parse().metadata.uid ?? '' };
 }
 
-/** Throws ApiError NotFound or Conflict. */
+/**
+ * Returns the task that the token will be bound to. Throws ApiError NotFound, or Conflict if it has
+ * terminated or uses another service account.
+ */
 function boundTask({ backend }: Call, { namespace, name }: Account, bound: BoundTask): Task {
   const found = backend.cache.kind(names.Task).get(`${namespace}/${bound.name}`);
   const task = found && (found.parse() as unknown as Task);
   if (!task || task.metadata.uid !== bound.uid) throw notFound(names.Task, bound.name);
   if (task.spec.serviceAccountName === name && !isTerminal(task.status.phase)) return task;
-  throw conflict(names.Task, bound.name, `it is over, or does not run as service account ${name}`);
+  throw conflict(
+    names.Task,
+    bound.name,
+    `the task has terminated or does not run as service account ${name}`,
+  );
 }
 
-/** A node acts for the tasks that are bound to it, and for nobody else. */
+/** Throws Forbidden if a node requests a token that is not bound to one of its own tasks. */
 function refuseToNode(call: Call, task: Task | undefined): void {
   const node = nodeNameOf(call.user);
   if (node === undefined || isAdmin(call.user) || task?.spec.nodeName === node) return;
-  throw forbiddenToNode(call, 'a node may only ask for tokens that are bound to its tasks');
+  throw forbiddenToNode(call, 'a node may only request tokens that are bound to its tasks');
 }
 
 interface TokenSpec {
   seconds: number;
   audiences: string[];
-  /** The token ends with this task. */
+  /** The task that the token is bound to. The token is valid only for the lifetime of that task. */
   bound?: BoundTask;
 }
 
 function readSpec(spec: JsonObject): TokenSpec {
-  // Go's clients write what is not set as null.
+  // Go clients send null for unset fields.
   const seconds = spec['expirationSeconds'] ?? defaultSeconds;
   const { boundObjectRef } = spec;
   const audiences = spec['audiences'] ?? [];
@@ -96,7 +106,7 @@ function readSpec(spec: JsonObject): TokenSpec {
     refuse('expirationSeconds', 'may not specify a duration of more than a year');
   if (!isAudiences(audiences)) refuse('audiences', `must be a list of at most ${maxAudiences} names`);
   const bound = boundRef(boundObjectRef);
-  if (bound === 'unknown') refuse('boundObjectRef', 'must be a Pod of v1, by name and uid');
+  if (bound === 'unknown') refuse('boundObjectRef', 'must reference a v1 Pod by name and uid');
   if (causes.length > 0) throw invalid(causes);
   const named = audiences as string[];
   return {

@@ -1,6 +1,7 @@
 /**
- * POST /apis/gantry.dev/v1/transactions: writes of any objects that are all stored, at one revision, or none of them.
- * An operation is what one would send alone, and goes the same way, from authorization to audit:
+ * Handles POST /apis/gantry.dev/v1/transactions, which writes several objects atomically at one revision.
+ * Each operation has the form of a normal request and passes through the full pipeline, from authorization to
+ * audit:
  *
  *   {"operations": [{"method": "POST", "path": "/apis/gantry.dev/v1/namespaces/default/tasks", "body": {…}}, …]}
  */
@@ -16,12 +17,17 @@ import { JointTransaction } from '../transactions/joint-transaction.ts';
 type Handle = (backend: Backend, request: ApiRequest) => Promise<ApiResponse>;
 type Operation = Pick<ApiRequest, 'method' | 'url' | 'headers' | 'body' | 'json'>;
 
-/** etcd takes 128 as it comes; some objects are more than one write. */
+/**
+ * The maximum number of operations. etcd allows 128 by default, and some objects need more than one write.
+ */
 const maxOperations = 100;
 const methods = ['POST', 'PUT', 'PATCH', 'DELETE'];
 const parts = [undefined, 'status', 'scale'];
 
-/** `objects`: the answers, in order. Throws what the first operation that failed was answered with. */
+/**
+ * Runs a transaction and returns the responses in order in `objects`. Throws the error of the first operation
+ * that failed.
+ */
 export async function postTransaction(
   backend: Backend,
   request: ApiRequest,
@@ -39,7 +45,7 @@ export async function postTransaction(
   const answers = await Promise.all(
     operations.map(async (operation, index) => {
       const headers = { ...request.headers, ...operation.headers };
-      // A spread copies no getters, and the request of a socket has these two.
+      // Copy these two properties explicitly: on a socket request they are getters, which a spread omits.
       const { signal, remoteAddress } = request;
       const connection = { signal, ...(remoteAddress === undefined ? {} : { remoteAddress }) };
       const answer = await handle(within, { ...request, ...connection, ...operation, headers });
@@ -80,10 +86,10 @@ function operationOf(given: unknown, field: string): Operation {
   if (typeof path !== 'string' || !isObjectWrite(method, path))
     throw new ApiError(
       'BadRequest',
-      `${field}.path: Invalid value: must lead to an object, or, with POST, to a collection`,
+      `${field}.path: Invalid value: must be the path of an object, or of a collection for POST`,
     );
   if (typeof contentType !== 'string')
-    throw new ApiError('BadRequest', `${field}.contentType: Invalid value: must be text`);
+    throw new ApiError('BadRequest', `${field}.contentType: Invalid value: must be a string`);
   return {
     method,
     url: path,
@@ -93,7 +99,7 @@ function operationOf(given: unknown, field: string): Operation {
   };
 }
 
-/** What writes more than one object, or none, has no place in a transaction. */
+/** Returns whether the request writes exactly one object. Other requests are not allowed in a transaction. */
 function isObjectWrite(method: string, url: string): boolean {
   const path = parseRequestPath(url.split('?', 1)[0] ?? '');
   if (path.type === 'other' || !parts.includes(path.subresource)) return false;

@@ -1,6 +1,6 @@
 /**
- * PUT and PATCH of an object or one of its parts: a proposed object, and what becomes of it. Both run the
- * same steps on the object as it is stored, and again when somebody else was faster.
+ * Handles PUT and PATCH of an object or its subresources. Both derive a proposed object from the stored one,
+ * run the same steps on it, and retry after a concurrent write.
  */
 import { type EphemeralContainer, ephemeralChangeCauses } from '../../kinds/tasks/task-ephemeral.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -40,7 +40,7 @@ import type { Changed } from '../writes/object-store.ts';
 import type { Change } from '../writes/proposal.ts';
 import { jsonBody } from './body.ts';
 
-/** Makes the proposed object out of a private copy of the stored one. */
+/** Builds the proposed object from a mutable copy of the stored one. */
 export type Proposal = (stored: AnyObject) => AnyObject;
 
 export async function updateObject(call: Call): Promise<ApiResponse> {
@@ -49,10 +49,11 @@ export async function updateObject(call: Call): Promise<ApiResponse> {
   const { fieldValidation } = writeParameters(call.query);
   call.warnings.push(...checkFields(call.served, body, fieldValidation));
   const { kind, schema } = call.served;
-  // What an absent field of a custom kind means, only its own controller knows.
+  // Do not restore omitted empty fields of custom kinds, because only their controller knows what an unset
+  // field means.
   const isCustom = kind.storageVersion !== undefined;
   const { object } = await changeObject(call, (stored) => {
-    // A copy for each decision: what is filled into it depends on the object as it was.
+    // Copy the body for each attempt, because the restored fields and defaults depend on the stored object.
     const proposed = copyOf(body) as AnyObject;
     if (!isCustom) keepEmptyFields(schema.json, proposed, stored);
     return proposed;
@@ -77,7 +78,7 @@ export async function patchObject(call: Call): Promise<ApiResponse> {
   return objectAnswer(call, object);
 }
 
-/** Says who owns which fields of the object that will be stored. */
+/** Updates the managedFields of the object that is about to be stored. */
 export type Track = (call: Call, update: TrackedUpdate) => void;
 
 /** Throws ApiError NotFound, Conflict, Invalid or Forbidden. */
@@ -106,7 +107,10 @@ export function changeObject(call: Call, propose: Proposal, track: Track = track
   );
 }
 
-/** Must come before a patch is applied: the errors of a patch reveal the object's content. Throws ApiError Forbidden. */
+/**
+ * Throws ApiError Forbidden if the caller is a node that may not read the object. Call it before applying a
+ * patch, because patch errors can reveal the object's content.
+ */
 export function requireVisibleToNode(call: Call, old: AnyObject): void {
   const refusal = nodeRefusal(call.user, call.served.kind, { verb: 'get', old });
   if (refusal) throw forbiddenToNode(call, refusal);
@@ -133,7 +137,10 @@ function decideChange(
   return { type: 'put', object: next, old };
 }
 
-/** The same when others have a say: they see the object whole, with defaults, and what comes back is validated. */
+/**
+ * Like `decideChange`, but with admission webhooks and policies. They see the full defaulted object, and
+ * their mutations are validated afterward.
+ */
 async function decideReviewed(
   call: Call,
   current: CachedObject,
@@ -157,7 +164,10 @@ async function decideReviewed(
   return change;
 }
 
-/** A copy to write into. managedFields is often half of an object and never written into: it is shared. */
+/**
+ * Returns a mutable copy of an object. managedFields is shared instead of copied, because it is large and is
+ * never modified in place.
+ */
 function draftOf(stored: AnyObject): AnyObject {
   const { metadata, ...rest } = stored;
   const { managedFields, ...ownMetadata } = metadata;
@@ -178,7 +188,7 @@ function nextObject(call: Call, proposed: AnyObject, old: AnyObject): AnyObject 
   return next;
 }
 
-/** What a subresource writes of its object. */
+/** For each subresource, the function that computes the updated object. */
 const nextByPart: Readonly<Record<string, typeof nextObject>> = {
   status: nextStatus,
   demand: nextStatus,
@@ -192,7 +202,10 @@ interface Verdict {
   lastTransitionTime?: string;
 }
 
-/** Of a request for a certificate: its conditions alone, each with the time when it was said. */
+/**
+ * Applies an update to a CertificateSigningRequest's approval subresource. Only the conditions change, and
+ * missing timestamps are filled in.
+ */
 function nextApproval(call: Call, proposed: AnyObject, old: AnyObject): AnyObject {
   const { conditions = [] } = (proposed['status'] ?? {}) as { conditions?: Verdict[] };
   const now = timestamp(call.backend.clock.now());
@@ -200,7 +213,7 @@ function nextApproval(call: Call, proposed: AnyObject, old: AnyObject): AnyObjec
   return nextStatus(call, { ...proposed, status: { ...(old['status'] as object), conditions: dated } }, old);
 }
 
-/** Of a namespace: `spec.finalizers`, and nothing else. */
+/** Applies an update to a Namespace's finalize subresource. Only `spec.finalizers` changes. */
 function nextFinalizers(call: Call, proposed: AnyObject, old: AnyObject): AnyObject {
   const { finalizers } = (proposed.spec ?? {}) as { finalizers?: string[] };
   const { finalizers: _before, ...spec } = (old.spec ?? {}) as { finalizers?: string[] };
@@ -239,7 +252,7 @@ function nextStatus(call: Call, proposed: AnyObject, old: AnyObject): AnyObject 
   return next;
 }
 
-/** What an object is called cannot be changed by writing it. */
+/** Throws BadRequest if the name or namespace in the body differs from the URL. */
 export function checkNames({ path }: Call, { metadata }: AnyObject): void {
   if (metadata.name !== undefined && metadata.name !== '' && metadata.name !== path.name) {
     throw new ApiError(

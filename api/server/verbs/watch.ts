@@ -1,4 +1,7 @@
-/** Watches: from the present state or from a version on, as a stream of JSON lines. */
+/**
+ * Handles watch requests. A watch starts from the current state or from a resourceVersion, and streams JSON
+ * lines.
+ */
 import { ApiError } from '../../meta/api-error.ts';
 import { countOf, flagOf } from '../../meta/query-values.ts';
 import type { Revision } from '../../store/store.ts';
@@ -15,7 +18,10 @@ import { eventFor } from '../watch/watch-hub.ts';
 import { formerRevisionError, onNamespaceDeleted, readOf } from '../writes/former-namespaces.ts';
 import { convertedFrames, storedFormat } from './converted-watch.ts';
 
-/** Without timeoutSeconds a watch lives 30 to 60 minutes, so that clients spread over restarted servers. */
+/**
+ * Without timeoutSeconds, a watch lasts a random 30 to 60 minutes, so that clients rebalance across API
+ * servers after restarts.
+ */
 const defaultTimeoutSeconds = 1800;
 
 export async function watchObjects(call: Call): Promise<ApiResponse> {
@@ -28,13 +34,15 @@ export async function watchObjects(call: Call): Promise<ApiResponse> {
   if (revision === undefined) await cache.waitUntilCurrent();
   else if (revision > 0) {
     if (cache.isOfAnotherHistory(revision, Number(query.get('heldMs'))))
-      throw tooLargeVersion(`resource version ${revision} is of another history: the store was restored`);
+      throw tooLargeVersion(
+        `resource version ${revision} is no longer valid because the store was restored from a backup`,
+      );
     await cache.waitFor(revision);
     const former = !sendInitialEvents && (await formerRevisionError(backend, readOf(call), revision));
     if (former) return streamAnswer([errorFrame(former)]);
   }
 
-  // Nothing is awaited from here on, so that the stream begins exactly where the initial events end.
+  // Do not await below this line, so that live events start exactly where the initial events end.
   const asked = eventFormat(served, representationOf(call), clock);
   const format = served.kind.conversion ? storedFormat(asked) : asked;
   const kindCache = cache.kind(served.kind);
@@ -90,7 +98,10 @@ function tooOld(revision: Revision, { oldestRevision }: KindCache): ApiError {
   return new ApiError('Expired', `too old resource version: ${revision} (${oldestRevision})`);
 }
 
-/** A snapshot of references, made into frames as fast as the client reads. */
+/**
+ * Takes a snapshot of the matching objects, and serializes them lazily as ADDED events while the client
+ * reads.
+ */
 function currentState(selection: Selection, format: EventFormat, cache: KindCache): Iterable<Buffer> {
   const objects: CachedObject[] = [];
   for (const object of cache.list({ namespace: selection.namespace })) {

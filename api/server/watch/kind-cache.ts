@@ -1,9 +1,9 @@
 /**
- * The watch cache of one kind: its current objects in key order, and a ring of its latest events, from which
- * a watch can go on where another ended.
+ * The watch cache for one kind: its current objects in key order, and a ring buffer of recent events from
+ * which watches can resume.
  *
- * Invariant: `objects` is the state at the last revision published; the ring has every event of the kind
- * after `oldestRevision`.
+ * Invariant: `objects` is the state at the last published revision, and the ring holds every event of the
+ * kind after `oldestRevision`.
  */
 import { endOfPrefix, SortedMap } from '../../store/sorted-map.ts';
 import type { Revision } from '../../store/store.ts';
@@ -20,11 +20,11 @@ export interface KindEvent {
 
 export interface KindListener {
   onEvent(event: KindEvent): void;
-  /** The cache was filled anew: what happened in between is not known. */
+  /** Called after the cache has been relisted. Events in between may have been missed. */
   onReset(): void;
 }
 
-/** Says something of all objects of a kind; nobody changes what it gives. */
+/** Derives a value from all objects of a kind. The result is cached and must not be modified. */
 type Reader<T> = (objects: Iterable<CachedObject>) => T;
 
 const ringEvents = 20_000;
@@ -32,16 +32,19 @@ const ringBytes = 32 * 1024 * 1024;
 
 export class KindCache {
   readonly #objects = new Map<string, CachedObject>();
-  /** Keys of `#objects`, each under itself; they are ASCII, so plain comparison is byte order. */
+  /**
+   * The keys of `#objects` in sorted order. They are ASCII, so string comparison matches the store's byte
+   * order.
+   */
   #keys = new SortedMap<string>();
   #ring: KindEvent[] = [];
   #ringStart = 0;
   #ringBytes = 0;
   readonly #listeners = new Set<KindListener>();
-  /** What was said of the objects since the last change. */
+  /** Cached results of `fact`, cleared on every change. */
   #facts: Map<Reader<unknown>, unknown> | undefined;
   #changes = 0;
-  /** Events at or before it may be missing from the ring. */
+  /** Events at or before this revision may be missing from the ring buffer. */
   oldestRevision: Revision;
 
   constructor(oldestRevision: Revision) {
@@ -52,12 +55,15 @@ export class KindCache {
     return this.#objects.size;
   }
 
-  /** How many there have been: a mark for `keysChangedAfter`. */
+  /** The total number of changes so far. Pass it to `keysChangedAfter` later. */
   get changes(): number {
     return this.#changes;
   }
 
-  /** Undefined when the ring does not have them all, or looking at every object is less work. */
+  /**
+   * Returns the keys changed since the counter had the value `changes`. Returns undefined if the ring buffer
+   * lacks some of them or a full scan would be cheaper.
+   */
   keysChangedAfter(changes: number): string[] | undefined {
     const count = this.#changes - changes;
     if (count > Math.min(this.size, this.#ring.length - this.#ringStart)) return undefined;
@@ -68,19 +74,22 @@ export class KindCache {
     return this.#objects.get(key);
   }
 
-  /** What `read` says of the objects, which it gets in key order. It is asked once after a change, so it must be a function that is made once. */
+  /**
+   * Returns the result of `read` over all objects in key order. Results are cached by function identity until
+   * the next change, so do not pass a newly created closure.
+   */
   fact<T>(read: Reader<T>): T {
     this.#facts ??= new Map();
     if (!this.#facts.has(read)) this.#facts.set(read, read(this.list()));
     return this.#facts.get(read) as T;
   }
 
-  /** In order. */
+  /** All object keys in sorted order. */
   get keys(): string[] {
     return [...this.#keys.scan('')];
   }
 
-  /** Objects in key order: all of them, or those of one namespace; only after the key `after`. */
+  /** Yields objects in key order, optionally limited to one namespace and to keys after `after`. */
   *list({
     namespace,
     after = '',
@@ -94,9 +103,9 @@ export class KindCache {
   }
 
   /**
-   * Events after `revision`, oldest first; undefined when some of them are no longer in the ring. When
-   * `revision` itself has several events (a bulk bind), they come again: a client whose connection broke
-   * between them knows that revision, and must not miss the rest.
+   * Returns the events after `revision`, oldest first, or undefined if some have been dropped from the ring
+   * buffer. If `revision` itself has several events (a bulk bind), they are all sent again, because the
+   * client may have disconnected partway through them.
    */
   eventsAfter(revision: Revision): KindEvent[] | undefined {
     if (revision < this.oldestRevision) return undefined;
@@ -141,7 +150,7 @@ export class KindCache {
     this.#publish({ type: 'DELETED', revision, object, previous });
   }
 
-  /** Fills the cache anew with the state at `revision`; whoever watches must begin again. */
+  /** Replaces the cache's contents with the state at `revision`, and tells listeners to start over. */
   reset(objects: readonly CachedObject[], revision: Revision): void {
     this.#objects.clear();
     this.#keys = new SortedMap();
@@ -152,7 +161,7 @@ export class KindCache {
     [this.#ring, this.#ringStart, this.#ringBytes] = [[], 0, 0];
     this.oldestRevision = revision;
     this.#facts = undefined;
-    // One that the ring does not have.
+    // Count a change that is not in the ring, so that `keysChangedAfter` forces a full scan.
     this.#changes++;
     for (const listener of this.#listeners) listener.onReset();
   }
@@ -171,7 +180,8 @@ export class KindCache {
     const event = this.#ring[this.#ringStart++]!;
     this.#ringBytes -= event.object.bytes.length;
     this.oldestRevision = event.revision;
-    // Compacted now and then: dropping costs little on average, and little of what was dropped is held.
+    // Compact the ring occasionally, which keeps drops cheap on average without retaining many dropped
+    // events.
     if (this.#ringStart > 1024 && this.#ringStart * 8 > this.#ring.length) {
       this.#ring = this.#ring.slice(this.#ringStart);
       this.#ringStart = 0;

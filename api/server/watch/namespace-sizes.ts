@@ -1,4 +1,4 @@
-/** How many bytes the objects of each namespace take, kept current by the events of the watch cache. */
+/** Tracks the total size of the objects in each namespace, using watch cache events. */
 import { names } from '../../kinds/names.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { kindId } from '../objects/keys.ts';
@@ -10,7 +10,7 @@ export class NamespaceSizes {
   readonly #objects = new Map<string, number>();
   readonly #events = new Map<string, number>();
 
-  /** Without events. */
+  /** Returns the total size of a namespace's objects, excluding Events. */
   objectBytes(namespace: string): number {
     return this.#objects.get(namespace) ?? 0;
   }

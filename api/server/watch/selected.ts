@@ -1,15 +1,18 @@
 /**
- * The objects of a cache that a selection selects. Dashboards and scripts ask for the same few of many again and again: who was
- * selected last time is remembered, and only what has changed since is looked at. Writes pay nothing for it.
+ * Lists the cached objects that match a selector. Dashboards and scripts repeat the same queries, so the last
+ * result is remembered and only objects that changed since then are checked. This adds no cost to writes.
  */
 import type { CachedObject } from '../objects/cached-object.ts';
 import type { KindCache } from './kind-cache.ts';
 import { type Selection, selects } from './selection.ts';
 
 interface Remembered {
-  /** Another version or view of the kind, or a new definition, may have other fields. */
+  /**
+   * The kind that the result was computed for. Another version, view or definition may have different
+   * selectable fields.
+   */
   kind: Selection['kind'];
-  /** Of the cache, when these were all. */
+  /** The cache's change counter when `keys` was computed. */
   changes: number;
   keys: Set<string>;
 }
@@ -17,10 +20,10 @@ interface Remembered {
 const mostSelections = 64;
 const mostKeys = 1000;
 
-/** By the text of the selection, the longest unused first. */
+/** The remembered results for each cache, keyed by selector text, least recently used first. */
 const memories = new WeakMap<KindCache, Map<string, Remembered>>();
 
-/** In key order. The cache must not change until the last one is taken. */
+/** Yields the matching objects in key order. The cache must not change during the iteration. */
 export function* selected(cache: KindCache, selection: Selection): Generator<CachedObject> {
   const known = memories.get(cache)?.get(selection.text);
   const changed = known?.kind === selection.kind ? cache.keysChangedAfter(known.changes) : undefined;

@@ -1,4 +1,4 @@
-/** Which objects of a kind a list, a watch or a deletecollection is about: namespace, labels, fields. */
+/** The namespace, label selector and field selector of a list, watch or deletecollection request. */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { type FieldRequirement, matchesFields, parseFieldSelector } from '../../meta/field-selector.ts';
 import { matchesLabels, parseLabelSelector, type Requirement } from '../../meta/label-selector.ts';
@@ -11,11 +11,13 @@ export interface Selection {
   fields: readonly FieldRequirement[];
   /** Requirements that `selects` leaves to `selectsConverted`, because a webhook has to convert the object first. */
   convertedFields: readonly FieldRequirement[];
-  /** Equal text, equal selection: watchers of the same text share their batches. */
+  /** A string that identifies the selection. Watchers with the same string share event batches. */
   text: string;
 }
 
-/** Throws ApiError BadRequest for selectors that make no sense for the kind. */
+/**
+ * Parses a request's selectors. Throws ApiError BadRequest if they are malformed or unsupported for the kind.
+ */
 export function parseSelection(
   kind: AnyKind,
   namespace: string | undefined,
@@ -51,7 +53,10 @@ export function selects({ kind, namespace, labels, fields }: Selection, object: 
   return labels.length === 0 || matchesLabels(labels, object.labels(kind));
 }
 
-/** The rest of the selection, for an object that `selects` has accepted and that is now in the kind's version. */
+/**
+ * Checks the field requirements that need webhook conversion, for an object that has passed `selects` and
+ * been converted.
+ */
 export function selectsConverted({ kind, convertedFields }: Selection, object: CachedObject): boolean {
   return matchesFields(convertedFields, (field) => object.field(kind, field));
 }

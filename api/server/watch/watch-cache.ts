@@ -1,10 +1,10 @@
 /**
- * The watch cache: everything under /registry in memory, kept current by one watch of the store and handed
- * out per kind. Every read of the API server comes from here, at a revision known to be fresh enough.
+ * The watch cache holds everything under /registry in memory, grouped by kind and updated by a single store
+ * watch. The API server serves reads from it once it has reached the required revision.
  *
- * Invariant: the cache is the store's state at `revision`, which only grows. What is not newer than that is
- * dropped; when the watch breaks or the store's revision goes back, everything is listed again and all
- * watchers are sent away with 410. So it is after a restore, of which nobody sees the middle.
+ * Invariant: the cache equals the store's state at `revision`, and events at or before that revision are
+ * ignored. If the watch breaks or the store's revision decreases, the cache relists and all watches end with
+ * 410. The same happens after a restore, so clients never see a partial restore.
  */
 
 import type { Clock, Timer } from '../../../lib/clock.ts';
@@ -24,10 +24,13 @@ import {
 import { KindCache } from './kind-cache.ts';
 import { NamespaceSizes } from './namespace-sizes.ts';
 
-/** How long a read waits for the cache to reach a revision before it answers 504. */
+/** How long a read waits for the cache to reach a revision before it fails with 504. */
 const freshnessTimeoutMs = 3000;
 const nudgeAfterMs = 50;
-/** Each page costs etcd a look at all keys that follow: 60,000 take twice as long in pages of 500. */
+/**
+ * The page size for listing the store. etcd scans all remaining keys for each page, so 60,000 keys take twice
+ * as long in pages of 500.
+ */
 const listPage = 5000;
 const auditIntervalMs = 5 * 60_000;
 
@@ -37,7 +40,10 @@ interface Waiter {
   timer: Timer;
 }
 
-/** A version of the future: clients know the cause and ask again. */
+/**
+ * Returns the error for a resourceVersion that the server has not reached. Clients recognize the cause and
+ * retry.
+ */
 export function tooLargeVersion(message: string): ApiError {
   return new ApiError('Timeout', message, {
     causes: [
@@ -57,11 +63,11 @@ export class WatchCache {
   readonly #logger: Logger;
   readonly #kinds = new Map<string, KindCache>();
   readonly #computed = new Map<string, KindCache>();
-  /** What is bound to each node, as the store has it. */
+  /** The stored allocation record of each node, which lists the tasks bound to it. */
   readonly #allocations = new Map<string, KeyValue>();
   #revision: Revision = 0;
   #fillRevision: Revision = 0;
-  /** When the fill began (monotonic). */
+  /** When the last full list started, on the monotonic clock. */
   #fillMs = 0;
   #watch: Watch | undefined;
   #broken: Promise<void> = Promise.resolve();
@@ -75,11 +81,20 @@ export class WatchCache {
   #reportFill: () => void = () => {};
   readonly namespaceSizes = new NamespaceSizes();
   synced = false;
-  /** A backup is being put back, by whichever server: this is the state from before, and nothing may come of it. */
+  /**
+   * Whether any API server is restoring a backup. If so, the cache holds the state from before the restore
+   * and must not be used.
+   */
   isRestoring = false;
-  /** What this server has written and the store has not shown yet, by key: there is no need to read it again. */
+  /**
+   * Objects that this server has written and the watch has not yet delivered, by store key. Reusing them
+   * avoids decoding them again.
+   */
   readonly #written = new Map<string, CachedObject>();
-  /** Objects the audit found different from the store; must stay 0. */
+  /**
+   * The number of cached objects that the consistency check found to differ from the store. Should always be
+   * 0.
+   */
   driftTotal = 0;
 
   constructor(options: { store: Store; clock: Clock; logger: Logger }) {
@@ -108,7 +123,7 @@ export class WatchCache {
     ];
   }
 
-  /** The revision the cache is the state of. */
+  /** The store revision that the cache reflects. */
   get revision(): Revision {
     return this.#revision;
   }
@@ -130,7 +145,7 @@ export class WatchCache {
     return this.#computed.get(id) ?? this.#kindById(id);
   }
 
-  /** From now on, `objects` are those of a kind that is not stored; whoever adds them keeps them current. */
+  /** Registers the cache of a kind that is computed instead of stored. The caller keeps it up to date. */
   addComputed(kind: Parameters<typeof kindId>[0], objects: KindCache): void {
     this.#computed.set(kindId(kind), objects);
   }
@@ -139,14 +154,14 @@ export class WatchCache {
     return this.#computed.has(kindId(kind));
   }
 
-  /** How many objects of each kind there are, by `group/plural`. */
+  /** Yields the number of objects of each kind, identified as `group/plural`. */
   *sizes(): Generator<[kindId: string, size: number]> {
     for (const [id, cache] of this.#kinds) yield [id, cache.size];
   }
 
   /**
-   * A write of this server is stored: gives the object. It appears here when its event comes, in the order of all events;
-   * with a store in this process it has come.
+   * Records a write committed by this server and returns the resulting object. The object becomes visible in
+   * the cache only when its watch event arrives, which for an in-process store has already happened.
    */
   wrote(
     kind: Parameters<typeof storeKey>[0],
@@ -161,8 +176,9 @@ export class WatchCache {
   }
 
   /**
-   * Whether a version that a client has had for `heldMs` cannot be one of the store's as it is: who had it before the
-   * cache was filled had it from a store that was further on, and has been restored since.
+   * Returns whether a client's resourceVersion comes from before a restore. That is the case if it is higher
+   * than the revision of the last full list, but the client has held it (for `heldMs`) since before that
+   * list.
    */
   isOfAnotherHistory(revision: Revision, heldMs: number): boolean {
     return revision > this.#fillRevision && heldMs > this.#clock.monotonicMs() - this.#fillMs;
@@ -196,8 +212,8 @@ export class WatchCache {
   }
 
   /**
-   * Others may write to the same etcd: its revision moves on and no event of ours tells the cache so. A
-   * write of our own, to a key that means nothing, does.
+   * Writes a dummy key to advance the cache. Other programs that share the etcd can raise its revision
+   * without producing any event under our prefix.
    */
   async #nudge(): Promise<void> {
     if (this.#nudging) return;
@@ -206,13 +222,16 @@ export class WatchCache {
       const operation = { type: 'put', key: progressKey, value: Buffer.alloc(0) } as const;
       await this.#store.transact({ compares: [], operations: [operation] });
     } catch (error) {
-      this.#logger.debug({ err: error }, 'the store took no nudge');
+      this.#logger.debug({ err: error }, 'failed to write the progress key');
     } finally {
       this.#nudging = false;
     }
   }
 
-  /** The store's own revision. One question at a time: who asks while one is under way shares the next. */
+  /**
+   * Reads the store's current revision. Only one read is in flight at a time; callers that arrive meanwhile
+   * share the next one.
+   */
   #currentRevision(): Promise<Revision> {
     this.#probeQueued ??= this.#probeAfter(this.#probeRunning);
     return this.#probeQueued;
@@ -226,14 +245,14 @@ export class WatchCache {
     this.#probeQueued = undefined;
     const { revision } = await probe;
     if (revision < seenBefore) {
-      this.#logger.error({ revision, seenBefore }, 'the revision of the store went back: listing again');
+      this.#logger.error({ revision, seenBefore }, 'the store revision decreased; relisting');
       this.#reportBreak();
       throw new ApiError('ServiceUnavailable', 'the store was restored to an older state; try again');
     }
     return revision;
   }
 
-  /** One life of the watch: list everything, follow until it breaks. */
+  /** Lists the store, then applies watch events until the watch breaks. */
   async #fillAndFollow(signal: AbortSignal): Promise<void> {
     const revision = await this.#fill();
     if (signal.aborted) return;
@@ -244,7 +263,7 @@ export class WatchCache {
       onEvents: (events, last) => this.#apply(events, last),
       onProgress: (last) => this.#apply([], last),
       onError: (error) => {
-        if (!signal.aborted) this.#logger.warn({ err: error }, 'the watch of the store ended: listing again');
+        if (!signal.aborted) this.#logger.warn({ err: error }, 'the store watch ended; relisting');
         this.#reportBreak();
       },
     });
@@ -259,7 +278,7 @@ export class WatchCache {
     const allocations: [string, KeyValue][] = [];
     const beganMs = this.#clock.monotonicMs();
     const revision = await this.#listAll((kv) => {
-      if (kv.key === restoringKey) throw new ApiError('ServiceUnavailable', 'a backup is being put back');
+      if (kv.key === restoringKey) throw new ApiError('ServiceUnavailable', 'a backup is being restored');
       const parsed = parseStoreKey(kv.key);
       if (parsed.type === 'allocation') allocations.push([parsed.node, kv]);
       if (parsed.type !== 'object') return;
@@ -304,7 +323,10 @@ export class WatchCache {
     this.#wakeWaiters();
   }
 
-  /** What comes between the two is no history that anybody may act on. */
+  /**
+   * Handles the restore marker key. Events between its creation and deletion are ignored, and its deletion
+   * triggers a relist.
+   */
   #follow({ type }: StoreEvent): void {
     this.isRestoring = true;
     if (type === 'delete') this.#reportBreak();
@@ -375,7 +397,7 @@ export class WatchCache {
     drift += cached.size;
     if (drift === 0) return;
     this.driftTotal += drift;
-    this.#logger.error({ drift, revision: at }, 'the watch cache differs from the store: listing again');
+    this.#logger.error({ drift, revision: at }, 'the watch cache differs from the store; relisting');
     this.#reportBreak();
   }
 }

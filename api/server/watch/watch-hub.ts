@@ -1,9 +1,10 @@
 /**
- * All watches of one kind. Watchers of the same selection and format form a group: an event is matched and
- * made into bytes once per group, and a group's events of a few milliseconds go out as one shared batch.
+ * Fans out events to all watches of one kind. Watchers with the same selector and format form a group. Each
+ * event is matched and serialized once per group, and events within a few milliseconds are sent as one shared
+ * batch.
  *
- * Invariant: a watcher sees each matching event after the revision it joined at exactly once, in order, or
- * its stream ends.
+ * Invariant: a watcher receives every matching event after its starting revision exactly once and in order,
+ * or its stream ends.
  */
 
 import type { Clock } from '../../../lib/clock.ts';
@@ -18,8 +19,8 @@ import { type Selection, selects } from './selection.ts';
 import { WatchQueue } from './watch-queue.ts';
 
 /**
- * Events closer together than this share a batch; a lone event goes out at once. Many watchers, or slow
- * machines, have longer batches: sending takes at most half of the time, the rest is for requests.
+ * Events closer together than this are batched; an isolated event is sent immediately. With many watchers or
+ * a slow machine the interval grows, so that sending uses at most half of the time.
  */
 const shortestBatchMs = 5;
 const longestBatchMs = 60;
@@ -28,7 +29,7 @@ export interface WatchOptions {
   selection: Selection;
   format: EventFormat;
   bookmarks: boolean;
-  /** Sent before the live events. */
+  /** The serialized events to send before live events. */
   initial: Iterable<Buffer>;
 }
 
@@ -38,10 +39,10 @@ interface Group {
   format: EventFormat;
   bookmarks: boolean;
   watchers: Set<WatchQueue>;
-  /** Frames not handed to the watchers yet. */
+  /** Serialized events that have not been flushed to the watchers. */
   pending: Buffer[];
   flushScheduled: boolean;
-  /** Before it, events are kept for the next batch. */
+  /** The earliest time of the next flush. Events are batched until then. */
   nextFlushMs: number;
 }
 
@@ -49,7 +50,10 @@ export class WatchHub implements KindListener {
   readonly #served: ServedKind;
   readonly #clock: Clock;
   readonly #groups = new Map<string, Group>();
-  /** Groups that ask for one value of a field (tasks of one node), so that the rest need not look: field -> value. */
+  /**
+   * Indexes groups with a field equality selector (such as the tasks of one node) by field and value, so that
+   * an event visits only the groups it can match.
+   */
   readonly #byField = new Map<string, Map<string, Set<Group>>>();
   readonly #unindexed = new Set<Group>();
   readonly #unsubscribe: () => void;
@@ -71,7 +75,10 @@ export class WatchHub implements KindListener {
     return count;
   }
 
-  /** Joins at the cache's present state: nothing may be awaited between reading `initial` and this call. */
+  /**
+   * Opens a watch at the cache's current state. The caller must not await between computing `initial` and
+   * this call.
+   */
   open(options: WatchOptions): WatchQueue {
     const group = this.#groupFor(options);
     this.#flush(group);
@@ -93,7 +100,7 @@ export class WatchHub implements KindListener {
   }
 
   onReset(): void {
-    const error = new ApiError('Expired', 'too old resource version: the cache was filled anew');
+    const error = new ApiError('Expired', 'too old resource version: the watch cache was reset');
     for (const group of [...this.#groups.values()]) {
       this.#flush(group);
       for (const watcher of [...group.watchers]) {
@@ -103,7 +110,7 @@ export class WatchHub implements KindListener {
     }
   }
 
-  /** Tells the watchers that want to know that they have everything up to `revision`. */
+  /** Sends a bookmark at `revision` to all watchers that allow bookmarks. */
   bookmark(revision: Revision): void {
     const frames = new Map<string | undefined, Buffer>();
     for (const group of this.#groups.values()) {
@@ -116,7 +123,7 @@ export class WatchHub implements KindListener {
     }
   }
 
-  /** Ends every watch, cleanly. */
+  /** Closes all watches after flushing their pending events. */
   close(): void {
     this.#unsubscribe();
     for (const group of [...this.#groups.values()]) {
@@ -149,7 +156,10 @@ export class WatchHub implements KindListener {
     for (const watcher of group.watchers) watcher.push(batch);
   }
 
-  /** The watchers' connections are written to before the immediates run: by then it is known what that took. */
+  /**
+   * Sets the next flush time from the duration of this flush. The socket writes finish before setImmediate
+   * callbacks run, so the callback can measure them.
+   */
   #paceNext(group: Group): void {
     const startMs = this.#clock.monotonicMs();
     group.nextFlushMs = startMs + shortestBatchMs;
@@ -206,7 +216,10 @@ function indexedField({ fields }: Selection): { field: string; value: string } |
   return fields.find(({ equal }) => equal);
 }
 
-/** The event as this selection sees it: coming to match is ADDED, ceasing to match is DELETED. */
+/**
+ * Translates an event for a selector: an object that starts matching is ADDED, and one that stops matching is
+ * DELETED.
+ */
 export function eventFor(
   selection: Selection,
   { type, revision, object, previous }: KindEvent,

@@ -1,4 +1,4 @@
-/** The watch hubs of all kinds that somebody has watched, and the loop that sends their bookmarks. */
+/** Holds one WatchHub per watched kind, and runs the loop that sends bookmarks. */
 
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
@@ -11,7 +11,10 @@ import { WatchHub } from './watch-hub.ts';
 
 const bookmarkIntervalMs = 10_000;
 
-/** Every version and every view of a kind has its own frames. */
+/**
+ * Returns the key of a kind's hub. Each version and view has its own hub, because its events are serialized
+ * differently.
+ */
 function hubId({ group, plural, version }: AnyKind): string {
   return `${kindId({ group, plural })}/${version}`;
 }
@@ -52,14 +55,14 @@ export class WatchHubs {
     for (const hub of this.#hubs.values()) yield [hub.kind, hub.watchers];
   }
 
-  /** Ends the watches of a kind that is no longer served, or no longer as it was. */
+  /** Closes the watches of a kind that was removed or redefined. */
   end(kind: AnyKind): void {
     const id = hubId(kind);
     this.#hubs.get(id)?.close();
     this.#hubs.delete(id);
   }
 
-  /** Ends every watch, cleanly. */
+  /** Closes all watches gracefully and stops sending bookmarks. */
   async close(): Promise<void> {
     for (const hub of this.#hubs.values()) hub.close();
     await this.#bookmarks.stop();

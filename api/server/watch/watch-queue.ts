@@ -1,9 +1,9 @@
 /**
- * What one watcher has still to be sent. Live events are pushed in, the connection pulls them out as fast
- * as the client reads.
+ * The queue of unsent events for one watcher. The hub pushes events, and the connection pulls them as fast as
+ * the client reads.
  *
- * Invariant: a watcher that still has `maxQueuedBytes` of live events to read when the next batch comes is
- * cut off; it goes on from its last version (or lists again) when it comes back.
+ * Invariant: a watcher with more than `maxQueuedBytes` unread when the next batch arrives is disconnected. It
+ * can then resume from its last resourceVersion or relist.
  */
 
 const maxQueuedBytes = 1024 * 1024;
@@ -17,7 +17,7 @@ export class WatchQueue implements AsyncIterable<Buffer> {
   readonly #initial: Iterable<Buffer>;
   readonly #endListeners: (() => void)[] = [];
 
-  /** `initial` is sent first and made only as fast as it is read. */
+  /** `initial` is sent first, and is consumed lazily as the client reads. */
   constructor(initial: Iterable<Buffer>) {
     this.#initial = initial;
   }
@@ -39,7 +39,7 @@ export class WatchQueue implements AsyncIterable<Buffer> {
     this.#wake?.();
   }
 
-  /** What is queued is still sent, nothing after it. */
+  /** Ends the watch. Queued events are still sent, and later ones are dropped. */
   end(): void {
     if (this.#ended) return;
     this.#ended = true;

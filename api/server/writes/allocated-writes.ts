@@ -1,6 +1,6 @@
 /**
- * Transactions that also change what is set aside on a node. All tasks of a node share its record, so it is locked meanwhile,
- * and the transaction tried again when only the record was changed by somebody else.
+ * Runs transactions that also update a node's allocation record. All tasks on a node share that record, so it
+ * is locked during the write. The transaction is retried if the only conflict was on the record.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';
@@ -15,13 +15,18 @@ import { type Allocation, allocationWrite, readAllocation } from './allocation.t
 import type { AllocationEdit } from './allocation-edit.ts';
 import type { AllocationRecords } from './allocation-records.ts';
 
-/** More losses than this in a row, and the caller may try again later. */
+/**
+ * The maximum number of attempts after write conflicts. Beyond this, the conflict is returned to the caller.
+ */
 export const maxAttempts = 16;
 
-/** What a new task takes of the node it is made on. */
+/** The node on which a new task is created, and how the task changes that node's allocation. */
 export interface Placement {
   node: string;
-  /** Pure. Throws ApiError Conflict when there is no room. */
+  /**
+   * Returns the allocation with the task added. Has no side effects. Throws ApiError Conflict if the task
+   * does not fit.
+   */
   take: (allocation: Allocation, node: CachedObject) => Allocation;
 }
 
@@ -38,7 +43,10 @@ export class AllocatedWrites {
     this.#parts = parts;
   }
 
-  /** Throws ApiError NotFound without the node, Conflict without room on it. */
+  /**
+   * Commits a create, allocating resources on the node if `place` is set. Throws ApiError NotFound if the
+   * node does not exist, or Conflict if the task does not fit.
+   */
   async create(place: Placement | undefined, transaction: Transaction): Promise<TransactionResult> {
     const { store, cache } = this.#parts;
     if (!place) return store.transact(transaction);
@@ -54,7 +62,7 @@ export class AllocatedWrites {
       return await attempt();
     } catch (error) {
       if (!hasReason(error, 'Conflict', 'NotFound')) throw error;
-      // What is known of the node may be old.
+      // The cached node may be stale, so sync the cache and retry once.
       await cache.waitUntilCurrent();
       return attempt();
     }

@@ -1,6 +1,7 @@
 /**
- * What a change of a task means for what is set aside for it: a task that ends or goes gives back all, one
- * whose resize is done what it no longer wants; a volume that goes gives back its part of the disk. Pure.
+ * Computes how a write changes a node's allocation record. A terminated or deleted task releases all its
+ * resources, a completed resize releases the surplus, and a deleted volume releases its disk space. Pure
+ * functions.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';
@@ -23,7 +24,10 @@ export interface AllocationEdit {
 const taskKindId = kindId(names.Task);
 const volumeKindId = kindId(names.PersistentVolume);
 
-/** `next`: what is to be stored; undefined: the object goes. Undefined when nothing is given back. */
+/**
+ * Returns the allocation change for a write, or undefined if it releases nothing. `next` is the new object,
+ * or undefined for a deletion.
+ */
 export function allocationEdit(
   kind: AnyKind,
   current: CachedObject,
@@ -36,7 +40,7 @@ export function allocationEdit(
   const { key } = current;
   if (!next || !holdsAllocation(node, String(next.status?.['phase'])))
     return { node, edit: (allocation) => withoutTask(allocation, key) ?? allocation };
-  // Most status writes show at a glance that no resize is on its way.
+  // Fast path: for most status writes, a byte search shows that no resize is in progress.
   if (!current.bytes.includes(resizeInProgress)) return undefined;
   const [before, after] = [current.parse(), next] as unknown as [Task, Task];
   const isDone =

@@ -1,6 +1,7 @@
 /**
- * The newest allocation records that this server knows, and a lock for each: binds and ending tasks of one node all
- * change its record, and would otherwise defeat each other. Writes of other servers are detected by the store's compares.
+ * Tracks the latest known allocation record of each node, with one lock per node. Binds and task terminations
+ * on a node all write its record and would otherwise conflict. Store compares detect writes by other API
+ * servers.
  */
 import type { Revision } from '../../store/store.ts';
 import { type Lock, noLock } from '../transactions/keyed-lock.ts';
@@ -8,7 +9,7 @@ import type { WatchCache } from '../watch/watch-cache.ts';
 import type { AllocationRecord, AllocationWrite, PlannedRecord } from './allocation.ts';
 
 interface Written {
-  /** Undefined: deleted. */
+  /** The stored bytes, or undefined if the record was deleted. */
   value: Buffer | undefined;
   revision: Revision;
 }
@@ -16,7 +17,7 @@ interface Written {
 export class AllocationRecords {
   readonly #cache: WatchCache;
   readonly #lock: Lock;
-  /** What was written here and has not come back through the watch yet. */
+  /** Records that this server has written and the watch cache has not yet received. */
   readonly #written = new Map<string, Written>();
 
   constructor(cache: WatchCache, lock: Lock) {
@@ -28,7 +29,7 @@ export class AllocationRecords {
     return this.#lock.run(node, act);
   }
 
-  /** A turn at several nodes at once. */
+  /** Runs `act` while holding the locks of several nodes. */
   takeAll<T>(nodes: readonly string[], act: () => Promise<T>): Promise<T> {
     return this.#lock.runAll(nodes, act);
   }
@@ -43,12 +44,15 @@ export class AllocationRecords {
     return written.value && { value: written.value, modRevision: written.revision };
   }
 
-  /** The record to go on from when the store turns out to have this one. */
+  /** Returns the record to retry with after a conflict, given the record found in the store. */
   after(_node: string, stored: AllocationRecord | undefined): AllocationRecord | PlannedRecord | undefined {
     return stored;
   }
 
-  /** A transaction with this change of the record is on its way. */
+  /**
+   * Called before a transaction with this write is submitted. Does nothing here; JointAllocationRecords
+   * overrides it.
+   */
   plan(_node: string, _write: AllocationWrite): void {}
 
   /** A transaction of this server has put (or deleted) the record. */
@@ -63,8 +67,8 @@ export class AllocationRecords {
 }
 
 /**
- * For writers that have one transaction in common: each changes what the ones before have made of a record. Of the changes
- * of a record only the last goes to the store (joint-transaction.ts).
+ * Allocation records for the writers of one joint transaction. Each writer builds on the planned changes of
+ * the earlier ones, and only the final value is stored (joint-transaction.ts).
  */
 export class JointAllocationRecords extends AllocationRecords {
   readonly #planned = new Map<string, PlannedRecord>();
@@ -89,6 +93,6 @@ export class JointAllocationRecords extends AllocationRecords {
     this.#planned.set(node, { allocation: next, modRevision });
   }
 
-  /** They are over with their transaction. */
+  /** Does nothing, because these records are discarded with their transaction. */
   override wrote(): void {}
 }

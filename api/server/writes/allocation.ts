@@ -1,7 +1,7 @@
 /**
- * What is set aside on each node: one record per node, `/registry/allocations/<node>`, outside any served
- * kind. Whoever binds a task, ends it or removes it changes the record in the same transaction, so at every
- * revision the record is exactly the bound tasks that are not over (guarantee R6, R8).
+ * Tracks the resources allocated on each node in one internal record, `/registry/allocations/<node>`.
+ * Binding, terminating or deleting a task updates the record in the same transaction. At every revision it
+ * therefore lists exactly the bound tasks that have not terminated (guarantees R6 and R8).
  */
 
 import { reservationOf, takenBesideUnit } from '../../kinds/reservations/reservation-units.ts';
@@ -16,45 +16,49 @@ import { allocationKey } from '../objects/keys.ts';
 import { addInsiders } from './unit-room.ts';
 
 export interface Allocation {
-  /** By `namespace/name` of the task. */
+  /** The allocation of each task, keyed by `namespace/name`. */
   tasks: Record<string, TaskAllocation>;
-  /** Bytes of the disk that volumes have, by name; they stay when tasks end. */
+  /** The disk space of each local volume in bytes, keyed by name. Volumes outlive their tasks. */
   volumes?: Record<string, number>;
 }
 
 /** The record as the store holds it. */
 export type AllocationRecord = Pick<KeyValue, 'value' | 'modRevision'>;
 
-/** What was made of a record, and is not stored yet. */
+/** An updated allocation record that has not been committed yet. */
 export interface PlannedRecord {
   allocation: Allocation;
-  /** Of the record that it replaces. */
+  /** The modRevision of the stored record that it replaces. */
   modRevision: number;
 }
 
 export interface TaskAllocation {
-  /** cpu in milli, everything else in whole units; every task takes one of `pods`. */
+  /**
+   * The resource requests: CPU in millicores, everything else in whole units. Every task also requests one of
+   * `pods`.
+   */
   requests: ResourceAmounts;
-  /** Its cpu and memory are lent: what others reserve and do not use. */
+  /** Whether the task runs on reclaimed CPU and memory, which other tasks have reserved but are not using. */
   lent?: true;
-  /** Ports taken on the node, as hostPortKey writes them. */
+  /** The host ports that the task uses, formatted by hostPortKey. */
   ports: string[];
-  /** Thousandths of devices, by name. */
+  /** The task's share of each device in thousandths, keyed by device name. */
   devices?: DeviceShares;
-  /** Claims it mounts, `namespace/name`. */
+  /** The PersistentVolumeClaims that the task mounts, as `namespace/name`. */
   claims?: string[];
-  /** Of a unit: its reservation, `namespace/name`. */
+  /** For a reservation unit (a placeholder task that holds capacity), its reservation as `namespace/name`. */
   reservation?: string;
-  /** The unit whose room it takes, by its key in the record. */
+  /** The key of the reservation unit whose capacity this task uses. */
   unit?: string;
 }
 
-/** The node's disk, as a resource. */
+/** The resource name for the node's disk space. */
 export const diskResource = 'ephemeral-storage';
 
 /**
- * An allocation as it is written: what tasks have alike is there once. A node has many tasks of few jobs, and all of
- * its record is read and written with each of their binds and ends.
+ * The stored form of an allocation, in which tasks with identical allocations are grouped. This keeps the
+ * record small: a node runs many tasks of few jobs, and the whole record is rewritten on every bind and
+ * termination.
  */
 interface WrittenAllocation extends Partial<Allocation> {
   alike?: Alike[];
@@ -65,18 +69,21 @@ interface Alike {
   tasks: string[];
 }
 
-/** The caller may change it. */
+/** Decodes an allocation record into a copy that the caller may modify. */
 export function readAllocation(record: AllocationRecord | PlannedRecord | undefined): Allocation {
   if (!record) return { tasks: {} };
   if ('allocation' in record) return { ...record.allocation, tasks: { ...record.allocation.tasks } };
-  // Earlier versions wrote each task with its own.
+  // Older Gantry versions stored each task separately under `tasks`.
   const { alike = [], tasks = {}, ...rest } = JSON.parse(record.value.toString()) as WrittenAllocation;
   for (const { held, tasks: keys } of alike) for (const key of keys) tasks[key] = held;
   return { tasks, ...rest };
 }
 
 function writtenAllocation({ tasks, ...rest }: Allocation): WrittenAllocation {
-  /** By what is held, and by its text: what was read alike is one object, what is new may be equal to it. */
+  /**
+   * Groups keyed by both object identity and JSON text. Decoded tasks share one object, whereas new tasks may
+   * only be equal by value.
+   */
   const groups = new Map<TaskAllocation | string, Alike>();
   for (const [key, held] of Object.entries(tasks)) {
     let group = groups.get(held);
@@ -100,7 +107,10 @@ export function taskAllocation(task: Task): TaskAllocation {
   };
 }
 
-/** What a task takes of its node's room, as roomOf names it; one with a unit has the rest from there. */
+/**
+ * Returns the node resources that a task consumes, named as in roomOf. For a task in a reservation unit,
+ * excludes what the unit provides.
+ */
 export function takenBy({
   requests,
   lent,
@@ -110,7 +120,7 @@ export function takenBy({
   return lent ? asLent(requests) : requests;
 }
 
-/** What all tasks and volumes of the record take together. */
+/** Returns the total resources used by all tasks and volumes in the record. */
 export function sumOf({ tasks, volumes = {} }: Allocation): ResourceAmounts {
   const sum: ResourceAmounts = {};
   for (const bytes of Object.values(volumes)) sum[diskResource] = (sum[diskResource] ?? 0) + bytes;
@@ -118,28 +128,28 @@ export function sumOf({ tasks, volumes = {} }: Allocation): ResourceAmounts {
   for (const task of Object.values(tasks)) {
     if (task.unit === undefined) addAmounts(sum, takenBy(task));
     else if (Object.hasOwn(tasks, task.unit)) insiders.push(task);
-    // Its unit is gone: what it has is the node's again.
+    // The task's reservation unit was deleted, so its requests count directly against the node.
     else addAmounts(sum, task.requests);
   }
   if (insiders.length > 0) addInsiders(sum, tasks, insiders);
   return sum;
 }
 
-/** What a node has and what of it is taken. `used` is the sum of the allocation. */
+/** A node's capacity and current allocation. `used` is the sum of the allocation. */
 export interface NodeSpace {
   allocation: Allocation;
   used: ResourceAmounts;
-  /** All there is, by the names of roomOf. */
+  /** The node's total capacity, as returned by roomOf. */
   room: ResourceAmounts;
-  /** Names of its devices. */
+  /** The names of the node's devices. */
   devices: readonly string[];
-  /** Where it keeps volumes; undefined: it has no place for them. */
+  /** The node's directory for local volumes, or undefined if it does not support them. */
   volumeDirectory: string | undefined;
-  /** Its tasks are plain processes: other nodes on the same machine may have the same ports. */
+  /** Whether tasks run as plain processes, and so share host ports with other nodes on the same machine. */
   sharesPorts: boolean;
 }
 
-/** Why the task does not fit beside what is there, in numbers; undefined when it does. */
+/** Returns a message that explains why the task does not fit on the node, or undefined if it fits. */
 export function misfit({ allocation, used, room }: NodeSpace, task: TaskAllocation): string | undefined {
   for (const [name, amount] of Object.entries(takenBy(task))) {
     const total = room[name] ?? (name === 'pods' ? Number.POSITIVE_INFINITY : 0);
@@ -158,7 +168,7 @@ export function misfit({ allocation, used, room }: NodeSpace, task: TaskAllocati
   return undefined;
 }
 
-/** With the devices the task gets; undefined when there are none for it. */
+/** Returns the task's allocation with GPU devices assigned, or undefined if not enough are free. */
 export function withDevices(
   { allocation, devices }: NodeSpace,
   task: TaskAllocation,
@@ -176,7 +186,10 @@ export interface AllocationWrite {
   operation: Operation | undefined;
 }
 
-/** The part of a transaction that writes the record, on condition that it is still `record`. */
+/**
+ * Returns the compare and operation that write an allocation record only if it is unchanged since `record`
+ * was read.
+ */
 export function allocationWrite(
   node: string,
   record: Pick<AllocationRecord, 'modRevision'> | undefined,
@@ -190,7 +203,7 @@ export function allocationWrite(
   const operation: Operation = {
     type: 'put',
     key,
-    // Of several in one transaction only the last is stored: the others need no bytes.
+    // Serialize lazily: if a transaction has several writes to this record, only the last is stored.
     get value() {
       return (bytes ??= Buffer.from(JSON.stringify(writtenAllocation(next))));
     },
@@ -198,7 +211,7 @@ export function allocationWrite(
   return { next, compare, operation };
 }
 
-/** The allocation without the task; undefined when it was not in it. */
+/** Returns the allocation without the task, or undefined if the task is not in it. */
 export function withoutTask(allocation: Allocation, key: string): Allocation | undefined {
   if (!Object.hasOwn(allocation.tasks, key)) return undefined;
   const { [key]: _gone, ...tasks } = allocation.tasks;
@@ -210,7 +223,7 @@ export function withoutVolume({ volumes = {}, ...rest }: Allocation, name: strin
   return Object.keys(others).length > 0 ? { ...rest, volumes: others } : rest;
 }
 
-/** Whether a task in this state has something set aside on a node. */
+/** Returns whether a task holds node resources, which is the case if it is bound and has not terminated. */
 export function holdsAllocation(nodeName: string | undefined, phase: string | undefined): nodeName is string {
   return nodeName !== undefined && !isTerminal(phase as Task['status']['phase'] | undefined);
 }

@@ -1,9 +1,10 @@
 /**
- * Ports of a node for tasks that ask for any (Borg: ports are a resource): chosen in the transaction that
- * binds the task, over the node's allocation record, so no two tasks of a node ever have the same.
+ * Allocates host ports for tasks that request any free port (as in Borg, ports are a resource). Ports are
+ * chosen from the node's allocation record in the bind transaction, so two tasks on a node never get the same
+ * port.
  *
- * The first choice follows from the job, so that its tasks have, where they can, the same port on every node:
- * they fit into one EndpointSlice then. It moves on with each attempt, away from a port that was in use.
+ * The first choice is derived from the job, so that its tasks usually get the same port on every node and fit
+ * in one EndpointSlice. It changes with each attempt, to avoid a port that was in use.
  */
 import { createHash } from 'node:crypto';
 import type { Task } from '../../kinds/tasks/task.ts';
@@ -11,8 +12,8 @@ import { allottedPorts, hostPortKey, wantsAnyPort, withoutAddress } from '../../
 import type { Allocation } from './allocation.ts';
 
 /**
- * The task with numbers in place of each hostPort 0; undefined when the node has none left. `apart`: chosen without
- * regard to other nodes, whose ports are not to be the same.
+ * Returns the task with each `hostPort: 0` replaced by a free port, or undefined if the node has none left.
+ * `apart` salts the choice, for nodes that must not pick the same ports as other nodes.
  */
 export function withAllottedPorts(task: Task, { tasks }: Allocation, apart?: string): Task | undefined {
   const { containers, initContainers = [] } = task.spec;
@@ -46,11 +47,11 @@ export function withAllottedPorts(task: Task, { tasks }: Allocation, apart?: str
   return isShort ? undefined : { ...task, spec };
 }
 
-/** All numbers of the range, from the task's own first choice on. */
+/** Returns all ports of the range, starting at the task's preferred port. */
 function candidates({ metadata, spec }: Task, apart = ''): number[] {
   const { first, count } = allottedPorts;
   const owner = `${metadata.namespace}/${spec.job ?? metadata.name}${apart}`;
-  // Attempts are far apart: whoever holds one port often holds those beside it.
+  // Jump far between attempts, because a process that holds one port often holds adjacent ones too.
   const start = createHash('sha256').update(owner).digest().readUInt32BE(0) + (spec.attempt ?? 0) * 97;
   return Array.from({ length: count }, (_, step) => first + ((start + step) % count));
 }

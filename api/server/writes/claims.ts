@@ -1,7 +1,7 @@
 /**
- * Claims: keys of the store that exist exactly as long as the one object that holds them (an address of the
- * service range). They are put and deleted in the transactions that write the object, under the comparison
- * that nobody else has them: no two objects ever hold the same.
+ * A claim is a store key that reserves a unique value, such as a Service IP, for one object. Claims are
+ * created and deleted in the same transaction as the object, on condition that they do not exist yet, so two
+ * objects never hold the same value.
  */
 import type { AnyKind, Claim } from '../../kinds/define-kind.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -14,11 +14,11 @@ import { invalidError } from '../schema/field-errors.ts';
 export interface ClaimChange {
   compares: Compare[];
   operations: Operation[];
-  /** Those `compares` are about, in their order. */
+  /** The newly acquired claims, in the same order as `compares`. */
   taken: Claim[];
 }
 
-/** What turns the claims of `old` into those of `next`. */
+/** Returns the compares and operations that change the claims of `old` to those of `next`. */
 export function claimChange(
   kind: AnyKind,
   old: CachedObject | undefined,
@@ -41,7 +41,10 @@ export function claimChange(
   };
 }
 
-/** Throws ApiError Invalid when somebody else has one of them. `current` is what the comparisons found. */
+/**
+ * Throws ApiError Invalid if another object holds one of the claims. `current` holds the values that the
+ * failed compares found.
+ */
 export function refuseTaken(
   kind: AnyKind,
   name: string,
@@ -62,7 +65,7 @@ export function refuseTaken(
   if (causes.length > 0) throw invalidError(kind, name, causes);
 }
 
-/** Whether the write lost against another object that took the same meanwhile. */
+/** Returns whether a write failed because another object holds one of its claims. */
 export function isTakenClaim(error: unknown): boolean {
   return (
     error instanceof ApiError &&

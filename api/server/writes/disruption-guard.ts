@@ -1,12 +1,10 @@
 /**
- * Voluntary disruptions (evictions, preemptions) keep to the disruption budgets of the tasks they end, whoever asks
- * and through whichever server.
+ * Enforces disruption budgets for voluntary disruptions (evictions and preemptions) across all API servers.
+ * The guard reads the budget's record, syncs the cache and checks the budget. One transaction then verifies
+ * that the record is unchanged, terminates the tasks and rewrites the record.
  *
- *   read the budget's record → wait until the cache knows all there was → count → one transaction:
- *   the record unchanged, the tasks told to end, the record written
- *
- * Invariant: whatever takes from a budget writes its record, `/registry/disruptions/<budget>`, in its own transaction.
- * A count that missed another disruption was therefore begun on an older record, and its transaction fails.
+ * Invariant: every disruption writes `/registry/disruptions/<budget>` in its transaction. A check that missed
+ * a concurrent disruption has therefore read an older record, and its transaction fails.
  */
 import type { Compare, Operation } from '../../store/store.ts';
 import { disruptionKey } from '../objects/keys.ts';
@@ -18,19 +16,19 @@ import type { Disruption, DisruptionBudget } from './disruption.ts';
 import { jobBudgetsOver } from './job-budgets.ts';
 import { podBudgetsOver } from './pod-budgets.ts';
 
-/** What goes into the transaction that ends the tasks. */
+/** The compares and operations that a guard adds to the transaction it protects. */
 export interface GuardedWrite {
   compares: Compare[];
   operations: Operation[];
 }
 
 /**
- * To be called again for every attempt, after the tasks were read. Throws ApiError TooManyRequests when a budget
- * cannot spare them.
+ * Checks the budgets. Call it on every attempt, after reading the tasks. Throws ApiError TooManyRequests if a
+ * budget would be violated.
  */
 export type Guard = () => Promise<GuardedWrite>;
 
-/** A record matters only while a transaction counted on it may be under way. */
+/** The TTL of a disruption record. It only has to outlive the transactions that compare against it. */
 const recordSeconds = 60;
 
 const nothing: Guard = async () => ({ compares: [], operations: [] });
@@ -46,7 +44,7 @@ export class DisruptionGuard {
   readonly #store: WriteStore;
   readonly #cache: WatchCache;
   readonly #expiry: Expiry;
-  /** Who takes from one budget through one server would only defeat each other. */
+  /** Serializes disruptions of the same budget within this server, which would otherwise conflict. */
   readonly #lock: Lock;
 
   constructor({ store, cache, expiry, lock }: DisruptionGuardParts) {
@@ -56,7 +54,10 @@ export class DisruptionGuard {
     this.#expiry = expiry;
   }
 
-  /** Runs `act`, which ends the tasks in transactions that have in them what its guard gives. */
+  /**
+   * Runs `act` with a guard for all budgets that cover the disruptions. `act` must add the guard's result to
+   * the transaction that terminates the tasks.
+   */
   keep<T>(disruptions: readonly Disruption[], act: (guard: Guard) => Promise<T>): Promise<T> {
     const budgets = [
       ...jobBudgetsOver(this.#cache, disruptions),

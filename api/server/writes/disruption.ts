@@ -1,20 +1,22 @@
 /**
- * Disruptions by choice, and what may speak against them: the words of disruption-guard.ts and of the budgets. A refusal
- * names no time to try again: clients of Kubernetes would wait in silence, where `kubectl drain` says why it waits.
+ * Types shared by disruption-guard.ts and the budget implementations. Budget errors have no Retry-After,
+ * because Kubernetes clients would then retry silently and `kubectl drain` would not print why it is waiting.
  */
 import type { ApiError } from '../../meta/api-error.ts';
 
-/** A task to end by somebody's choice. */
+/** A voluntary disruption of one task, such as an eviction or preemption. */
 export interface Disruption {
   key: string;
-  /** It goes although its budget cannot spare it, and counts all the same. */
+  /** Whether the task is terminated even if that violates its budget. It still counts against the budget. */
   overrides: boolean;
 }
 
-/** One budget over some of the tasks to end. */
+/** A disruption budget that covers some of the tasks being disrupted. */
 export interface DisruptionBudget {
-  /** `jobs/<namespace>/<name>`: the plural of its kind, and its key. */
+  /** The budget's plural resource name and key, such as `jobs/<namespace>/<name>`. */
   name: string;
-  /** Why it cannot spare them, by what the cache has now; undefined: it can. */
+  /**
+   * Checks the budget against the cache. Returns the error if it would be violated, or undefined otherwise.
+   */
   refusal: () => ApiError | undefined;
 }

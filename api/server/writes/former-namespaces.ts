@@ -1,10 +1,10 @@
 /**
- * The boundary between a namespace and a deleted one of the same name. Old revisions, recorded versions, the journal,
- * measurements and logs outlive a namespace, and the name may go to another team.
+ * Isolates a namespace from a deleted namespace of the same name. Old revisions, object history, the journal,
+ * metrics history and logs outlive a namespace, and its name may be reused by another team.
  *
- * Invariant: a user whose permission comes from one namespace sees nothing from before that namespace was created or
- * after it is deleted. Every read of the past goes through this file. Users who may read the same data in all
- * namespaces are not limited.
+ * Invariant: a user whose permission is limited to one namespace sees nothing from before its creation or
+ * after its deletion. Every read of historical data goes through this file. Users with the same permission
+ * cluster-wide are not restricted.
  */
 import { type KindNames, names } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -25,7 +25,7 @@ interface Sources {
   grants: Pick<Grants, 'of'>;
 }
 
-/** Who reads what. */
+/** The user and target of a read request. */
 export interface NamespacedRead {
   user: User;
   kind: KindNames;
@@ -33,12 +33,16 @@ export interface NamespacedRead {
   subresource?: string | undefined;
 }
 
-/** The earliest time that the user may read about, in RFC 3339. Undefined: there is no limit. */
+/**
+ * Returns the earliest time (RFC 3339) for which the user may read history, or undefined if there is no
+ * limit.
+ */
 export async function pastBegins(sources: Sources, read: NamespacedRead): Promise<string | undefined> {
   const namespace = confinedTo(sources, read);
   if (!namespace) return undefined;
   const { creationTimestamp: created = '', uid } = namespace.parse().metadata;
-  // Times are in whole seconds. A second that both namespaces existed in is hidden.
+  // Timestamps have one-second resolution, so hide the second in which both the old and the new namespace
+  // existed.
   for await (const kv of allUnder(sources.store, versionsKey(names.Namespace, namespace.key))) {
     const { before, time } = readVersion(kv);
     if (before && before.metadata.uid !== uid && time >= created) return timestamp(Date.parse(time) + 1000);
@@ -47,8 +51,8 @@ export async function pastBegins(sources: Sources, read: NamespacedRead): Promis
 }
 
 /**
- * The error for a read at, or a watch from, a revision before the namespace was created; otherwise undefined. It is
- * Expired, as after compaction, so that clients list again.
+ * Returns an error if a read or watch uses a revision from before the namespace was created. The reason is
+ * Expired, as after compaction, so that clients relist.
  */
 export async function formerRevisionError(
   sources: Sources,
@@ -65,7 +69,10 @@ export async function formerRevisionError(
   );
 }
 
-/** Calls `end` when the namespace is deleted, so that a watch does not go on into its successor. Returns a function that cancels this. */
+/**
+ * Calls `end` when the namespace is deleted, so that a watch does not continue into a new namespace of the
+ * same name. Returns a function that unsubscribes.
+ */
 export function onNamespaceDeleted(sources: Sources, read: NamespacedRead, end: () => void): () => void {
   const name = confinedTo(sources, read)?.key;
   if (name === undefined) return () => {};
@@ -73,25 +80,25 @@ export function onNamespaceDeleted(sources: Sources, read: NamespacedRead, end: 
     onEvent: ({ type, object }) => {
       if (type === 'DELETED' && object.key === name) end();
     },
-    // The hubs end every watch then.
+    // Nothing to do: the watch hubs close all watches on a cache reset.
     onReset: () => {},
   });
 }
 
-/** The Namespace whose lifetime limits the read, if any. */
+/** Returns the Namespace whose lifetime limits the read, or undefined if the read is unrestricted. */
 function confinedTo(
   { cache, grants }: Sources,
   { user, kind: { group, plural: resource }, namespace, subresource }: NamespacedRead,
 ): CachedObject | undefined {
   if (namespace === undefined) return undefined;
   const asked = subresource === undefined ? { verb: 'list' } : { verb: 'get', subresource };
-  // A node reads on behalf of the tasks that are in the namespace now.
+  // Always restrict nodes, because they read only on behalf of the namespace's current tasks.
   const readsAll =
     nodeNameOf(user) === undefined && authorize({ user, group, resource, ...asked }, grants).allowed;
   return readsAll ? undefined : cache.kind(names.Namespace).get(namespace);
 }
 
-/** What a request for objects reads. */
+/** Describes a resource request as a NamespacedRead. */
 export function readOf(call: {
   user: User;
   served: { kind: KindNames };

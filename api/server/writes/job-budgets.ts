@@ -1,6 +1,6 @@
 /**
- * The disruption budgets of jobs (`spec.disruption.maxUnavailable`): whether they can spare tasks, as the watch cache
- * has it. The guard (disruption-guard.ts) makes the answer hold.
+ * Checks the disruption budgets of jobs (`spec.disruption.maxUnavailable`) against the watch cache.
+ * disruption-guard.ts protects the result against concurrent disruptions.
  */
 import { anyKind } from '../../kinds/define-kind.ts';
 import { relievedTasks } from '../../kinds/disruptions/stand-in.ts';
@@ -37,7 +37,7 @@ function jobOf(cache: WatchCache, key: string): string | undefined {
   return job === undefined ? undefined : `${namespace}/${job}`;
 }
 
-/** Shows at a glance of most jobs. */
+/** A cheap byte search that rules out most jobs without parsing them. */
 function setsBudget(job: CachedObject | undefined): boolean {
   return job?.bytes.includes('"disruption"') ?? false;
 }
@@ -57,12 +57,12 @@ function jobRefusal(
     .filter(isServing);
   const relieved = relievedTasks(tasks, isServing);
   const serving = new Set(tasks.filter((task) => !relieved.has(task)).map(keyOf));
-  // What is away already cannot be taken away.
+  // Tasks that are already unavailable do not count as new disruptions.
   const leaving = disruptions.filter(({ key }) => serving.has(key));
   const first = leaving.find(({ overrides }) => !overrides);
   const away = Math.max(0, budget.wanted - serving.size);
   if (!first || away + leaving.length <= budget.maxUnavailable) return undefined;
-  const counts = `${serving.size} of ${budget.wanted} tasks serve, and ${budget.maxUnavailable} may be away`;
+  const counts = `${serving.size} of ${budget.wanted} tasks are available, and at most ${budget.maxUnavailable} may be unavailable`;
   return new ApiError(
     'TooManyRequests',
     `Cannot evict ${splitKey(first.key).name} as it would violate the disruption budget of job ${name}: ${counts}`,

@@ -1,4 +1,7 @@
-/** The volume that is made for a claim on the node of its first task, and what volumes have set aside there. Pure. */
+/**
+ * Builds the local PersistentVolume that is provisioned for a claim on the node of its first task, and
+ * reports the disk space that volumes hold. Pure functions.
+ */
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
 import type { PersistentVolumeClaim } from '../../kinds/storage/persistent-volume-claim.ts';
@@ -14,7 +17,10 @@ import {
 } from '../../kinds/storage/volume-names.ts';
 import { resourceAmounts } from '../../meta/quantity.ts';
 
-/** Named after the claim's uid: two tries make one volume. The caller stamps it. */
+/**
+ * Returns the PersistentVolume for a claim. It is named after the claim's uid, so retries produce the same
+ * volume. The caller sets its uid and creationTimestamp.
+ */
 export function localVolume(
   { metadata, spec }: PersistentVolumeClaim,
   { reclaimPolicy }: Pick<StorageClass, 'reclaimPolicy'>,
@@ -48,7 +54,9 @@ export function localVolume(
   };
 }
 
-/** On which node space is set aside for the volume; undefined: nowhere, nobody made it. */
+/**
+ * Returns the node on which the volume has allocated disk space, or undefined if Gantry did not provision it.
+ */
 export function nodeThatHolds(volume: PersistentVolume): string | undefined {
   return isProvisioned(volume) ? nodeOfVolume(volume) : undefined;
 }

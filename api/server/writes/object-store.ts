@@ -1,7 +1,7 @@
 /**
- * Objects over the store: every write is one transaction that compares what it was decided on. Reads begin
- * with the watch cache; a decision that fails on a cached object is taken again on the stored one, so a
- * cache that lags can cost a read but never a wrong answer.
+ * Writes API objects to the store with optimistic concurrency: each write is one transaction that compares
+ * the revisions it was based on. The first attempt uses the watch cache. If that fails, it is retried with
+ * the stored object, so a stale cache costs an extra read but never causes a wrong result.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';
@@ -32,23 +32,26 @@ import { type Author, type ObjectChange, rememberedSeconds, versionOperation } f
 
 export interface Changed {
   type: 'unchanged' | 'changed' | 'removed';
-  /** The object now; for `removed` its last state. */
+  /** The object after the change, or its last state if it was removed. */
   object: CachedObject;
 }
 
-/** Nothing is written yet, and this is the object as it is stored. */
+/** The result of an attempt that wrote nothing. It carries the currently stored object for the retry. */
 interface Undecided {
   type: 'undecided';
   object: CachedObject;
 }
 
-/** What is set aside on a task's node, and the node; nothing and undefined for a task without one. */
+/**
+ * A task's node and that node's allocation. For an unbound task, the allocation is empty and the node is
+ * undefined.
+ */
 export interface AllocatedSpace {
   allocation: Allocation;
   node: CachedObject | undefined;
 }
 
-/** Decides what becomes of a task and of what is set aside with it. */
+/** Computes the updated task and the updated allocation of its node. */
 export type AllocatedDecision = (
   current: CachedObject,
   space: AllocatedSpace,
@@ -59,11 +62,14 @@ export interface WriteOptions {
 }
 
 export interface ChangeOptions extends WriteOptions {
-  /** Goes into the same transaction. */
+  /** A quota or disruption check whose compares and operations join the same transaction. */
   guard?: Guard;
-  /** Whoever asked for it: the object is remembered as it was before. */
+  /** The author of the change. If set, the object's previous state is recorded in the history. */
   author?: Author | undefined;
-  /** Whose write it is, for the storage limits of the namespace; absent: they do not apply. */
+  /**
+   * The user making the write, for enforcing the namespace's storage limits. If unset, the limits do not
+   * apply.
+   */
   user?: User;
 }
 
@@ -71,9 +77,9 @@ export interface CreateOptions extends ChangeOptions {
   place?: Placement;
 }
 
-/** Told of each object that was written. */
+/** Receives a notification for each committed write. */
 export interface WriteObserver {
-  /** `author`: of who made a version of its own. */
+  /** Called after a write. `author` is set only if the write added a version to the history. */
   note(write: ObjectChange & { kind: AnyKind; author?: Author | undefined }): void;
 }
 
@@ -86,7 +92,7 @@ export interface ObjectStoreParts {
   lock: Lock;
   journal: WriteObserver;
   storage: StorageLimits;
-  /** Told the size of each version that is about to be added to the history. */
+  /** Receives the size of each version that is about to be added to the history. */
   history: { noteVersion(bytes: number): void };
 }
 
@@ -125,7 +131,7 @@ export class ObjectStore {
     this.#expiry = expiry;
   }
 
-  /** The same objects for writers that have one transaction in common. */
+  /** Returns an ObjectStore whose writes all join the given transaction. */
   within(transaction: WriteStore): ObjectStore {
     return new ObjectStore({
       store: transaction,
@@ -140,13 +146,16 @@ export class ObjectStore {
     });
   }
 
-  /** The object as the store has it now. */
+  /** Reads an object directly from the store, bypassing the cache. */
   async fetch(kind: AnyKind, key: string): Promise<CachedObject | undefined> {
     const { kv } = await this.#store.get(storeKey(kind, key));
     return kv && CachedObject.fromStore(key, kv);
   }
 
-  /** Throws ApiError AlreadyExists; NotFound or Forbidden when the namespace is missing or terminating. */
+  /**
+   * Creates an object. Throws ApiError AlreadyExists, NotFound if the namespace is missing, or Forbidden if
+   * it is terminating.
+   */
   create(kind: AnyKind, object: AnyObject, options: CreateOptions): Promise<CachedObject> {
     return kind.conversion
       ? this.#createConverted(kind, object, options)
@@ -207,8 +216,8 @@ export class ObjectStore {
   }
 
   /**
-   * Changes or removes one object. `decide` is pure and runs again when it was given an old state; what it
-   * throws is thrown. Objects come and go in the version of `kind`. Throws ApiError NotFound.
+   * Updates or removes one object, in the version of `kind`. `decide` must be pure, because it is called
+   * again if its input was stale. Throws ApiError NotFound, or any error from `decide`.
    */
   change(kind: AnyKind, key: string, decide: Decision, options: ChangeOptions): Promise<Changed> {
     if (kind.conversion) return this.changeAfter(kind, key, async (current) => decide(current), options);
@@ -236,7 +245,10 @@ export class ObjectStore {
     return result;
   }
 
-  /** The same for a decision that takes long, because others are asked. The object is not locked meanwhile. */
+  /**
+   * Like `change`, but for a slow asynchronous decision, such as one that calls webhooks. The object is not
+   * locked while `decide` runs.
+   */
   async changeAfter(
     kind: AnyKind,
     key: string,
@@ -262,7 +274,10 @@ export class ObjectStore {
     return { type: 'put', object: await this.#converter.toStorage(kind, change.object) };
   }
 
-  /** A full store accepts only transactions that add nothing, so a deletion then goes without its history record. */
+  /**
+   * Commits a proposal. A full store accepts only transactions that add no data, so a deletion is then
+   * retried without its history record.
+   */
   async #write(kind: AnyKind, proposal: Proposal, options: ChangeOptions): Promise<Changed | Undecided> {
     try {
       return await this.#commit(kind, proposal, options);
@@ -311,7 +326,10 @@ export class ObjectStore {
     return { type: 'undecided', object: CachedObject.fromStore(key, stored) };
   }
 
-  /** A client that creates an object only if it is missing must get AlreadyExists in a full namespace too. */
+  /**
+   * Checks the storage limits for a create. If the object exists, throws AlreadyExists instead, which
+   * create-if-missing clients rely on even in a full namespace.
+   */
   #checkCreation(write: SizedWrite): void {
     try {
       this.#storage.check(write);
@@ -354,7 +372,10 @@ export class ObjectStore {
     return this.#cache.kind(names.Namespace).get(metadata.namespace ?? '');
   }
 
-  /** The definition of a custom kind, for a new object to compare: else it could come after those that go with it. */
+  /**
+   * Returns the CRD of a custom kind, which the create transaction must compare. Otherwise an object could be
+   * created after the CRD's deletion has removed the others.
+   */
   #openDefinition(kind: AnyKind): CachedObject | undefined {
     if (kind.storageVersion === undefined || kind.earlierVersions) return undefined;
     const name = qualified(kind);
@@ -363,7 +384,10 @@ export class ObjectStore {
     return definition;
   }
 
-  /** The namespace, which must exist and take new objects; looked up in the store when it is not known. */
+  /**
+   * Returns the object's namespace, reading it from the store if it is not cached. Throws if it is missing or
+   * terminating.
+   */
   async #openNamespace(
     kind: AnyKind,
     { metadata }: AnyObject,
@@ -396,8 +420,8 @@ export class ObjectStore {
   }
 
   /**
-   * Changes a task and what is set aside for it on its node. `decide` is pure and runs again when somebody was
-   * faster; what it throws is thrown. Throws ApiError NotFound.
+   * Updates a task and its node's allocation record in one transaction. `decide` must be pure, because it is
+   * called again after a conflict. Throws ApiError NotFound, or any error from `decide`.
    */
   changeWithAllocation(
     kind: AnyKind,
@@ -418,7 +442,7 @@ export class ObjectStore {
     });
   }
 
-  /** Undefined when somebody was faster. */
+  /** Makes one attempt of `changeWithAllocation`. Returns undefined after a write conflict. */
   async #changeAllocated(
     kind: AnyKind,
     current: CachedObject,

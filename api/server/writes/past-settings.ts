@@ -1,6 +1,6 @@
 /**
- * What a ConfigMap or Secret had in it as of a revision, also when it is deleted since. That is on record as long as other versions
- * (versions.ts); of what is not, the next that is known counts.
+ * Reads a ConfigMap or Secret as it was at a given revision, even if it has since been deleted. It uses the
+ * object history (versions.ts). If that version is no longer retained, the next known version is used.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { KeyValue, Revision, Store } from '../../store/store.ts';
@@ -14,11 +14,14 @@ export interface PastSetting {
   kind: AnyKind;
   key: string;
   asOf: Revision;
-  /** What was changed before does not count, RFC 3339. */
+  /** Versions replaced before this time (RFC 3339) are ignored. */
   since?: string | undefined;
 }
 
-/** With resourceVersion 0 where it is known to have been another. */
+/**
+ * Returns the object as of `asOf`. Its resourceVersion is 0 if the exact version is known to be lost and a
+ * later one is returned instead.
+ */
 export async function pastSetting(
   { cache, store }: { cache: WatchCache; store: Store },
   { kind, key, asOf, since = '' }: PastSetting,
@@ -32,7 +35,7 @@ export async function pastSetting(
   for (const kv of later.sort((left, right) => left.modRevision - right.modRevision)) {
     const { before, unreadable, time } = readVersion(kv);
     if (unreadable !== undefined) isLost = true;
-    // Between its end and its next beginning there was none.
+    // Skip records of a creation, which have no previous state, and records from before `since`.
     if (!before || time < since) continue;
     const then = new CachedObject(
       key,

@@ -1,7 +1,7 @@
 /**
- * PodDisruptionBudgets: whether they can spare tasks, as the watch cache has it. Told in the words of the Kubernetes
- * API server, which `kubectl drain` waits upon. The guard (disruption-guard.ts) makes the answer hold; it asks every
- * budget that covers a task, where Kubernetes takes only one.
+ * Checks PodDisruptionBudgets against the watch cache. The errors match the Kubernetes API server's, which
+ * `kubectl drain` relies on. disruption-guard.ts protects the result against concurrent disruptions. Unlike
+ * in Kubernetes, a task may be covered by several budgets, and all of them are checked.
  */
 import { anyKind } from '../../kinds/define-kind.ts';
 import { coversLabels, podBudgetCounts } from '../../kinds/disruptions/pod-budget-counts.ts';
@@ -71,11 +71,14 @@ function podRefusal(
   return tooMany(
     counts
       ? `${what} needs ${desiredHealthy} healthy pods and has ${currentHealthy} currently`
-      : `${what} counts from how many pods there should be, and some of them belong to no job or workload`,
+      : `${what} depends on the expected number of pods, which is unknown because some of its pods belong to no job or workload`,
   );
 }
 
-/** It runs, and is not ready: what Kubernetes calls an unhealthy Pod. Others may always go. */
+/**
+ * Returns whether the task is running but not ready, which Kubernetes calls an unhealthy Pod. Tasks that are
+ * not running can always be evicted.
+ */
 function isUnready({ metadata, status }: Task): boolean {
   return (
     metadata.deletionTimestamp === undefined && status.phase === 'Running' && !isServing({ metadata, status })

@@ -1,22 +1,28 @@
 /**
- * What a decision makes of one object, before it is written: object-store.ts asks for it, on a cached object first, and
- * writes it.
+ * Computes a proposed change to one object before it is written. object-store.ts first computes it from the
+ * cached object, and then commits it.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { encodeObject, sameJson, withRevision } from '../objects/object-bytes.ts';
 
-/** What a decision wants done with the object. `old`: as it has read it, which saves others reading it again. */
+/**
+ * The outcome of a Decision: store a new object, or remove it. `old` is the already parsed current object,
+ * passed along to avoid parsing it again.
+ */
 export type Change = { type: 'put'; object: AnyObject; old?: AnyObject } | { type: 'remove' };
 
-/** Pure, and given the object in the version of its kind; what it throws is thrown. */
+/**
+ * A pure function that decides how to change an object, given in the version of the request's kind. Its
+ * errors propagate to the caller.
+ */
 export type Decision = (current: CachedObject) => Change;
 
-/** A change of `current` that is decided and not yet written. */
+/** A change to `current` that has been computed but not yet written. */
 export interface Proposal {
   current: CachedObject;
-  /** What becomes of it, and the same as bytes; neither when it is removed. */
+  /** The new object; `value` is its serialized form. Both are unset for a removal. */
   object?: AnyObject;
   value?: Buffer;
   old?: AnyObject | undefined;
@@ -29,7 +35,10 @@ export function propose(kind: AnyKind, current: CachedObject, decide: Decision):
   return { current, object, old, value: encodeObject(kind, object, () => current.parse()) };
 }
 
-/** Undefined unless there is something to write: the object may be stale, and only a write finds out. */
+/**
+ * Computes a proposal from a cached object. Returns undefined for an error or a no-op, because the cache may
+ * be stale and only a write would detect that.
+ */
 export function proposeOnCached(...details: Parameters<typeof propose>): Proposal | undefined {
   try {
     const proposal = propose(...details);
@@ -39,11 +48,12 @@ export function proposeOnCached(...details: Parameters<typeof propose>): Proposa
   }
 }
 
-/** A write that says what is there already makes no revision. */
+/** Returns whether the proposal equals the stored object, in which case no new revision is written. */
 export function isNoOp({ current, value }: Proposal): boolean {
   if (!value) return false;
   const wire = withRevision(value, current.revision);
-  // Equal JSON has the same bytes, whatever the order of its keys; most changes show without parsing.
+  // Equal JSON has the same length and byte sum regardless of key order, so most changes are detected without
+  // parsing.
   if (wire.length !== current.bytes.length) return false;
   if (wire.equals(current.bytes)) return true;
   if (sumOf(wire) !== sumOf(current.bytes)) return false;

@@ -1,12 +1,11 @@
 /**
- * What is created keeps to the ResourceQuotas of its namespace, whoever creates it and through whichever server:
+ * Enforces ResourceQuotas on creates across all API servers. The guard reads the namespace's quota record,
+ * syncs the cache and checks the usage. One transaction then verifies that the record is unchanged, stores
+ * the object and rewrites the record.
  *
- *   read the namespace's record → wait until the cache knows all there was → count → one transaction:
- *   the record unchanged, the object stored, the record written
- *
- * Invariant: whatever a quota counts is created together with a write of the record, `/registry/quotas/<namespace>`, so a
- * count that missed something was begun on an older record, and its transaction fails. Namespaces without quotas have no
- * records.
+ * Invariant: every create that counts against a quota also writes `/registry/quotas/<namespace>`. A check
+ * that missed a concurrent create has therefore read an older record, and its transaction fails. Namespaces
+ * without quotas have no record.
  */
 
 import { type KindNames, names } from '../../kinds/names.ts';
@@ -35,7 +34,7 @@ import type { WatchCache } from '../watch/watch-cache.ts';
 import type { Guard, GuardedWrite } from './disruption-guard.ts';
 import type { QuotaUsage } from './quota-usage.ts';
 
-/** A record matters only while a transaction counted on it may be under way. */
+/** The TTL of a quota record. It only has to outlive the transactions that compare against it. */
 const recordSeconds = 60;
 
 interface QuotaGuardParts {
@@ -52,7 +51,7 @@ interface Addition {
   object: AnyObject;
 }
 
-/** The kind as which it is stored, and how. */
+/** Returns the object's storage kind and stored form. For example, a Pod is stored as a Task. */
 function storedForm({ kind, object }: Addition): {
   of: Pick<KindNames, 'group' | 'plural'>;
   stored: AnyObject;
@@ -62,7 +61,7 @@ function storedForm({ kind, object }: Addition): {
 
 export class QuotaGuard {
   readonly #parts: QuotaGuardParts;
-  /** What the other writers of the same transaction add, by key. */
+  /** The objects that other writers in the same transaction are creating, by store key. */
   readonly #planned: Map<string, Addition> | undefined;
 
   constructor(parts: QuotaGuardParts, planned?: Map<string, Addition>) {
@@ -70,12 +69,15 @@ export class QuotaGuard {
     this.#planned = planned;
   }
 
-  /** The same for writers that have one transaction in common. */
+  /** Returns a QuotaGuard for the writers of one joint transaction. */
   within(store: WriteStore): QuotaGuard {
     return new QuotaGuard({ ...this.#parts, store, lock: noLock }, new Map());
   }
 
-  /** Runs `act`, which creates the object in a transaction that has in it what its guard gives. */
+  /**
+   * Runs `act` with a quota guard if any quota applies. `act` must add the guard's result to the transaction
+   * that creates the object.
+   */
   keep<T>(addition: Addition, act: (guard?: Guard) => Promise<T>): Promise<T> {
     const namespaces = this.#limitedNamespaces(addition);
     const [first] = namespaces;
@@ -90,13 +92,16 @@ export class QuotaGuard {
     return this.#parts.lock.run(first, () => act(guard));
   }
 
-  /** Throws ApiError Forbidden when a change of what is there asks for more than is left now; those under way do not count. */
+  /**
+   * Throws ApiError Forbidden if an update needs more than the remaining quota. Concurrent writes are not
+   * taken into account.
+   */
   checkGrowth(change: Addition, old: AnyObject): void {
     for (const namespace of this.#limitedNamespaces(change))
       for (const quota of this.#quotasOf(namespace)) this.#check(quota, change, old);
   }
 
-  /** The namespaces that have quotas and that the object counts in. */
+  /** Returns the namespaces that have quotas and to which the object is charged. */
   #limitedNamespaces({ kind, object }: Addition): string[] {
     return [chargedNamespaceOf(kind, object), object.metadata.namespace].filter(
       (namespace): namespace is string => namespace !== undefined && this.#quotasOf(namespace).length > 0,
@@ -121,7 +126,7 @@ export class QuotaGuard {
     };
   }
 
-  /** Throws ApiError Forbidden. */
+  /** Throws ApiError Forbidden if the object would exceed the quota. */
   #check(counted: CachedObject, addition: Addition, old?: AnyObject): void {
     const quota = counted.parse() as unknown as ResourceQuota;
     const { of, stored } = storedForm(addition);

@@ -1,6 +1,6 @@
 /**
- * What is used of each ResourceQuota, kept current by the events of the watch cache: a write that adds to a namespace need
- * not count all that is there. A quota is counted from the moment on when somebody first asks.
+ * Tracks the usage of each ResourceQuota incrementally from watch cache events, so that a write does not have
+ * to recount the namespace. Tracking starts when a quota is first queried.
  */
 
 import { names, systemNamespace } from '../../kinds/names.ts';
@@ -15,7 +15,7 @@ import type { WatchCache } from '../watch/watch-cache.ts';
 
 type Kind = ServedKind['kind'];
 
-/** Kinds that use more than their number. */
+/** Kinds that consume quota resources in addition to their object count. */
 const withAmounts = [names.Task, names.PersistentVolumeClaim, names.Service].map(kindId);
 const hasAmounts = (kind: Kind): boolean => withAmounts.includes(kindId(kind));
 
@@ -29,7 +29,7 @@ export class QuotaUsage {
   readonly #kinds: KindTable;
   readonly #counted = new Map<string, Counted>();
   #isFollowing = false;
-  /** Called when something has come or gone that a quota counts. */
+  /** Called when an object that a quota tracks is created, updated or deleted. */
   onChange: () => void = () => {};
 
   constructor(cache: WatchCache, kinds: KindTable) {
@@ -37,7 +37,7 @@ export class QuotaUsage {
     this.#kinds = kinds;
   }
 
-  /** As of the revision of the cache. */
+  /** Returns a quota's usage at the cache's current revision. */
   of(quota: CachedObject): ResourceAmounts {
     this.#follow();
     const known = this.#counted.get(quota.key);
@@ -52,7 +52,7 @@ export class QuotaUsage {
     const parsed = quota.parse() as unknown as ResourceQuota;
     const used: ResourceAmounts = {};
     const ends = this.#kindsOf(parsed).map((kind) => {
-      // Made once for the quota: each object remembers what it uses.
+      // Create this function once per quota, because each object caches its result by function identity.
       const usage = (object: AnyObject): ResourceAmounts => usageIn(parsed, kind, object);
       // The Services of the namespace's Gateways are in kube-system.
       const namespaces = new Set([
@@ -80,7 +80,7 @@ export class QuotaUsage {
     };
   }
 
-  /** Of all that is stored, what the quota may be about. */
+  /** Returns the stored kinds that can count against the quota. */
   #kindsOf({ spec }: ResourceQuota): Kind[] {
     const hard = Object.keys(spec?.hard ?? {});
     const stored = this.#kinds.all().flatMap(({ kind }) => (kind.namespaced && !kind.view ? [kind] : []));
@@ -90,7 +90,7 @@ export class QuotaUsage {
     return [...new Map(counted.map((kind) => [kindId(kind), kind])).values()];
   }
 
-  /** A quota that has changed is counted anew. */
+  /** Discards a quota's tracked usage when its spec or the served kinds change, so that it is recounted. */
   #follow(): void {
     if (this.#isFollowing) return;
     this.#isFollowing = true;

@@ -1,8 +1,10 @@
 /**
- * Bounds how much of the store one namespace can take (docs/security/tenant-limits.md): the size of its objects, and
- * the rate at which tenants rewrite them, because the store keeps every revision until its next compaction.
+ * Limits how much of the store one namespace can use (docs/security/tenant-limits.md). It limits both the
+ * total size of objects and the tenants' write rate, because the store keeps every revision until the next
+ * compaction.
  *
- * Sizes come from the watch cache, so concurrent writes can exceed a limit by their own size. Deletes never come here.
+ * Sizes come from the watch cache, so concurrent writes can exceed a limit by their own size. Deletes are
+ * never limited.
  */
 
 import type { Clock } from '../../../lib/clock.ts';
@@ -21,9 +23,9 @@ import { isAdmin, type User } from '../user.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
 export interface StorageSettings {
-  /** For a namespace without the annotation. */
+  /** The size limit for namespaces without the gantry.dev/storage-limit annotation. */
   namespaceBytes: number;
-  /** Sustained, for each namespace and API server. */
+  /** The sustained write rate allowed per namespace and API server. */
   writeBytesPerSecond: number;
 }
 
@@ -37,26 +39,29 @@ export interface SizedWrite {
   user: User;
   kind: AnyKind;
   key: string;
-  /** As it will be stored. */
+  /** The size of the serialized object. */
   bytes: number;
-  /** Undefined for a new object. */
+  /** The existing object, or undefined for a create. */
   current?: CachedObject;
 }
 
-/** Multiples of a namespace's limit. */
+/** The size limits for special cases, as multiples of the namespace's limit. */
 const allowances = {
   /** Events count separately, so that a failing job cannot block the change that repairs it. */
   events: 0.25,
-  /** In a full namespace, controllers still replace failed tasks. */
+  /** Controllers may exceed the limit, so that they can replace failed tasks in a full namespace. */
   controllers: 1.25,
-  /** And when they have used that up, users can still scale down. */
+  /** Small updates may exceed even the controllers' limit, so that users can still scale down. */
   smallUpdates: 1.5,
 };
 const smallUpdateBytes = 1024;
 
-/** A namespace may write this many seconds' worth of its rate at once. */
+/** The write burst that a namespace is allowed, in seconds at the sustained rate. */
 const burstSeconds = 300;
-/** For updates that do not grow an object. They are not exempt, because each of them stores a whole new revision. */
+/**
+ * A larger burst for updates that do not grow an object. They are not exempt, because each stores a whole new
+ * revision.
+ */
 const shrinkingBurstSeconds = 360;
 
 const eventKind = kindId(names.Event);
@@ -66,7 +71,10 @@ export class StorageLimits {
   readonly #cache: WatchCache;
   readonly #grants: Pick<Grants, 'of'>;
   readonly #clock: Clock;
-  /** By namespace: when all its writes would have finished at the sustained rate (monotonic). */
+  /**
+   * For each namespace, the monotonic time at which its writes so far would have finished at the sustained
+   * rate.
+   */
   readonly #busyUntilMs = new Map<string, number>();
   #sweptMs = 0;
 
@@ -80,7 +88,10 @@ export class StorageLimits {
     this.#clock = clock;
   }
 
-  /** Infinite for the cluster's own namespaces, unless they have the annotation. */
+  /**
+   * Returns a namespace's size limit in bytes. System namespaces are unlimited unless they have the
+   * annotation.
+   */
   limitOf(namespace: string): number {
     const isOwn = namespace === systemNamespace || namespace === nodeLeaseNamespace;
     const annotated = this.#cache.kind(names.Namespace).get(namespace)?.fact(annotatedLimit);
@@ -92,7 +103,8 @@ export class StorageLimits {
     const { user, kind, current } = write;
     if (!kind.namespaced || isAdmin(user)) return;
     const isComponent = isSystemComponent(user);
-    // Statuses and finalizers must always be written, or nothing in the namespace could end.
+    // Never block updates by system components. Without status and finalizer updates, nothing in the
+    // namespace could terminate.
     if (isComponent && current) return;
     const refusal =
       this.#sizeRefusal(write, isComponent) ?? (isComponent ? undefined : this.#rateRefusal(write));
@@ -105,7 +117,8 @@ export class StorageLimits {
     const { namespace = '' } = splitKey(key);
     const nowMs = this.#clock.monotonicMs();
     const fromMs = Math.max(nowMs, this.#busyUntilMs.get(namespace) ?? 0);
-    // An administrator by role is charged but never refused. That must not block the tenants for long afterwards.
+    // Cap the accumulated debt. Cluster admins by role are charged but never rejected, and their writes must
+    // not block tenants for long.
     if (fromMs - nowMs > shrinkingBurstSeconds * 1000) return;
     this.#busyUntilMs.set(namespace, fromMs + (bytes / this.settings.writeBytesPerSecond) * 1000);
     if (nowMs - this.#sweptMs < burstSeconds * 1000) return;
@@ -153,7 +166,9 @@ export class StorageLimits {
   }
 }
 
-/** The cached form has a resourceVersion that the stored form lacks. */
+/**
+ * Returns the number of bytes that a write adds, ignoring the resourceVersion that only the cached form has.
+ */
 function growthOf({ bytes, current }: SizedWrite): number {
   return current ? bytes - current.bytes.length + `"resourceVersion":"${current.revision}",`.length : bytes;
 }

@@ -1,6 +1,6 @@
 /**
- * Who keeps a task, as disruption budgets ask: its job, or the workload of Kubernetes that has made its Pod, where
- * kube-controller-manager runs in place of Gantry's own controllers.
+ * Finds the workload that owns a task, for disruption budgets. This is the task's job or, if
+ * kube-controller-manager runs instead of Gantry's controllers, the Kubernetes workload that created its Pod.
  */
 import { type Keeper, keptByJob } from '../../kinds/disruptions/pod-budget-counts.ts';
 import { names } from '../../kinds/names.ts';
@@ -8,7 +8,7 @@ import type { Job, Task } from '../../kinds/resources.ts';
 import { type AnyObject, controllerOf, type KubeObject } from '../../meta/object-meta.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
-/** Those that want a number of Pods; a Deployment's are made by its ReplicaSets. */
+/** Workload kinds with a replica count. A Deployment owns its Pods through ReplicaSets. */
 const workloads = [names.ReplicaSet, names.StatefulSet, names.ReplicationController, names.Deployment];
 
 export function keeperOf(cache: WatchCache, task: Task): Keeper | undefined {

@@ -1,7 +1,8 @@
 /**
- * Units of reservations in an allocation record: tasks that keep room and run nothing. Those bound into a unit take its
- * room, not the node's, for as long as the unit is in the record: so the room goes from the unit to a task and back with
- * the write that binds or ends the task, and nobody else can have it in between.
+ * Accounts for reservation units in an allocation record. A unit is a placeholder task that holds capacity
+ * and runs nothing. Tasks bound into a unit use its capacity instead of the node's for as long as the unit
+ * exists. Capacity moves between unit and task in the write that binds or terminates the task, so no other
+ * task can take it in between.
  */
 import {
   chooseUnit,
@@ -14,7 +15,7 @@ import {
 import type { Task } from '../../kinds/tasks/task.ts';
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
 
-/** What matters here of a task in the record. */
+/** The fields of a task's allocation that reservation accounting needs. */
 interface Held {
   requests: ResourceAmounts;
   reservation?: string;
@@ -23,7 +24,10 @@ interface Held {
 
 type Tasks = Readonly<Record<string, Held>>;
 
-/** Adds what tasks in units take of the node: places, and what they take beyond their units. */
+/**
+ * Adds to `sum` the node resources used by tasks in reservation units: their pod slots, and any requests that
+ * exceed their unit.
+ */
 export function addInsiders(sum: ResourceAmounts, tasks: Tasks, insiders: readonly Held[]): void {
   for (const { requests } of insiders) addAmounts(sum, takenBesideUnit(requests));
   for (const key of new Set(insiders.map(({ unit = '' }) => unit)))
@@ -36,7 +40,10 @@ export function unitRoom(tasks: Tasks, key: string): UnitRoom {
   return { key, size: tasks[key]?.requests ?? {}, inside };
 }
 
-/** Key of the unit that the task gets on the node, if it may use one and one has the room, or it takes a part. */
+/**
+ * Returns the key of the reservation unit that the task should use on this node. The task must fit in the
+ * unit, unless it is annotated to accept a partial fit.
+ */
 export function unitFor(task: Task, tasks: Tasks, requests: ResourceAmounts): string | undefined {
   const reservation = reservationFor(task);
   if (reservation === undefined) return undefined;
@@ -46,7 +53,7 @@ export function unitFor(task: Task, tasks: Tasks, requests: ResourceAmounts): st
   return (chooseUnit(rooms, requests) ?? (isContent ? rooms[0] : undefined))?.key;
 }
 
-/** What a task that comes into the unit takes of the node. */
+/** Returns the additional node resources that a task consumes when it is bound into the unit. */
 export function takenWithUnit(tasks: Tasks, key: string, requests: ResourceAmounts): ResourceAmounts {
   const before = unitRoom(tasks, key);
   const inside = { ...before.inside };

@@ -1,6 +1,6 @@
 /**
- * What objects were before each change, and who made it: for `gantry history` and `undo`, long after the store has forgotten
- * its past revisions. Each is written once, in the transaction of the change.
+ * Records each object's state before a change, and the change's author, for `gantry history` and `gantry
+ * undo`. These records outlive store compaction. Each is written once, in the same transaction as the change.
  */
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { bootstrapSecretType } from '../../kinds/access/bootstrap-secret.ts';
@@ -13,17 +13,26 @@ import type { CachedObject } from '../objects/cached-object.ts';
 import { kindId, versionsKey } from '../objects/keys.ts';
 import { sameJson } from '../objects/object-bytes.ts';
 
-/** How long it is known what an object was. */
+/** How long object history is retained. */
 export const rememberedSeconds = 30 * 86_400;
-/** Larger ones cost every write too much. */
+/**
+ * The largest object whose content is recorded in the history. Larger ones would make every write too
+ * expensive.
+ */
 const largestBytes = 256 * 1024;
 
-/** To set up the compressor takes longer than all else that a version costs a write, and would save a kilobyte or two. */
+/**
+ * Records up to this size are not compressed. Setting up the compressor would dominate their cost and save
+ * only a kilobyte or two.
+ */
 const mostPlainBytes = 4096;
-/** By default each call takes 268 KiB beside the heap, and garbage collection follows. */
+/**
+ * Low-memory zlib settings. With the defaults, each call allocates 268 KiB off the heap, which triggers
+ * garbage collection.
+ */
 const small = { level: 1, windowBits: 12, memLevel: 5 };
 
-/** Of them there are many, and none is written by hand. */
+/** Kinds without history. Their objects are numerous and machine-generated. */
 const forgotten = new Set(
   [
     names.Task,
@@ -36,46 +45,53 @@ const forgotten = new Set(
   ].map(kindId),
 );
 
-/** Types of Secrets that let somebody in: one that was deleted is to be gone. */
+/**
+ * Secret types that hold credentials. They have no history, so that a deleted credential cannot be recovered.
+ */
 const revocable = new Set<unknown>([bootstrapSecretType, 'kubernetes.io/service-account-token']);
 
-/** Whether it is on record what objects of the kind were. */
+/** Returns whether history is recorded for the kind. */
 export function isRemembered(kind: AnyKind): boolean {
   return !forgotten.has(kindId(kind)) && kind.strategy.ttlSeconds === undefined;
 }
 
 export interface Author {
   user: string;
-  /** The program, as in managedFields. */
+  /** The field manager, as in managedFields. */
   manager?: string | undefined;
   nowMs: number;
 }
 
 export interface PastVersion {
-  /** Of the change. */
+  /** The store revision of the change. */
   revision: number;
   time: string;
   user: string;
   manager?: string;
-  /** As the change left them: they may change on without a new version. */
+  /**
+   * The labels and annotations right after the change. They may change later without creating a new version.
+   */
   labels?: Readonly<Record<string, string>>;
   annotations?: Readonly<Record<string, string>>;
-  /** The object before it; undefined: there was none. */
+  /** The object before the change, or undefined if the change created it. */
   before?: AnyObject;
-  /** Why it is not known what was there before. */
+  /** The reason why the previous state is unavailable. */
   unreadable?: string;
 }
 
 export interface ObjectChange {
-  /** Undefined: it is made. */
+  /** The object before the change, or undefined for a create. */
   current?: CachedObject;
-  /** The same, where somebody has read it already. */
+  /** The parsed form of `current`, if the caller already has it. */
   old?: AnyObject | undefined;
-  /** Undefined: it is removed. */
+  /** The object after the change, or undefined for a deletion. */
   next?: AnyObject | undefined;
 }
 
-/** What is to be written with a change; undefined where it makes no version of its own. */
+/**
+ * Returns the store operation that records a change in the history, or undefined if the change is not
+ * recorded.
+ */
 export function versionOperation(
   kind: AnyKind,
   { current, old, next }: ObjectChange,
@@ -86,7 +102,8 @@ export function versionOperation(
   const object = next ?? before;
   if (before && whyUnreadable(before) !== undefined) return undefined;
   if (kind.plural === names.Secret.plural && revocable.has(object?.['type'])) return undefined;
-  // Whoever made it can make it again.
+  // Skip objects that have a controller, which can recreate them, and changes that do not count as a new
+  // version.
   if (!object || controllerOf(object) || (before && next && !isOtherVersion(before, next))) return undefined;
   const { namespace, name, uid } = object.metadata;
   const prefix = versionsKey(kind, namespace === undefined ? name : `${namespace}/${name}`);
@@ -103,16 +120,19 @@ export function versionOperation(
 
 const closing = Buffer.from('}');
 
-/** In parts. The object is there as JSON already. */
+/** Returns the history record as JSON fragments, reusing the object's serialized bytes. */
 function recordOf(facts: string, before: Buffer | undefined): Buffer[] {
   return before ? [Buffer.from(`${facts.slice(0, -1)},"before":`), before, closing] : [Buffer.from(facts)];
 }
 
-/** As raw DEFLATE. What is short is one block without compression (RFC 1951, 3.2.4), which reads like any other. */
+/**
+ * Encodes a record as raw DEFLATE. A short record becomes one uncompressed block (RFC 1951, 3.2.4), which is
+ * decoded the same way.
+ */
 function packed(parts: readonly Buffer[]): Buffer {
   const length = parts.reduce((sum, part) => sum + part.length, 0);
   if (length > mostPlainBytes) return deflateRawSync(Buffer.concat(parts), small);
-  // Not from the shared pool: a store in this process keeps it for long.
+  // Avoid Node's shared buffer pool, because an in-process store keeps this buffer for a long time.
   const block = Buffer.allocUnsafeSlow(5 + length);
   let at = block.writeUInt8(1);
   at = block.writeUInt16LE(length, at);
@@ -121,7 +141,9 @@ function packed(parts: readonly Buffer[]): Buffer {
   return block;
 }
 
-/** What differs in status, labels or annotations alone is one version. */
+/**
+ * Returns whether a change counts as a new version. Changes to only the status, labels or annotations do not.
+ */
 function isOtherVersion(before: AnyObject, next: AnyObject): boolean {
   if (before.metadata.generation !== next.metadata.generation) return true;
   if (before.metadata.deletionTimestamp !== next.metadata.deletionTimestamp) return true;

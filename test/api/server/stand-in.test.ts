@@ -155,7 +155,7 @@ it('says who ended a task that leaves at once, why, and where', async () => {
   expect(told).toMatchObject([
     {
       reason: 'Evicted',
-      message: expect.stringMatching(/^n1 is drained, asked by \S+$/),
+      message: expect.stringMatching(/^n1 is drained, requested by \S+$/),
       related: { kind: 'Node', name: 'n1' },
     },
   ]);

@@ -21,7 +21,7 @@ export const batch: Row[] = [
     act: async (k) => {
       await k.create(job('own'));
       await k.fails(
-        /jobs\.batch "own" not found; there is one of gantry\.dev: kubectl get gj own/,
+        /jobs\.batch "own" not found; an object with this name exists in gantry\.dev: kubectl get gj own/,
         'get job own',
       );
       await k.fails(/kubectl get gj own/, 'delete job own');
