@@ -120,11 +120,11 @@ describe('a structural schema', () => {
   ];
   const malformed: [schema: object, problem: string][] = [
     [{ type: 'integer', minimum: '1' }, '….minimum: must be a number'],
-    [{ type: 'string', maxLength: -1 }, '….maxLength: must be a whole number of 0 or more'],
-    [{ type: 'object', required: 'a' }, '….required: must be a list of text'],
+    [{ type: 'string', maxLength: -1 }, '….maxLength: must be a non-negative integer'],
+    [{ type: 'object', required: 'a' }, '….required: must be a list of strings'],
     [{ type: 'object', properties: [] }, '….properties: must be an object'],
     [{ type: 'object', 'x-kubernetes-validations': {} }, '….x-kubernetes-validations: must be a list'],
-    [{ type: 'string', description: 5 }, '….description: must be text'],
+    [{ type: 'string', description: 5 }, '….description: must be a string'],
     [{ type: 'string', default: 5 }, '….default: must be of type string'],
     [{ type: 'array', items: [] }, '….items: must be an object'],
     [{ type: 'object', constructor: 1 }, '….constructor: unknown or unsupported keyword'],

@@ -49,7 +49,7 @@ describe('the etcd store', () => {
     const operations = Array.from({ length: 129 }, (_, at) => put(at));
     await expect(store.transact({ compares: [], operations })).rejects.toMatchObject({
       reason: 'BadRequest',
-      message: expect.stringContaining('start it with --max-txn-ops=10000'),
+      message: expect.stringContaining('start etcd with --max-txn-ops=10000'),
     });
     await store.close();
   });

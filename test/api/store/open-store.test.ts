@@ -26,12 +26,12 @@ describe('a store address', () => {
   });
 
   test.each([
-    ['', 'want memory'],
-    ['Memory', 'want memory'],
-    ['embedded:', 'want memory'],
-    ['embedded', 'want memory'],
-    ['etcd:', 'want memory'],
-    ['http://127.0.0.1:2379', 'want memory'],
+    ['', 'expected memory'],
+    ['Memory', 'expected memory'],
+    ['embedded:', 'expected memory'],
+    ['embedded', 'expected memory'],
+    ['etcd:', 'expected memory'],
+    ['http://127.0.0.1:2379', 'expected memory'],
     ['etcd://', '"" is not host:port'],
     ['etcd://localhost', '"localhost" is not host:port'],
     ['etcd://localhost:0', 'is not host:port'],
@@ -42,7 +42,7 @@ describe('a store address', () => {
     ['etcd://a:1/path', 'is not host:port'],
     ['etcd://a:1?prefx=/x', 'unknown parameter "prefx"'],
     ['etcd://a:1?ca=x&cert=y', 'cert and key must be specified together'],
-    ['etcd://a:1?cert=y&key=z', 'need ca'],
+    ['etcd://a:1?cert=y&key=z', 'also require ca'],
   ])('%j is refused: %s', (url, message) => {
     expect(reasonOf(() => parseStoreAddress(url))).toMatchObject({
       reason: 'BadRequest',

@@ -49,7 +49,7 @@ test('a client whose certificate has expired is told so', async () => {
 test('an end that is near is a warning of /readyz, a metric and an event', async () => {
   const { status, body } = await get('/readyz?verbose');
   expect(status).toBe(200);
-  expect(body).toMatch(/^\[!\]certificates warning: apiserver\.crt ends on 20.*Z$/m);
+  expect(body).toMatch(/^\[!\]certificates warning: apiserver\.crt expires on 20.*Z$/m);
   expect((await get('/metrics')).body).toMatch(
     /^certificate_not_after_seconds\{certificate="apiserver.crt"\} \d+$/m,
   );
