@@ -1,4 +1,4 @@
-/** Who may take addresses outside of the cluster for a service. */
+/** Authorization for the `externalIPs` of a Service. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ClusterRole, Namespace, RoleBinding, Service } from '../../../../api/kinds/resources.ts';
 import {
@@ -41,7 +41,7 @@ const withAddresses = (name: string, externalIPs: string[], port = 80) => ({
   spec: { selector: { app: name }, ports: [{ port }], externalIPs },
 });
 
-test('who may write services takes none but those that a role allows, and is told how', async () => {
+test('a user can set only the external IPs that a role allows, and the error names the permission', async () => {
   await expect(dev.create(Service, withAddresses('web', ['192.0.2.10', '192.0.2.11']))).rejects.toThrow(
     /services "web" is forbidden: .*user "dev" may not use 192\.0\.2\.11.*verb "use" on services\/externalips/,
   );
@@ -49,7 +49,7 @@ test('who may write services takes none but those that a role allows, and is tol
   expect(externalAddresses(web)).toEqual(['192.0.2.10']);
   const more = { ...web, spec: { ...web.spec, externalIPs: ['192.0.2.10', '192.0.2.11'] } };
   await expect(dev.update(Service, more)).rejects.toMatchObject({ reason: 'Forbidden' });
-  // What somebody else was allowed stays, whoever writes the service.
+  // An address that an authorized user added stays when another user updates the Service.
   const whole = await cluster.client.update(Service, more);
   const scaled = await dev.update(Service, { ...whole, metadata: { ...whole.metadata, labels: { a: 'b' } } });
   expect(externalAddresses(scaled)).toEqual(['192.0.2.10', '192.0.2.11']);
@@ -58,7 +58,7 @@ test('who may write services takes none but those that a role allows, and is tol
   await dev.delete(Service, { namespace: 'team', name: 'web' });
 });
 
-test('services share an address, and no port of it', async () => {
+test('Services can share an external IP, but not a port on it', async () => {
   const { client } = cluster;
   await client.create(Service, withAddresses('first', ['192.0.2.20']));
   await client.create(Service, withAddresses('second', ['192.0.2.20'], 443));
@@ -75,7 +75,7 @@ test('services share an address, and no port of it', async () => {
     });
 });
 
-test('addresses that an earlier build kept without a question lead nowhere until somebody who may use them writes', async () => {
+test('external IPs that an older version stored unchecked are not routed until an authorized user writes the Service', async () => {
   const { client } = cluster;
   const kept = await client.create(Service, withAddresses('kept', ['192.0.2.30']));
   const status = {

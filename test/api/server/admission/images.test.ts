@@ -1,4 +1,4 @@
-/** What a new task may say of its images, and who its registry logins come from. */
+/** Admission of image names, and the default `imagePullSecrets` of a new task. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { TestServer } from '../test-server.ts';
 
@@ -16,9 +16,9 @@ afterAll(() => server.close());
 const specOf = (image: string, more: object = {}) => ({ containers: [{ name: 'main', image }], ...more });
 const metadata = { generateName: 'made-' };
 
-describe('a name that no image can have', () => {
+describe('an invalid image name', () => {
   it.each(['<your-image>', 'PROJECT_ID/app', '--privileged', 'a b', 'naïve…'])(
-    'is taken with a warning: %s',
+    'is accepted with a warning: %s',
     async (image) => {
       const task = await server.post(tasks, { metadata, spec: specOf(image) });
       const job = await server.post(jobs, { metadata, spec: { template: { spec: specOf(image) } } });
@@ -29,7 +29,7 @@ describe('a name that no image can have', () => {
     },
   );
 
-  it('is refused when it only has a space too many, as it is for pods of Kubernetes', async () => {
+  it('is rejected if it has trailing whitespace, as in Kubernetes', async () => {
     expect((await server.post(pods, { metadata, spec: specOf('busybox ') })).status).toBe(422);
   });
 });
@@ -38,7 +38,7 @@ describe('the pull secrets of a service account', () => {
   const secretsOf = async (more: object): Promise<unknown> =>
     (await server.post(tasks, { metadata, spec: specOf('busybox', more) })).body.spec.imagePullSecrets;
 
-  it('are those of its tasks that have none of their own', async () => {
+  it('are used by its tasks that specify none', async () => {
     const account = (name: string) => ({ metadata: { name }, imagePullSecrets: [{ name: `of-${name}` }] });
     await server.post(accounts, account('robot'));
     expect(await secretsOf({ serviceAccountName: 'robot' })).toEqual([{ name: 'of-robot' }]);

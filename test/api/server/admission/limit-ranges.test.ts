@@ -1,4 +1,4 @@
-/** What LimitRanges fill in and refuse. */
+/** The defaults that LimitRanges apply and the objects that they reject. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { TestServer } from '../test-server.ts';
 
@@ -18,7 +18,7 @@ const create = (resources: object = {}) =>
   });
 
 describe('a container', () => {
-  it('that asks for nothing gets what is usual, and its pod says so', async () => {
+  it('without resources gets the defaults, and an annotation on its Pod lists them', async () => {
     await limit({ type: 'Container', max: { cpu: '1' }, defaultRequest: { cpu: '100m', memory: '64Mi' } });
     const { body } = await create();
     expect(body.spec.containers[0].resources).toEqual({
@@ -52,7 +52,7 @@ describe('a container', () => {
   });
 });
 
-it('a pod is judged by all its containers, a claim by what it wants', async () => {
+it('a LimitRange also constrains whole Pods and the storage requests of claims', async () => {
   await limit(
     { type: 'Pod', max: { memory: '1Gi' } },
     { type: 'PersistentVolumeClaim', min: { storage: '2Gi' } },
@@ -67,7 +67,7 @@ it('a pod is judged by all its containers, a claim by what it wants', async () =
   );
 });
 
-it('a range that contradicts itself is refused', async () => {
+it('a LimitRange whose min exceeds its max is rejected', async () => {
   const { body } = await limit({ type: 'Container', min: { cpu: '2' }, max: { cpu: '1' } });
   expect(body.message).toContain(
     'spec.limits[0].min[cpu]: Invalid value: "2": min value 2 is greater than max value 1',

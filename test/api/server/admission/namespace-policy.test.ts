@@ -1,4 +1,6 @@
-/** Host networking and tasks without an image, forbidden per namespace, through every kind that makes tasks. */
+/**
+ * Namespace labels that forbid host networking and tasks without an image, for every kind that creates tasks.
+ */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { TestServer } from '../test-server.ts';
 import { bareTasks, controllers, editor, gantryKinds, kubernetesKinds, pathOf, Team } from './task-makers.ts';
@@ -46,7 +48,7 @@ describe.each([
     'initContainers[0].image: is required',
   ],
 ])('a namespace with the labels %j, for case %#,', (labels, spec, problem) => {
-  test('refuses tasks and the kinds of Gantry, and warns of the workloads of Kubernetes', async () => {
+  test('rejects violating tasks and Gantry kinds, and warns about Kubernetes workloads', async () => {
     const team = await teamWith(labels);
     for (const maker of [...bareTasks, ...gantryKinds]) {
       const { status, body } = await team.make(maker, spec);
@@ -75,7 +77,7 @@ test.each([
   [{ [enforce]: 'restricted', [hostNetwork]: 'allow' }, undefined],
   [{ [enforce]: 'restricted' }, false],
   [{ [hostNetwork]: 'forbid' }, false],
-])('with the labels %j a task that does not choose gets hostNetwork: %s', async (labels, expected) => {
+])('with the labels %j, hostNetwork defaults to %s', async (labels, expected) => {
   const team = await teamWith(labels);
   for (const maker of bareTasks)
     expect((await team.make(maker, strict)).body.spec.hostNetwork).toBe(expected);
@@ -96,7 +98,7 @@ test('units of a Reservation run nothing, and are allowed at every level', async
   expect((await team.make(task, unit, controllers)).status).toBe(201);
 });
 
-test('a new label leaves existing tasks and jobs alone, but lets no new program into them', async () => {
+test('a new label does not affect existing tasks and jobs, but blocks image changes and ephemeral containers', async () => {
   const team = await teamWith({});
   const running = await team.make(task, { schedulingGates: [{ name: 'example.com/hold' }] });
   const service = await team.make(job, onHost);

@@ -19,7 +19,7 @@ const addNode = async (name: string, status: 'True' | 'False') => {
   await server.mergePatch(`/api/v1/nodes/${name}/status`, { status: { conditions } });
 };
 
-it('a pod has a network of its own where every node can give one, unless it wants that of its node', async () => {
+it('a Pod defaults to its own network if every node supports task networks', async () => {
   expect((await create()).hostNetwork).toBeUndefined();
   await addNode('n1', 'True');
   expect((await create()).hostNetwork).toBe(false);
@@ -31,7 +31,7 @@ it('a pod has a network of its own where every node can give one, unless it want
   expect((await create()).hostNetwork).toBeUndefined();
 });
 
-it('a pod that names its node is placed there by the scheduler', async () => {
+it('the nodeName of a new Pod becomes a node selector for the scheduler', async () => {
   const { nodeName, nodeSelector } = await create({ nodeName: 'n1', nodeSelector: { disk: 'ssd' } });
   expect({ nodeName, nodeSelector }).toEqual({
     nodeName: undefined,

@@ -40,7 +40,7 @@ describe('the security level of a namespace', () => {
     ['default', { capabilities: { add: ['CHOWN'], drop: ['KILL'] } }],
     ['privileged', { privileged: true }],
     ['restricted', strict],
-  ])('%s lets %j in', async (namespace, securityContext) => {
+  ])('%s admits %j', async (namespace, securityContext) => {
     expect((await create(namespace, securityContext)).status).toBe(201);
   });
 
@@ -59,7 +59,7 @@ describe('the security level of a namespace', () => {
     expect(body.message).toContain(`spec.template.spec.containers[0].securityContext.${problem}`);
   });
 
-  it('refuses files of the node unless it is privileged', async () => {
+  it('rejects hostPath volumes unless it is privileged', async () => {
     const volumes = [{ name: 'host', hostPath: { path: '/srv' } }];
     expect((await create('default', {}, { volumes })).body.message).toContain(
       'spec.template.spec.volumes[0].hostPath',
@@ -67,13 +67,13 @@ describe('the security level of a namespace', () => {
     expect((await create('privileged', {}, { volumes })).status).toBe(201);
   });
 
-  it('may only warn', async () => {
+  it('only warns in warn mode', async () => {
     const { status, headers } = await create('warned', {});
     expect(status).toBe(201);
     expect(String(headers['warning'])).toContain('would violate security level restricted');
   });
 
-  it('may only be noted in the audit log', async () => {
+  it('only annotates the audit log in audit mode', async () => {
     const metadata = { name: 'noted', labels: { [label('audit')]: 'restricted' } };
     await server.post('/api/v1/namespaces', { metadata });
     const { status, headers } = await create('noted', {});
@@ -84,7 +84,7 @@ describe('the security level of a namespace', () => {
     expect(audited.at(-1)?.annotations).toBeUndefined();
   });
 
-  it('is one of three', async () => {
+  it('must be privileged, baseline or restricted', async () => {
     const metadata = { name: 'odd', labels: { [label('enforce')]: 'lenient' } };
     const { status, body } = await server.post('/api/v1/namespaces', { metadata });
     expect(status).toBe(422);

@@ -1,4 +1,4 @@
-/** Who may use which PriorityClass, through every kind that makes tasks. */
+/** Authorization to use a PriorityClass, for every kind that creates tasks. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { admin, TestServer } from '../test-server.ts';
 import {
@@ -90,7 +90,7 @@ test.each(makers)('$kind: a high class needs the verb use in that namespace', as
   expect((await trusted.make(maker, { priorityClassName: 'urgent' })).status).toBe(403);
 });
 
-test('controllers create the tasks of what an authorized user wrote', async () => {
+test('controllers may create tasks and jobs of a high class', async () => {
   for (const maker of [bareTasks[0]!, job])
     expect((await team.make(maker, { priorityClassName: 'monitoring' }, controllers)).status).toBe(201);
 });
@@ -117,7 +117,7 @@ test('an existing Reservation of a high class can change its count, not its size
   expect((await patch(url, { spec: { resources: { cpu: '8' } } })).status).toBe(403);
 });
 
-test.each(bareTasks)('a $kind gets the priority of its class, whatever number it says', async (maker) => {
+test.each(bareTasks)('a $kind gets the priority of its class, regardless of spec.priority', async (maker) => {
   const { url, body, headers } = await team.make(maker, { priority: 1_000_000_000 });
   expect(body.spec.priority).toBe(100_000);
   expect(String(headers['warning'])).toContain('spec.priority: 1000000000 is replaced by 100000');
@@ -137,7 +137,7 @@ test('a template cannot name a class that an administrator may create later', as
   expect((await team.make(job, { priorityClassName: 'critical' }, admin)).status).toBe(201);
 });
 
-test('the status of a job and a ControllerRevision bring no class in', async () => {
+test('a user cannot bypass the check through the status of a job or a ControllerRevision', async () => {
   const owner = await Team.create(server, { name: 'owner' });
   const rules = [{ verbs: ['*'], apiGroups: ['gantry.dev', 'apps'], resources: ['*'] }];
   await server.post('/apis/rbac.authorization.k8s.io/v1/clusterroles', {

@@ -1,4 +1,4 @@
-/** Who may put jobs into which queue. */
+/** Authorization to submit jobs to a queue. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import {
   CronJob,
@@ -39,7 +39,7 @@ const jobIn = (name: string, queue?: string) => ({
   spec: { template, ...(queue === undefined ? {} : { queue }) },
 });
 
-test('a job that names no queue is in that of its namespace, and stays there', async () => {
+test('a job defaults to the queue of its namespace, and changes queues only while suspended', async () => {
   expect((await dev.create(Job, jobIn('a'))).spec.queue).toBe('own');
   const job = await dev.create(Job, jobIn('b', 'own'));
   const { queue: _queue, ...spec } = job.spec;
@@ -57,7 +57,7 @@ test('a job that names no queue is in that of its namespace, and stays there', a
   );
 });
 
-test('a job that goes to another queue has nothing there yet', async () => {
+test('moving a job to another queue clears its admission', async () => {
   const { metadata } = await dev.create(Job, jobIn('mover', 'own'));
   const admission = { tasks: 50, held: 50, requests: { pods: '1' } };
   const patch = { type: 'merge' as const, body: { status: { phase: 'Suspended', admission } } };
@@ -70,7 +70,7 @@ test('a job that goes to another queue has nothing there yet', async () => {
 
 const controllers = { name: 'system:gantry-controllers', groups: ['system:authenticated'] };
 
-test('only the controllers say which queue counts a task', async () => {
+test('only the controllers may set or remove the queue label of a task', async () => {
   const labels = { 'gantry.dev/queue': 'other' };
   const draft = { metadata: { namespace: 'team', name: 'stray', labels }, spec: template.spec };
   const refusal = {
@@ -85,7 +85,7 @@ test('only the controllers say which queue counts a task', async () => {
   expect((await dev.patch(Task, metadata, other)).metadata.labels).toEqual({ ...labels, mine: 'yes' });
 });
 
-test('tasks of frameworks are counted by who may say what queues have', async () => {
+test("only a user who may manage queues can set the queue label of a framework's task", async () => {
   const framework = await cluster.client.create(Framework, { metadata: { namespace: 'team', name: 'fw' } });
   const draft = (name: string) => {
     const [labels, ownerReferences] = [{ 'gantry.dev/queue': 'own' }, [ownerReference(framework)]];
@@ -97,7 +97,7 @@ test('tasks of frameworks are counted by who may say what queues have', async ()
   await expect(cluster.client.patch(Task, metadata, removal)).rejects.toMatchObject({ reason: 'Invalid' });
 });
 
-test('a task does not grow beyond what its queue counts for it', async () => {
+test('a task cannot be resized beyond what its queue has admitted', async () => {
   const asking = (cpu: string) => ({
     containers: [{ name: 'main', command: ['true'], resources: { requests: { cpu } } }],
   });
@@ -122,7 +122,7 @@ test('a task does not grow beyond what its queue counts for it', async () => {
   });
 });
 
-test('another queue takes the verb use on it, also by a cron job', async () => {
+test('a Job or CronJob needs the verb use to submit to another queue', async () => {
   const schedule = { schedule: '@daily', jobTemplate: { spec: jobIn('', 'other').spec } };
   const attempts = [
     () => dev.create(Job, jobIn('c', 'other')),
@@ -172,7 +172,7 @@ test('a Pod waits for the queue of its namespace, and only the controllers relea
   expect(await dev.create(Task, copy)).toMatchObject(queued);
 });
 
-test('a task that claims to be of a job or a framework waits for the queue as well, and does not grow', async () => {
+test('a task that only claims to belong to a job or framework also waits for the queue and cannot grow', async () => {
   const framework = await cluster.client.create(Framework, {
     metadata: { namespace: 'team', name: 'claimed' },
   });

@@ -90,7 +90,7 @@ it.each(cases)('%s: naming a Secret requires get on it', async (name, kind, spec
   await author.create(resource, { metadata, spec: specOf('readable') } as never);
 });
 
-it('a reference that somebody else added can stay, but its Secret cannot be sent elsewhere', async () => {
+it('a reference that another user added can stay, but its Secret cannot be sent elsewhere', async () => {
   const key = { namespace: 'default', name: 'shared' };
   await plane.client.create(Probe, {
     metadata: key,

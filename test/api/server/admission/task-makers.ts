@@ -1,4 +1,4 @@
-/** Every kind from which tasks are made, with the same task spec, and a namespace with users who write them. */
+/** Builders for every kind that creates tasks, and a test namespace with a user who may write those kinds. */
 import type { User } from '../../../../api/server/user.ts';
 import type { Answer, TestServer } from '../test-server.ts';
 
@@ -7,9 +7,9 @@ export const controllers: User = { name: 'system:gantry-controllers', groups: ['
 
 export interface TaskMaker {
   kind: string;
-  /** Of its collection, after `/namespaces/NAME` is put in place of `*`. */
+  /** The collection path, in which `*` stands for `/namespaces/NAME`. */
   path: string;
-  /** Where the task spec is. */
+  /** The field path of the task spec in the object. */
   field: string;
   spec: (taskSpec: object) => object;
 }
@@ -91,7 +91,7 @@ export class Team {
     });
   }
 
-  /** `url`: of the new object. */
+  /** Creates an object of the kind with `taskSpec`. Returns the response and the URL of the new object. */
   async make(
     maker: Pick<TaskMaker, 'path' | 'spec'>,
     taskSpec: object,

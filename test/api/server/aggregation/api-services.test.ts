@@ -1,4 +1,4 @@
-/** API servers behind this one: a real one behind a service, and those that are not there. */
+/** API aggregation, with a real extension server behind a Service and with unavailable ones. */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -85,7 +85,7 @@ const conditionOf = (name: string) =>
   );
 
 describe('an APIService', () => {
-  it('leads to the server behind its service, which is told who asks', async () => {
+  it("routes requests to the server behind its Service, with the user's identity in headers", async () => {
     const service = { namespace: 'default', name: 'front', port: 80 };
     expect((await register(group, { service, caBundle })).status).toBe(201);
     expect(await conditionOf(`v1.${group}`)).toMatchObject({
@@ -111,12 +111,12 @@ describe('an APIService', () => {
     expect(Object.keys(body.headers)).not.toEqual(expect.arrayContaining(['x-remote-extra-x']));
   });
 
-  it('needs the same rights as any other group', async () => {
+  it('requires the same permissions as any other API group', async () => {
     const user = { name: 'bob', groups: ['system:authenticated'] };
     expect((await server.get(`/apis/${group}/v1/things`, { user })).status).toBe(403);
   });
 
-  it('is part of discovery in all its forms', async () => {
+  it('appears in every discovery format', async () => {
     const { body } = await eventually('the group is told', async () => {
       const answer = await server.get('/apis', discovery);
       return (
@@ -158,23 +158,26 @@ describe('an APIService', () => {
       'FailedDiscoveryCheck',
       'failing or missing response from ',
     ],
-  ])('says why its server is not there, and hurts no other (%j)', async (service, reason, message) => {
-    await server.post('/api/v1/namespaces/default/services', {
-      metadata: { name: 'empty' },
-      spec: { ports: [{ port: 443 }] },
-    });
-    const name = `${reason.toLowerCase()}.example.com`;
-    await register(name, { service });
-    expect(await conditionOf(`v1.${name}`)).toMatchObject({
-      status: 'False',
-      reason,
-      message: expect.stringContaining(message),
-    });
-    expect((await server.get(`/apis/${name}/v1/things`)).status).toBeGreaterThanOrEqual(404);
-    expect((await server.get('/apis')).status).toBe(200);
-  });
+  ])(
+    'reports why its server is unavailable, without affecting other groups (%j)',
+    async (service, reason, message) => {
+      await server.post('/api/v1/namespaces/default/services', {
+        metadata: { name: 'empty' },
+        spec: { ports: [{ port: 443 }] },
+      });
+      const name = `${reason.toLowerCase()}.example.com`;
+      await register(name, { service });
+      expect(await conditionOf(`v1.${name}`)).toMatchObject({
+        status: 'False',
+        reason,
+        message: expect.stringContaining(message),
+      });
+      expect((await server.get(`/apis/${name}/v1/things`)).status).toBeGreaterThanOrEqual(404);
+      expect((await server.get('/apis')).status).toBe(200);
+    },
+  );
 
-  it('is there for each version of this server, which nobody can take away from it', async () => {
+  it('exists for each built-in group version, and cannot redirect it', async () => {
     await eventually(
       'all are there',
       async () => (await server.get(`${apiServices}/v1.apps`)).status === 200,
@@ -186,7 +189,7 @@ describe('an APIService', () => {
   });
 });
 
-it('a group of custom kinds has one as long as it has kinds', async () => {
+it('a group of custom kinds has an APIService as long as it has kinds', async () => {
   const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
   const versions = [
     { name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: { type: 'object' } } },
@@ -204,7 +207,7 @@ it('a group of custom kinds has one as long as it has kinds', async () => {
   await eventually('it is gone', async () => (await server.get(own)).status === 404);
 });
 
-it('aggregated servers find whom to believe', async () => {
+it('a ConfigMap publishes the CAs and headers that aggregated servers should trust', async () => {
   const { body } = await server.get(
     '/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication',
   );

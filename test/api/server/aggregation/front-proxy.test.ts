@@ -1,4 +1,6 @@
-/** What aggregated API servers are told to trust follows the cluster CA and the front proxy's. */
+/**
+ * The trust configuration published for aggregated API servers tracks the cluster CA and the front proxy CA.
+ */
 import { expect, it, onTestFinished } from 'vitest';
 import { createCertificateAuthority } from '../../../../api/server/access/pki.ts';
 import { VirtualClock } from '../../../../lib/clock.ts';

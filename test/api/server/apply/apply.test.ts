@@ -1,4 +1,7 @@
-/** Server-side apply through the whole server: the rules one by one, and the examples of Kubernetes' documentation on our kinds. */
+/**
+ * Server-side apply through the whole API server: each rule, and the examples of the Kubernetes
+ * documentation.
+ */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { ManagedFieldsEntry } from '../../../../api/meta/object-meta.ts';
 import type { Clock } from '../../../../lib/clock.ts';
@@ -17,7 +20,7 @@ import {
 const applyType = { 'content-type': 'application/apply-patch+yaml' };
 
 let server: TestServer;
-/** Moved by tests that look at times. */
+/** The offset of the server's clock, which tests of timestamps advance. */
 let aheadMs = 0;
 const clock: Clock = Object.assign(Object.create(systemClock) as Clock, {
   now: () => systemClock.now() + aheadMs,
@@ -64,8 +67,8 @@ const entryOf = (answer: Answer, manager: string) =>
 const managersOf = (answer: Answer) =>
   entries(answer).map(({ manager, operation }) => `${manager} ${operation}`);
 
-describe('applying', () => {
-  test('a key without a value is empty text, and the manager owns it', async () => {
+describe('server-side apply', () => {
+  test('treats a null ConfigMap value as an empty string that the manager owns', async () => {
     const at = `${configMaps}/${name}`;
     const body = {
       apiVersion: 'v1',
@@ -79,7 +82,7 @@ describe('applying', () => {
     expect(entryOf(applied, 'ann')?.fieldsV1).toEqual({ 'f:data': { 'f:FLAG': {} } });
   });
 
-  test('a selector that somebody else chose conflicts as a whole: labels of both would select nothing', async () => {
+  test('treats a selector as atomic, because merged labels would select nothing', async () => {
     const services = '/api/v1/namespaces/default/services';
     const service = (app: object) => ({
       apiVersion: 'v1',
@@ -95,7 +98,7 @@ describe('applying', () => {
     expect(forced.body.spec.selector).toEqual({ tier: 'new' });
   });
 
-  test('creates what does not exist, and owns what was applied and nothing else', async () => {
+  test('creates a missing object, and the manager owns only the applied fields', async () => {
     const created = await apply('ann', web());
     expect(created.status).toBe(201);
     expect(created.body.spec.template.spec.terminationGracePeriodSeconds).toBe(30);
@@ -119,7 +122,7 @@ describe('applying', () => {
     ]);
   });
 
-  test('twice changes nothing, not even versions and times', async () => {
+  test('changes nothing when repeated, not even versions and timestamps', async () => {
     const first = await apply('ann', web());
     aheadMs += 5000;
     const second = await apply('ann', web());
@@ -127,7 +130,7 @@ describe('applying', () => {
     expect(second.body).toEqual(first.body);
   });
 
-  test('values in another spelling changes nothing', async () => {
+  test('treats equal quantities in different units as unchanged', async () => {
     const limited = (memory: unknown) =>
       job({ type: 'Service', ...template({ ...main, resources: { limits: { memory } } }) });
     const first = await apply('ann', limited('1024Ki'));
@@ -135,7 +138,7 @@ describe('applying', () => {
     expect((await apply('bob', limited('1024Ki'))).status).toBe(200);
   });
 
-  test('needs a manager with a name', async () => {
+  test('requires a valid fieldManager', async () => {
     const { status, body } = await server.raw('PATCH', url, web(), { headers: applyType });
     expect([status, body.message]).toEqual([
       422,
@@ -145,7 +148,7 @@ describe('applying', () => {
     expect((await apply('a%0Ab', web())).status).toBe(422);
   });
 
-  test('takes YAML', async () => {
+  test('accepts YAML', async () => {
     const yaml = `# a comment\napiVersion: gantry.dev/v1\nkind: Job\nmetadata:\n  name: ${name}\nspec:\n  type: Service\n  template:\n    spec: &spec\n      containers:\n      - {name: main, image: busybox}\n`;
     const { status, body } = await apply('ann', Buffer.from(yaml));
     expect([status, body.spec.template.spec.containers[0].image]).toEqual([201, 'busybox']);
@@ -200,12 +203,12 @@ describe('applying', () => {
       409,
       /no existing object was found/,
     ],
-  ])('%s is refused', async (_what, body, status, message) => {
+  ])('rejects %s', async (_what, body, status, message) => {
     const answer = await apply('ann', body());
     expect([answer.status, answer.body.message]).toEqual([status, expect.stringMatching(message)]);
   });
 
-  test('unknown fields is refused, or warned of, as on any other write', async () => {
+  test('rejects or warns about unknown fields, like any other write', async () => {
     const strange = web({ replica: 3 });
     expect((await apply('ann', strange, { query: '&fieldValidation=Strict' })).body.message).toContain(
       'strict decoding error: unknown field "spec.replica" (did you mean "replicas"?)',
@@ -218,7 +221,7 @@ describe('applying', () => {
     expect(JSON.stringify(entries(warned))).not.toContain('"f:replica"');
   });
 
-  test('dry shows what would be', async () => {
+  test('returns the result of a dry run without storing it', async () => {
     const dry = await apply('ann', web(), { query: '&dryRun=All' });
     expect([dry.status, managersOf(dry)]).toEqual([201, ['ann Apply']]);
     expect((await server.get(url)).status).toBe(404);
@@ -229,7 +232,7 @@ describe('applying', () => {
     expect((await server.get(url)).body).toEqual(body);
   });
 
-  test('needs the right to create where nothing exists', async () => {
+  test('requires permission to create if the object does not exist', async () => {
     const lease = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/other';
     const body = {
       apiVersion: 'coordination.k8s.io/v1',
@@ -240,7 +243,7 @@ describe('applying', () => {
     expect((await apply('kubelet', body, { at: lease, user: nodeUser('n1') })).status).toBe(403);
   });
 
-  test('holds the version and uid of the object it means', async () => {
+  test('treats resourceVersion and uid as preconditions', async () => {
     const { body } = await apply('ann', web());
     const stale = job({ replicas: 3 }, { resourceVersion: '1' });
     expect((await apply('ann', stale, force)).body.message).toContain('the object has been modified');
@@ -249,7 +252,7 @@ describe('applying', () => {
     expect((await apply('bob', job({ suspend: true }, { uid: body.metadata.uid }))).status).toBe(200);
   });
 
-  test('by many at once loses nothing', async () => {
+  test('loses no changes of concurrent managers', async () => {
     await apply('ann', web());
     const managers = Array.from({ length: 12 }, (_, at) => `m${at}`);
     const answers = await Promise.all(
@@ -263,7 +266,7 @@ describe('applying', () => {
 });
 
 describe('a field of another manager', () => {
-  test('conflicts, in the words of Kubernetes', async () => {
+  test('conflicts, with the same message as in Kubernetes', async () => {
     await apply('ann', web());
     await server.mergePatch(`${url}?fieldManager=kubectl-edit`, { spec: { replicas: 3 } });
     const { status, body } = await apply('ann', web());
@@ -284,7 +287,7 @@ describe('a field of another manager', () => {
     });
   });
 
-  test('conflicts with every field and every owner named', async () => {
+  test('conflicts, and the error lists every field and owner', async () => {
     await apply('ann', web());
     await apply('bob', job({ suspend: false }, { labels: { team: 'a' } }));
     const { body } = await apply(
@@ -297,7 +300,7 @@ describe('a field of another manager', () => {
     expect(body.details.causes).toHaveLength(3);
   });
 
-  test('changes hands by force', async () => {
+  test('changes owner when the apply is forced', async () => {
     await apply('ann', web());
     const taken = await apply('bob', job({ replicas: 7 }), force);
     expect(taken.body.spec.replicas).toBe(7);
@@ -317,7 +320,7 @@ describe('a field of another manager', () => {
     );
   });
 
-  test('may be forced by applies alone', async () => {
+  test('can be forced only by an apply patch', async () => {
     await apply('ann', web());
     const { status, body } = await server.mergePatch(`${url}?force=true`, { spec: { replicas: 3 } });
     expect([status, body.message]).toEqual([
@@ -327,15 +330,15 @@ describe('a field of another manager', () => {
   });
 });
 
-describe('a field applied no longer', () => {
-  test('goes when nobody else owns it, and takes its default', async () => {
+describe('a field that is no longer applied', () => {
+  test('is removed or reset to its default if no other manager owns it', async () => {
     await apply('ann', web({ suspend: true, update: { maxSurge: 3 } }));
     const { body } = await apply('ann', web());
     expect(body.spec).not.toHaveProperty('suspend');
     expect(body.spec.update).toEqual({ maxUnavailable: 1, maxSurge: 0, minReadySeconds: 0 });
   });
 
-  test('stays while another owns it, and goes with the last', async () => {
+  test('stays until its last owner drops it', async () => {
     await apply('ann', job({ type: 'Service', ...template(main) }, { labels: { a: '1', b: '2' } }));
     await apply('bob', job({}, { labels: { b: '2' } }));
     const one = await apply('ann', job({ type: 'Service', ...template(main) }));
@@ -345,7 +348,7 @@ describe('a field applied no longer', () => {
     expect(managersOf(none)).toEqual(['ann Apply']);
   });
 
-  test('in a list of type map goes item by item', async () => {
+  test('is removed item by item from a list of type map', async () => {
     const sidecar = { name: 'log', image: 'busybox' };
     await apply('ann', web(template(main, sidecar)));
     await apply('bob', job(template({ name: 'proxy', image: 'busybox' })));
@@ -356,7 +359,7 @@ describe('a field applied no longer', () => {
     ]);
   });
 
-  test('in an item that stays goes alone', async () => {
+  test('is removed without the list item that contains it', async () => {
     await apply(
       'ann',
       web(
@@ -378,7 +381,7 @@ describe('a field applied no longer', () => {
     });
   });
 
-  test('is not the business of the one who set it by an update', async () => {
+  test('stays if another manager set it with an update', async () => {
     await apply('ann', web());
     await server.mergePatch(`${url}?fieldManager=edit`, { metadata: { labels: { team: 'a' } } });
     const { body } = await apply('ann', web());
@@ -387,7 +390,7 @@ describe('a field applied no longer', () => {
 });
 
 describe('ordinary writes', () => {
-  test('make whoever creates an object the owner of all of it', async () => {
+  test('make the creator of an object the owner of all its fields', async () => {
     const draft = { ...configMapDraft(name, { a: '1' }), metadata: { name, labels: { x: 'y' } } };
     const created = await server.post(`${configMaps}?fieldManager=kubectl-create`, draft);
     expect(entries(created)).toMatchObject([
@@ -400,7 +403,7 @@ describe('ordinary writes', () => {
     ]);
   });
 
-  test('are by the user agent where they name no manager', async () => {
+  test('default the manager to the user agent', async () => {
     const headers = { 'user-agent': 'kubectl/v1.33.0 (linux/amd64) kubernetes/abc' };
     const created = await server.post(configMaps, configMapDraft(name, { a: '1' }), { headers });
     expect(managersOf(created)).toEqual(['kubectl Update']);
@@ -453,7 +456,7 @@ describe('ordinary writes', () => {
     );
   });
 
-  test('by components are not recorded, but take fields from those who had them', async () => {
+  test('by system components are not recorded, but remove the changed fields from their owners', async () => {
     const controllers = {
       name: 'system:gantry-controllers',
       groups: ['system:masters', 'system:authenticated'],
@@ -476,7 +479,7 @@ describe('ordinary writes', () => {
     expect(entries(await server.mergePatch(`${configMaps}/${name}`, { data: { a: '2' } }))).toEqual([]);
   });
 
-  test('that create an object with one empty entry leave it to whoever applies it first', async () => {
+  test('that create an object with one empty entry leave it untracked until the first apply', async () => {
     const draft = { ...configMapDraft(name, { a: '1' }), metadata: { name, managedFields: [{}] } };
     expect(entries(await server.post(configMaps, draft))).toEqual([]);
     const config = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name }, data: { b: '2' } };
@@ -513,7 +516,7 @@ describe('ordinary writes', () => {
     expect(managersOf(await patch(entry))).toEqual(['two Apply']);
   });
 
-  test('of ever new managers end in one ancient one', async () => {
+  test('by too many managers merge the oldest entries into ancient-changes', async () => {
     await server.post(`${configMaps}?fieldManager=m0`, configMapDraft(name, { k0: '' }));
     for (let at = 1; at < 14; at++) {
       aheadMs += 1000;
@@ -527,7 +530,7 @@ describe('ordinary writes', () => {
   });
 });
 
-describe('an object nobody tracked', () => {
+describe('an object without managedFields', () => {
   test('belongs to before-first-apply when it is first applied to', async () => {
     const controllers = {
       name: 'system:gantry-controllers',
@@ -562,7 +565,7 @@ describe('subresources', () => {
     expect(less.body.status).not.toHaveProperty('replicas');
   });
 
-  test('conditions of several controllers are merged by type', async () => {
+  test('conditions from several controllers are merged by type', async () => {
     await apply('ann', web());
     const condition = (type: string, status = 'True') => ({
       ...job(),
@@ -580,7 +583,7 @@ describe('subresources', () => {
     );
   });
 
-  test('the scale is one field of the object', async () => {
+  test('applying the scale sets and owns spec.replicas of the object', async () => {
     await apply('ann', web());
     const scale = (replicas: unknown) => ({
       apiVersion: 'autoscaling/v1',
@@ -602,7 +605,7 @@ describe('subresources', () => {
     expect((await apply('autoscaler', scale(undefined), { at })).status).toBe(422);
   });
 
-  test('do not come into being by being applied', async () => {
+  test('applying a subresource does not create the object', async () => {
     expect((await apply('ann', { ...job(), status: {} }, { at: `${url}/status` })).status).toBe(404);
   });
 });
@@ -666,9 +669,9 @@ describe('custom kinds', () => {
   });
 });
 
-/** kubernetes.io/docs/reference/using-api/server-side-apply, on our kinds. */
-describe('the documentation of Kubernetes', () => {
-  test('a conflict: a map applied by one and changed by another', async () => {
+/** The examples of kubernetes.io/docs/reference/using-api/server-side-apply, with Gantry's kinds. */
+describe('examples from the Kubernetes documentation', () => {
+  test('a conflict: one manager applies a ConfigMap and another changes it', async () => {
     const at = `${configMaps}/${name}`;
     const map = (data: Record<string, string>) => ({
       ...configMapDraft(name, data),
@@ -682,7 +685,7 @@ describe('the documentation of Kubernetes', () => {
     expect(entryOf(adopted, 'kubectl')?.fieldsV1).toHaveProperty('f:data.f:key');
   });
 
-  test('transferring ownership: replicas go from a user to an autoscaler without a gap', async () => {
+  test('transferring ownership: replicas pass from a user to an autoscaler without being reset', async () => {
     await apply('user', web());
     await apply('handover', job({ replicas: 2 }));
     await server.mergePatch(`${url}/scale?fieldManager=autoscaler`, { spec: { replicas: 6 } });
@@ -701,7 +704,7 @@ describe('the documentation of Kubernetes', () => {
     expect((await apply('second', web({ replicas: 4 }))).body.spec.replicas).toBe(4);
   });
 
-  test('lists of type map: each manager its own container, port and variable', async () => {
+  test('lists of type map: each manager owns its own container, port and variable', async () => {
     await apply('app', web(template({ ...main, env: [{ name: 'A', value: '1' }] })));
     const added = await apply(
       'mesh',
@@ -728,7 +731,7 @@ describe('the documentation of Kubernetes', () => {
     );
   });
 
-  test('from client-side apply: what kubectl applied last is its own', async () => {
+  test('migrating from client-side apply: kubectl owns the fields that it last applied', async () => {
     const annotation = 'kubectl.kubernetes.io/last-applied-configuration';
     const draft = job(web().spec, { annotations: { [annotation]: JSON.stringify(web()) } });
     await server.post(`${jobs}?fieldManager=kubectl-client-side-apply`, draft);

@@ -11,7 +11,7 @@ import { schema } from './schema.ts';
 
 type Configuration = Record<string, unknown>;
 
-/** As the server does it, without defaults: apply, then write the owners down. */
+/** Applies the configuration and records the field owners as the server does, but without defaulting. */
 function apply(
   live: AnyObject,
   manager: string,
@@ -79,7 +79,7 @@ const steps = fc.array(fc.tuple(fc.constantFrom('ann', 'bob', 'eve'), configurat
 const afterSteps = (list: readonly (readonly [string, Configuration])[]): AnyObject =>
   list.reduce((live, [manager, configuration], at) => apply(live, manager, configuration, { at }), empty);
 
-/** Lists that are merged by key have no order of their own between managers. */
+/** Sorts all lists recursively, because items from different managers have no defined order. */
 function sorted(value: unknown): unknown {
   if (Array.isArray(value))
     return value.map(sorted).sort((left, right) => (JSON.stringify(left) < JSON.stringify(right) ? -1 : 1));
@@ -87,7 +87,7 @@ function sorted(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, member]) => [name, sorted(member)]));
 }
 
-describe('whoever applies whatever', () => {
+describe('for any sequence of applies', () => {
   const holds = (name: string, property: (live: AnyObject, configuration: Configuration) => void): void => {
     test(name, () => {
       fc.assert(
@@ -124,7 +124,7 @@ describe('whoever applies whatever', () => {
     for (const { fields } of others) {
       const inside = fieldsWithin(schema, fields, wholeView(without));
       expect(pathsOf(difference(fields, inside))).toEqual([]);
-      // A container somebody owns may lose members; values may not change.
+      // A map or list that another manager owns may lose members, but owned scalar values must not change.
       expect(
         pathsOf(intersection(fields, gone)).filter((path) => /\.(replicas|image|surge|wait)$/.test(path)),
       ).toEqual([]);

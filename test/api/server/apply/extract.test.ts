@@ -1,4 +1,4 @@
-/** Which fields a new object has: one pass finds what the comparison with nothing finds. */
+/** `fieldsOfNew` finds the same fields in one pass as a comparison with an empty object. */
 import { expect, test } from 'vitest';
 import { changedFields, fieldsOfNew } from '../../../../api/server/apply/extract.ts';
 import { inOrder } from '../../../../api/server/apply/field-set.ts';
@@ -25,7 +25,7 @@ test.each([
       data: { unknown: null },
     },
   ],
-])('the fields of new object %# are those that changed from nothing, in order', (object) => {
+])('the fields of new object %# equal its difference from an empty object, in order', (object) => {
   const changed = inOrder(changedFields(schema, { metadata: {} }, object));
   expect(JSON.stringify(fieldsOfNew(schema, object))).toBe(JSON.stringify(changed));
 });

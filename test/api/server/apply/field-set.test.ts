@@ -13,7 +13,7 @@ import {
   union,
 } from '../../../../api/server/apply/field-set.ts';
 
-/** A container and one field inside it, both in the set. */
+/** A field set that contains both a map and one of its keys. */
 const labels: FieldSet = { 'f:metadata': { 'f:labels': { '.': {}, 'f:a': {} } } };
 
 describe('a field set', () => {
@@ -37,7 +37,7 @@ describe('a field set', () => {
     ]);
   });
 
-  test('keeps a container and what is inside it apart', () => {
+  test('distinguishes a map from the fields inside it', () => {
     expect(difference(labels, { 'f:metadata': { 'f:labels': { 'f:a': {} } } })).toEqual({
       'f:metadata': { 'f:labels': {} },
     });
@@ -47,7 +47,7 @@ describe('a field set', () => {
     expect(difference(labels, labels)).toEqual({});
   });
 
-  test('has one text for one set', () => {
+  test('has one canonical serialization', () => {
     const text = (set: FieldSet) => JSON.stringify(inOrder(set));
     expect(text({ 'f:b': {}, 'f:a': { 'f:y': {}, '.': {}, 'f:x': {} } })).toBe(
       '{"f:a":{".":{},"f:x":{},"f:y":{}},"f:b":{}}',
@@ -72,7 +72,7 @@ describe('a field set', () => {
 
 const element = fc.constantFrom('f:a', 'f:b', 'f:c', 'k:{"name":"x"}', 'v:1');
 
-/** Any node below the root, as Gantry builds them. */
+/** Generates arbitrary non-root nodes of a field set, in the form that Gantry builds. */
 const nodes = (depth: number): fc.Arbitrary<FieldSet> =>
   fc
     .tuple(
@@ -82,21 +82,21 @@ const nodes = (depth: number): fc.Arbitrary<FieldSet> =>
     .map(([own, inside]) => fieldNode(own || Object.keys(inside).length === 0, inside) ?? noFields);
 const sets = fc.dictionary(element, nodes(2), { maxKeys: 4 });
 
-describe('sets obey the laws of sets', () => {
+describe('field set operations', () => {
   const law = (name: string, holds: (a: FieldSet, b: FieldSet, c: FieldSet) => void): void => {
     test(name, () => fc.assert(fc.property(sets, sets, sets, holds), { numRuns: 300 }));
   };
-  law('union does not care for order', (a, b, c) => {
+  law('union is associative and commutative', (a, b, c) => {
     expect(inOrder(union(a, union(b, c)))).toEqual(inOrder(union(union(c, b), a)));
   });
-  law('what is in both is in each', (a, b) => {
+  law('an intersection is a subset of both operands', (a, b) => {
     expect(difference(intersection(a, b), a)).toEqual({});
     expect(difference(intersection(a, b), b)).toEqual({});
   });
-  law('what is left and what is taken make the whole', (a, b) => {
+  law('difference and intersection add up to the original set', (a, b) => {
     expect(sameFields(union(difference(a, b), intersection(a, b)), a)).toBe(true);
   });
-  law('nothing of what was taken is left', (a, b) => {
+  law('a difference contains none of the subtracted fields', (a, b) => {
     expect(intersection(difference(a, b), b)).toEqual({});
   });
   law('every result is a set', (a, b) => {

@@ -1,4 +1,4 @@
-/** Server-side apply by the oldest and the newest kubectl of this machine. */
+/** Server-side apply with the oldest and the newest supported kubectl that are installed. */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { KubectlServer, promisedKubectls, supportedKubectl } from '../../../kit/kubectl.ts';
@@ -40,7 +40,7 @@ describe.each(ends)('%s', needs(supportedKubectl()), (binary) => {
       .split(' ')
       .sort();
 
-  test('applies on the server, again and again', async () => {
+  test('applies on the server idempotently', async () => {
     const name = `ssa${suffix}`;
     const file = await server.manifest(name, job(name));
     const apply = () => kubectl('apply', '--server-side', '-f', file);
@@ -71,7 +71,7 @@ describe.each(ends)('%s', needs(supportedKubectl()), (binary) => {
     );
   });
 
-  test('moves from client-side apply to the server, and what it drops then goes', async () => {
+  test('migrates from client-side to server-side apply, and then removes dropped fields', async () => {
     const name = `moved${suffix}`;
     const file = await server.manifest(name, job(name, { suspend: true }));
     await kubectl('apply', '-f', file);
@@ -100,7 +100,7 @@ describe.each(ends)('%s', needs(supportedKubectl()), (binary) => {
     expect(await field(name, '.spec.replicas')).toBe('2');
   });
 
-  test('shows managed fields when asked to, and not else', async () => {
+  test('shows managed fields only with --show-managed-fields', async () => {
     const name = `shown${suffix}`;
     await kubectl('create', '-f', await server.manifest(name, job(name)));
     expect(await kubectl('get', 'gj', name, '-o', 'yaml')).not.toContain('managedFields');

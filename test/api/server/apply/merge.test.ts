@@ -75,7 +75,7 @@ describe('merging a configuration into a live object', () => {
     expect(merge(schema, merged, { spec: applied })).toEqual(merged);
   });
 
-  test('counts an absent key as its default', () => {
+  test('uses the default value of an omitted list key', () => {
     const ports = (...list: object[]) => ({ spec: { containers: [{ name: 'a', ports: list }] } });
     const live = ports({ port: 80, protocol: 'TCP', name: 'web' }, { port: 80, protocol: 'UDP' });
     expect(merge(schema, live, ports({ port: 80, name: 'http' }))).toEqual(
@@ -83,7 +83,7 @@ describe('merging a configuration into a live object', () => {
     );
   });
 
-  test('unites sets', () => {
+  test('merges sets by union', () => {
     const of = (...finalizers: string[]) => ({ metadata: { finalizers } });
     expect(merge(schema, of('a', 'b'), of('b', 'c'))).toEqual(of('a', 'b', 'c'));
   });
@@ -139,7 +139,7 @@ describe('the fields a change touches', () => {
     expect(pathsOf(changedFields(schema, { spec: old }, { spec: next }))).toEqual(paths);
   });
 
-  test('are found within what is left of an object', () => {
+  test('are restricted to the fields that the object still has', () => {
     const set = fieldsOf(schema, {
       spec: { replicas: 1, containers: [{ name: 'a', image: 'b' }, { name: 'c' }] },
     });
@@ -155,7 +155,7 @@ describe('the fields a change touches', () => {
   });
 });
 
-describe('removing what a manager applies no longer', () => {
+describe('removing fields that a manager no longer applies', () => {
   const remove = (live: object, before: object, owned: object): unknown =>
     withoutFields(
       schema,
@@ -206,7 +206,7 @@ describe('removing what a manager applies no longer', () => {
     expect(remove(live, before, owned)).toEqual({ spec: result });
   });
 
-  test('takes members of sets and maps one by one', () => {
+  test('removes members of sets and maps individually', () => {
     const metadata = { labels: { a: '1', b: '2' }, finalizers: ['x', 'y'] };
     const before = fieldsOf(schema, { metadata: { labels: { a: '1' }, finalizers: ['x'] } });
     expect(withoutFields(schema, { metadata }, { before, owned: {} })).toEqual({

@@ -1,4 +1,4 @@
-/** A small schema with every way of dividing a value into fields, for tests of the pure parts. */
+/** A small schema with every list type and map type, for unit tests of the merge functions. */
 import type { JsonSchema } from '../../../../api/server/schema/json-schema.ts';
 
 const text: JsonSchema = { type: 'string' };

@@ -1,24 +1,24 @@
-/** A real HTTPS server on loopback that answers reviews as the path says, and remembers what it was asked. */
+/** A real HTTPS webhook server on loopback that picks its response by URL path and records the requests. */
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { type TestAuthority, testAuthority } from '../../../../kit/test-authority.ts';
 
-// Looked into as a client without types would.
+// Untyped JSON, so that tests can read any field.
 type Json = ReturnType<typeof JSON.parse>;
 type Answer = (review: Json, response: ServerResponse, request: IncomingMessage) => void;
 
 export interface HookServer {
   url: string;
-  /** For `caBundle`. */
+  /** The base64-encoded CA certificate, for the `caBundle` of a webhook configuration. */
   caBundle: string;
-  /** Requests of reviews, in order. */
+  /** The `request` of each AdmissionReview received, in order. */
   seen: Json[];
   close(): Promise<void>;
 }
 
-/** `answers` by path. */
+/** Starts the server. `answers` maps URL paths, without the leading slash, to their handlers. */
 export async function startHookServer(
   answers: Readonly<Record<string, Answer>>,
   authority?: TestAuthority,
@@ -46,7 +46,10 @@ export async function startHookServer(
   };
 }
 
-/** Answers with this response, and whatever else is to be in the review. */
+/**
+ * Returns a handler that replies with `response`. `more` adds or overrides top-level fields of the
+ * AdmissionReview.
+ */
 export const says =
   (response: object, more: object = {}): Answer =>
   ({ apiVersion, kind, request }, answer) =>

@@ -1,4 +1,7 @@
-/** ValidatingAdmissionPolicies in force: the answers are those of Kubernetes 1.34, word for word but for errors of CEL itself. */
+/**
+ * Enforcement of ValidatingAdmissionPolicies. Messages match Kubernetes 1.34 exactly, except for CEL's own
+ * errors.
+ */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { AuditRecord } from '../../../../../api/server/access/audit.ts';
 import { configMapDraft, configMaps, TestServer, taskDraft, tasks } from '../../test-server.ts';
@@ -56,42 +59,42 @@ const ref = (more: object) => ({ paramRef: { parameterNotFoundAction: 'Deny', ..
 const rights =
   'authorizer.group("").resource("pods").namespace("default").check("create").allowed() && authorizer.requestResource.check("delete").allowed()';
 
-describe('a rule that is broken', () => {
+describe('a failed validation', () => {
   it.each<[string, object, object, string, number]>([
-    ['says which', {}, {}, 'failed expression: object.data.x == "z"', 422],
+    ['reports its expression', {}, {}, 'failed expression: object.data.x == "z"', 422],
     ['may have a message', rule('false', { message: 'm' }), {}, 'm', 422],
     ['may have a reason', rule('false', { reason: 'Forbidden' }), {}, 'failed expression: false', 403],
     [
-      'may make its message',
+      'may compute its message',
       rule('false', { message: 'm', messageExpression: '"x is " + object.data.x' }),
       {},
       'x is y',
       422,
     ],
     [
-      'may know variables',
+      'may read variables',
       { variables: [{ name: 'v', expression: 'object.data.x' }], ...rule('variables.v == "n"') },
       {},
       'failed expression: variables.v == "n"',
       422,
     ],
     [
-      'may know the namespace',
+      'may read the namespace',
       rule('namespaceObject.metadata.name == "x"'),
       {},
       'failed expression: namespaceObject.metadata.name == "x"',
       422,
     ],
-    ['may ask for rights', rule(`!(${rights})`), {}, `failed expression: !(${rights})`, 422],
+    ['may check permissions', rule(`!(${rights})`), {}, `failed expression: !(${rights})`, 422],
     [
-      'may know an object by name',
+      'may read an object by name',
       params,
       ref({ name: 'par' }),
       'failed expression: object.data.x == params.data.want',
       422,
     ],
     [
-      'may know objects by labels',
+      'may read objects by labels',
       params,
       ref({ selector: { matchLabels: { p: 'p' } } }),
       'failed expression: object.data.x == params.data.want',
@@ -115,7 +118,7 @@ describe('a rule that is broken', () => {
     });
   });
 
-  it('may only warn, and be written into the audit log', async () => {
+  it('only warns and annotates the audit log with the actions Warn and Audit', async () => {
     await enforce(
       { auditAnnotations: [{ key: 'x', valueExpression: 'object.data.x' }] },
       { validationActions: ['Warn', 'Audit'] },
@@ -138,7 +141,7 @@ describe('a rule that is broken', () => {
   });
 });
 
-describe('a request is let through', () => {
+describe('a request is admitted', () => {
   it.each<[string, object, object]>([
     [
       'when an expression has no value, and that is to be ignored',
@@ -163,12 +166,12 @@ describe('a request is let through', () => {
   });
 });
 
-it('an expression without a value denies the request', async () => {
+it('an expression that fails to evaluate denies the request', async () => {
   await enforce(rule('object.spec.x == 1'));
   expect((await create()).body.message).toContain("expression 'object.spec.x == 1' resulted in error: ");
 });
 
-it('variables cannot grow each other without limit', async () => {
+it('variables that build on each other cannot grow without limit', async () => {
   const variables = Array.from({ length: 40 }, (_, at) => ({
     name: `v${at}`,
     expression: at === 0 ? '[1, 2, 3, 4]' : `variables.v${at - 1} + variables.v${at - 1}`,
@@ -177,7 +180,7 @@ it('variables cannot grow each other without limit', async () => {
   expect((await create()).body.message).toContain('resulted in error');
 });
 
-it('a policy for pods is about tasks that controllers make', async () => {
+it('a policy for Pods also applies to tasks', async () => {
   const pods = [{ ...resourceRules[0], resources: ['pods'] }];
   const expression = 'object.spec.containers.all(c, has(c.resources.limits))';
   await enforce({ matchConstraints: { resourceRules: pods }, ...rule(expression, { message: 'limits!' }) });
@@ -199,7 +202,7 @@ it.each<[object, string]>([
     { variables: [{ name: 'a', expression: 'variables.b' }] },
     `${invalid}spec.variables[0].expression: Invalid value: "variables.b": compilation failed: undefined field 'b'`,
   ],
-])('a policy that makes no sense is refused (%j)', async (spec, message) => {
+])('an invalid policy is rejected (%j)', async (spec, message) => {
   const { status, body } = await server.post(`${configurations}/validatingadmissionpolicies`, policy(spec));
   expect({ status, message: body.message }).toEqual({
     status: 422,

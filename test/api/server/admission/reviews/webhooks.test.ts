@@ -1,4 +1,4 @@
-/** Webhooks as somebody sets them up: what they are asked, what they may do, and what happens when they do not answer. */
+/** Admission webhooks: the requests that they receive, the effect of their responses, and their failures. */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../../../../lib/clock.ts';
 import { eventually } from '../../../../kit/eventually.ts';
@@ -97,7 +97,7 @@ let made = 0;
 const create = () => server.post(configMaps, configMapDraft(`m${made++}`, { x: 'y' }));
 
 describe('a webhook', () => {
-  it('is asked with what Kubernetes tells, and may speak to the user', async () => {
+  it('receives the same request as in Kubernetes, and can return warnings', async () => {
     await setUp('Validating', 'v', webhook('speak'));
     const { status, headers, body } = await create();
     expect({ status, warning: headers['warning'] }).toEqual({ status: 201, warning: ['299 - "careful"'] });
@@ -122,7 +122,7 @@ describe('a webhook', () => {
     ]);
   });
 
-  it('sees the account that a Pod gets, by which sidecars are configured', async () => {
+  it('sees the default service account of a Pod, which sidecar injectors need', async () => {
     await setUp('Mutating', 'm', webhook('allow', { rules: [rule(['pods'])] }));
     const spec = { containers: [{ name: 'main', image: 'busybox' }] };
     await server.post('/api/v1/namespaces/default/pods', { metadata: { name: 'with-account' }, spec });
@@ -134,7 +134,7 @@ describe('a webhook', () => {
     ['deny-message', 400, 'admission webhook "w.example.com" denied the request: no way'],
     ['deny-code', 418, 'admission webhook "w.example.com" denied the request: no way'],
     ['deny-reason', 400, 'admission webhook "w.example.com" denied the request: NotToday'],
-  ])('may refuse (%s)', async (path, code, message) => {
+  ])('can deny the request (%s)', async (path, code, message) => {
     for (const kind of ['Mutating', 'Validating'] as const) {
       await setUp(kind, kind.toLowerCase(), webhook(path));
       const { status, body } = await create();
@@ -160,24 +160,27 @@ describe('a webhook', () => {
     ['none', `${called}the server could not find the requested resource`],
     ['moved', `${called}the server responded with HTTP status 302: redirects are not followed`],
     ['cut', `${called}Post "https://127.0.0.1:`],
-  ])('that answers nonsense fails the request, or is passed over (%s)', async (path, message) => {
-    await setUp('Mutating', 'c', webhook(path));
-    const { status, body } = await create();
-    expect(status).toBe(500);
-    expect(body.message).toContain(
-      `Internal error occurred: failed calling webhook "w.example.com": ${message}`,
-    );
-    await server.delete(`${configurations}/mutatingwebhookconfigurations/c`);
-    await setUp('Mutating', 'c', webhook(path, { failurePolicy: 'Ignore' }));
-    expect((await create()).status).toBe(201);
-  });
+  ])(
+    'with an invalid response fails the request, unless failurePolicy is Ignore (%s)',
+    async (path, message) => {
+      await setUp('Mutating', 'c', webhook(path));
+      const { status, body } = await create();
+      expect(status).toBe(500);
+      expect(body.message).toContain(
+        `Internal error occurred: failed calling webhook "w.example.com": ${message}`,
+      );
+      await server.delete(`${configurations}/mutatingwebhookconfigurations/c`);
+      await setUp('Mutating', 'c', webhook(path, { failurePolicy: 'Ignore' }));
+      expect((await create()).status).toBe(201);
+    },
+  );
 
-  it('may not change what it is only to check', async () => {
+  it('cannot return a patch if it is a validating webhook', async () => {
     await setUp('Validating', 'v', webhook('label'));
     expect((await create()).body.message).toContain('validating webhook may not return response.patch');
   });
 
-  it('needs a certificate of the authority it names', async () => {
+  it('must present a certificate signed by its caBundle', async () => {
     const other = await startHookServer({ allow });
     const clientConfig = { url: `${other.url}/allow`, caBundle: hooks.caBundle };
     await setUp('Validating', 'v', webhook('', { clientConfig }));
@@ -186,7 +189,7 @@ describe('a webhook', () => {
     await other.close();
   });
 
-  it('has its time, and no more', async () => {
+  it('times out after timeoutSeconds', async () => {
     const clock = new VirtualClock();
     const own = await TestServer.start({ clock });
     const silent = webhook('silent', { timeoutSeconds: 3 });
@@ -202,8 +205,8 @@ describe('a webhook', () => {
   });
 });
 
-describe('what a webhook changes', () => {
-  it('is stored, and seen by those after it', async () => {
+describe("a webhook's patch", () => {
+  it('is stored, and later webhooks see it', async () => {
     await setUp('Mutating', 'b', webhook('other'));
     await setUp('Mutating', 'a', webhook('label', { reinvocationPolicy: 'IfNeeded' }));
     await setUp('Validating', 'v', webhook('allow'));
@@ -226,7 +229,7 @@ describe('what a webhook changes', () => {
       'the namespace of the provided object does not match the namespace sent on the request',
     ],
     ['kind', 400, 'the object is a v1 Secret'],
-  ])('is checked like anything else (%s)', async (path, code, message) => {
+  ])('is validated like any other write (%s)', async (path, code, message) => {
     await setUp('Mutating', 'c', webhook(path));
     const { status, body } = await create();
     expect({ status, message: body.message }).toEqual({
@@ -235,13 +238,13 @@ describe('what a webhook changes', () => {
     });
   });
 
-  it('may have fields that nobody knows, which are dropped', async () => {
+  it('may add unknown fields, which are dropped', async () => {
     await setUp('Mutating', 'c', webhook('unknown'));
     const { status, body } = await create();
     expect({ status, nope: body.nope }).toEqual({ status: 201, nope: undefined });
   });
 
-  it('counts for updates, statuses and scales as well, and not for deletions', async () => {
+  it('applies to updates and the scale subresource, but not to deletions', async () => {
     await server.post(jobs, jobDraft('web'));
     await setUp('Mutating', 'c', webhook('replicas', { rules: [rule(['jobs/scale'])] }));
     const scaled = await server.mergePatch(`${jobs}/web/scale`, { spec: { replicas: 3 } });
@@ -273,7 +276,7 @@ describe('what a webhook changes', () => {
   });
 });
 
-describe('a webhook is asked', () => {
+describe('a webhook is called', () => {
   const asked = async (more: object, act: () => Promise<unknown> = create): Promise<number> => {
     await setUp('Validating', 'v', webhook('allow', more));
     await act();
@@ -299,17 +302,17 @@ describe('a webhook is asked', () => {
       { matchConditions: [{ name: 'a', expression: 'request.userInfo.username == "x"' }] },
       0,
     ],
-  ])('when the request fits its rules: %s', async (_what, more, times) => {
+  ])('only when the request matches its rules: %s', async (_what, more, times) => {
     expect(await asked(more)).toBe(times);
   });
 
-  it('unless one of its conditions has no value, which refuses the request', async () => {
+  it('unless a match condition fails to evaluate, which denies the request', async () => {
     const matchConditions = [{ name: 'a', expression: 'object.spec.x == 1' }];
     await setUp('Validating', 'v', webhook('allow', { matchConditions }));
     expect(await create()).toMatchObject({ status: 403, body: { reason: 'Forbidden' } });
   });
 
-  it('about what is asked for without being stored', async () => {
+  it('for exec and eviction requests, which store no object', async () => {
     await server.post(tasks, taskDraft('running'));
     const rules = [rule(['pods/exec', 'pods/eviction'])];
     await setUp('Validating', 'v', webhook('deny-message', { rules }));
@@ -329,7 +332,7 @@ describe('a webhook is asked', () => {
     ]);
   });
 
-  it('never about webhooks, nor about what keeps the cluster alive', async () => {
+  it('for neither webhook configurations nor node registrations and heartbeats', async () => {
     await setUp('Validating', 'v', webhook('deny', { rules: [rule(['*/*'])] }));
     const lease = { metadata: { name: 'n1' }, spec: { holderIdentity: 'n1' } };
     const user = nodeUser('n1');
@@ -343,7 +346,7 @@ describe('a webhook is asked', () => {
 });
 
 describe('a webhook for pods', () => {
-  it('sees and changes the tasks that controllers make', async () => {
+  it('sees and mutates the tasks that controllers create', async () => {
     await setUp(
       'Mutating',
       'inject',
