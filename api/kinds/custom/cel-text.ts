@@ -13,7 +13,7 @@ export function formatted(text: string, values: readonly unknown[], longest: num
     if (next >= values.length) throw new Error(`index ${next} out of range`);
     const piece = written(letter, values[next++], precision === undefined ? 6 : Number(precision));
     made += piece.length;
-    if (made > longest) throw new Error(`the result would be longer than ${longest} characters`);
+    if (made > longest) throw new Error(`the result is too long (limit: ${longest} characters)`);
     return piece;
   });
 }
