@@ -19,7 +19,7 @@ import { record, task } from '../kit/nodeagent-objects.ts';
 const termination = { cid: 'c', exitCode: 0, reason: 'Completed', finishedAtMs: 5 };
 const ended: ContainerLife = { state: 'ended', termination };
 
-describe('an agent that starts', () => {
+describe('a starting agent', () => {
   const clock = new VirtualClock();
   let directory: string;
   let agent: NodeAgent;
@@ -31,7 +31,7 @@ describe('an agent that starts', () => {
     rmSync(directory, { recursive: true });
   });
 
-  /** On a machine with these containers, after an agent that left these records. */
+  /** Creates an agent with the given runtime, on top of the task records that a previous agent left. */
   async function agentOver(
     left: TaskRecord[],
     client: Client,
@@ -54,7 +54,7 @@ describe('an agent that starts', () => {
     agent = new NodeAgent({ ...parts, ...(cluster ? { cluster } : {}) });
   }
 
-  it('tells how a task ended within seconds after a long outage of the API server', async () => {
+  it("reports a task's final phase within seconds after a long API server outage", async () => {
     const { client } = new FakeCluster(clock);
     const { metadata: _metadata, ...draft } = task({ spec: { nodeName: 'n1' } });
     const known = await client.create(Task, { ...draft, metadata: { name: 'a', namespace: 'default' } });
@@ -69,7 +69,7 @@ describe('an agent that starts', () => {
     expect((await client.get(Task, { namespace: 'default', name: 'a' })).status.phase).toBe('Succeeded');
   });
 
-  it('goes on without a container that cannot be removed, and tries that again', async () => {
+  it('continues past a container that it cannot remove, and retries the removal', async () => {
     const remove = vi.fn(async (_cid: string) => {});
     remove.mockRejectedValueOnce(new Error('device or resource busy'));
     const list = async () => ['stuck', 'other'].slice(remove.mock.calls.length > 2 ? 2 : 0);
@@ -79,7 +79,7 @@ describe('an agent that starts', () => {
     expect(remove.mock.calls.flat()).toEqual(['stuck', 'other', 'stuck', 'other']);
   });
 
-  it('keeps its tasks while the API server is on a store that knows nothing of them', async () => {
+  it('keeps its tasks running while the API server belongs to a different cluster', async () => {
     const { client } = new FakeCluster(clock);
     await client.create(Namespace, { metadata: { name: 'kube-system' } });
     const running: ContainerLife = { state: 'running', cid: 'c', pid: 1, startedAtMs: 0 };
@@ -89,12 +89,12 @@ describe('an agent that starts', () => {
     await agent.start();
     await clock.advance(60_000);
     expect(agent.records.map(({ stop }) => stop)).toEqual([undefined]);
-    // Somebody has decided that the node is the new cluster's.
+    // An operator deletes the stored cluster ID to move the node to the new cluster.
     rmSync(join(directory, 'cluster'));
     await until(clock, () => agent.records[0]?.stop);
   });
 
-  it('can end tasks that may run at most once before it has removed what is left', async () => {
+  it('can fence at-most-once tasks before it has cleaned up leftover containers', async () => {
     const running: ContainerLife = { state: 'running', cid: 'c', pid: 1, startedAtMs: 0 };
     const claimed = record(task(), { isClaimed: true }, { life: running });
     await agentOver([claimed], new FakeCluster(clock).client);

@@ -11,8 +11,8 @@ const thresholds = parseThresholds({
   minimumReclaim: '',
 });
 
-describe('what tasks may have', () => {
-  it('is the capacity without reserves and the hard threshold of memory', () => {
+describe('allocatable resources', () => {
+  it('equal capacity minus reserved resources and the hard memory eviction threshold', () => {
     expect(allocatable(capacity, reserves, thresholds)).toEqual({
       cpu: '3500m',
       memory: '6Gi',
@@ -21,11 +21,11 @@ describe('what tasks may have', () => {
     });
   });
 
-  it('is never less than nothing', () => {
+  it('are never negative', () => {
     expect(allocatable({ memory: '1Gi' }, reserves, thresholds)).toEqual({ memory: '0' });
   });
 
-  it('is enforced up to the threshold, so that eviction comes before the kernel', () => {
+  it('are enforced with the eviction threshold added, so that eviction precedes the OOM killer', () => {
     expect(tasksLimits(capacity, reserves, 1000)).toEqual({
       cpuShares: 3584,
       memoryBytes: 6.5 * 1024 ** 3,

@@ -1,4 +1,4 @@
-/** How a task's programs reach the API: tokens that are kept and renewed in time, and where clients look for them. */
+/** Tests API access from tasks: token caching and renewal, and the variables and mounts that clients use. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../lib/clock.ts';
 import type { NodeFacts } from '../../nodeagent/node/node-facts.ts';
@@ -25,8 +25,8 @@ beforeEach(() => {
   access = new ApiAccess({ client: { raw }, server, certificateAuthority: 'CA', clock });
 });
 
-describe('a token', () => {
-  it('is asked for once, for the account and bound to the task, and anew when four fifths of its time are over', async () => {
+describe('a service account token', () => {
+  it('is requested once, bound to the task, and renewed after 80% of its lifetime', async () => {
     expect(await access.token(own, wish)).toBe('token 1');
     await clock.advance(799_000);
     expect(await access.token(own, wish)).toBe('token 1');
@@ -39,7 +39,7 @@ describe('a token', () => {
     });
   });
 
-  it('is another for another audience or task', async () => {
+  it('differs for each audience and task', async () => {
     const other = { ...own, uid: 'another' };
     const tokens = [
       await access.token(own, wish),
@@ -49,7 +49,7 @@ describe('a token', () => {
     expect(new Set(tokens).size).toBe(3);
   });
 
-  it('that could not be had is asked for again', async () => {
+  it('is requested again after a failed request', async () => {
     isDown = true;
     await expect(access.token(own, wish)).rejects.toThrow('nobody answers');
     isDown = false;
@@ -68,13 +68,13 @@ it.each([
   [true, { serviceAccountName: 'robot' }],
   [false, { serviceAccountName: 'robot', automountServiceAccountToken: false }],
   [false, {}],
-])('it is %s that a task with %j gets one by itself', (expected, spec) => {
+])('automatic token mounting is %s for a task with %j', (expected, spec) => {
   const node = { apiAccess: access, cgroups: {} } as NodeFacts;
   expect(hasApiAccess(node, spec)).toBe(expected);
   expect(hasApiAccess({ apiAccess: access }, spec)).toBe(false);
 });
 
-it('a container that has mounted something in its place keeps that', () => {
+it("a container's own mount at the token path takes precedence", () => {
   const mountPath = '/var/run/secrets/kubernetes.io/serviceaccount';
   expect(apiAccessMounts({})).toMatchObject([{ mountPath, readOnly: true }]);
   expect(apiAccessMounts({ volumeMounts: [{ name: 'v', mountPath, readOnly: true }] })).toEqual([]);

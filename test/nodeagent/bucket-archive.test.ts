@@ -1,4 +1,4 @@
-/** Against a real MinIO, where there is one (`.ci/run` brings it). */
+/** Tests the S3 log archive against a real MinIO server, if one is installed (`.ci/run` installs it). */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { eventually } from '../kit/eventually.ts';
 import { freePorts } from '../kit/free-port.ts';
 import { needs, program } from '../kit/prerequisites.ts';
 
-it('is named by a path or a bucket', () => {
+it('the archive location is an absolute path or an s3:// URL', () => {
   expect(archivePlace('/srv/logs')).toEqual({ directory: '/srv/logs' });
   expect(archivePlace('s3://logs')).toEqual({ bucket: 'logs', prefix: '' });
   expect(archivePlace('s3://logs/cell-1/west/')).toEqual({ bucket: 'logs', prefix: 'cell-1/west' });
@@ -19,7 +19,7 @@ it('is named by a path or a bucket', () => {
     expect(archivePlace(wrong)).toBeUndefined();
 });
 
-it('takes credentials as AWS and editors write them', () => {
+it('parses AWS credentials files, including a byte order mark and CRLF line endings', () => {
   const text =
     '\uFEFF[default]\r\naws_access_key_id = AKIA\r\naws_secret_access_key=a=b/c+d \r\n[other]\nregion = x\n';
   expect(settingsIn(text)).toEqual({
@@ -29,7 +29,7 @@ it('takes credentials as AWS and editors write them', () => {
   });
 });
 
-describe('a bucket', needs(program('minio')), () => {
+describe('a bucket archive', needs(program('minio')), () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-test-bucket-'));
   const credentials = join(directory, 'credentials');
   let minio: ChildProcess;
@@ -67,7 +67,7 @@ describe('a bucket', needs(program('minio')), () => {
     rmSync(directory, { recursive: true });
   });
 
-  it('has what was put there, in order, also when an answer does not hold all names', async () => {
+  it('lists stored objects in order, even when the listing is paginated', async () => {
     const archive = new BucketArchive({ bucket: 'logs', prefix: 'cell-1' }, credentials, 5);
     const names = Array.from({ length: 12 }, (_, index) => `a/web-0-0/${10 + index}-1.log.gz`);
     for (const name of names) await archive.put(name, Buffer.from(name));
@@ -77,7 +77,7 @@ describe('a bucket', needs(program('minio')), () => {
     expect((await archive.get(names[7] ?? '')).toString()).toBe(names[7]);
   });
 
-  it('that is not there, and keys that are wrong, are told', async () => {
+  it('reports a missing bucket and missing credentials', async () => {
     const missing = new BucketArchive({ bucket: 'missing', prefix: '' }, credentials);
     await expect(missing.list('a/')).rejects.toThrow('NoSuchBucket');
     const none = new BucketArchive({ bucket: 'logs', prefix: '' }, undefined);

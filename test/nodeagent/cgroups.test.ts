@@ -18,7 +18,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
-/** Makes directories where the real tools would. */
+/** Creates the directories that the real cgroup tools would create. */
 const createIn =
   (directoryOf: (controller: string) => string): CreateGroup =>
   async (controllers, group) => {
@@ -33,7 +33,7 @@ function fill(files: Record<string, string>): void {
   }
 }
 
-describe('control groups, version 1', () => {
+describe('cgroup v1', () => {
   const controllerOf = (controller: string): string => join(root, controller);
 
   it('writes period and quota, shares, memory and pids', () => {
@@ -50,7 +50,7 @@ describe('control groups, version 1', () => {
     ]);
   });
 
-  it('makes the group in every controller and sets its limits', async () => {
+  it('creates the cgroup in every controller and sets its limits', async () => {
     const cgroups = new CgroupsV1(root, createIn(controllerOf));
     await cgroups.create(dirname(path));
     await cgroups.createBelow(path);
@@ -71,7 +71,7 @@ describe('control groups, version 1', () => {
     }, patience);
   });
 
-  it('moves a group to other cores, and reads which it has', async () => {
+  it('sets and reads the CPUs of a cgroup', async () => {
     const cgroups = new CgroupsV1(root, createIn(controllerOf));
     fill({ [`cpuset${path}/cgroup.procs`]: '7\n', [`cpuset${path}/cpuset.cpus`]: '0-3\n' });
     expect([cgroups.cpus(path), cgroups.cpus('/none')]).toEqual(['0-3', undefined]);
@@ -102,7 +102,7 @@ describe('control groups, version 1', () => {
     });
   });
 
-  it('removes the group from every hierarchy, also from those it was not made in', async () => {
+  it('removes the cgroup from every hierarchy, including those that it did not create it in', async () => {
     for (const hierarchy of ['cpu', 'systemd', 'unified'])
       mkdirSync(join(root, hierarchy, path, 'child'), { recursive: true });
     mkdirSync(join(root, 'memory'), { recursive: true });
@@ -129,16 +129,16 @@ describe('a kernel', () => {
   it.each([
     ['version 1', ['memory/memory.limit_in_bytes']],
     ['version 2', ['init/cgroup.procs', 'gantry/memory.max']],
-  ])('that keeps no account of swap does not limit it: %s', (_case, files) => {
+  ])('without swap accounting does not limit swap: %s', (_case, files) => {
     fill(Object.fromEntries(files.map((file) => [file, ''])));
     expect(limitsSwap(root)).toBe(false);
   });
 });
 
-describe('control groups, version 2', () => {
-  it('moves a group to other cores, and reads which it has in effect', async () => {
+describe('cgroup v2', () => {
+  it('sets the CPUs of a cgroup and reads its effective CPUs', async () => {
     const cgroups = new CgroupsV2(root);
-    // An engine makes its own group below a container's: there its processes are.
+    // A CRI runtime creates a child cgroup under the container's cgroup and runs the processes there.
     const below = `${path}/engine`;
     fill({ [`${path}/cgroup.procs`]: '', [`${below}/cgroup.procs`]: '7\n' });
     fill({ [`${below}/cpuset.cpus`]: '\n', [`${below}/cpuset.cpus.effective`]: '0-3\n' });
@@ -157,7 +157,7 @@ describe('control groups, version 2', () => {
     ]);
   });
 
-  it('limits memory where the kernel keeps no account of swap, and swap as well where it does', async () => {
+  it('always limits memory, and limits swap only if the kernel has swap accounting', async () => {
     const cgroups = new CgroupsV2(root);
     const swap = `${path}/memory.swap.max`;
     fill({ [`${path}/memory.max`]: 'max\n' });
@@ -177,7 +177,7 @@ describe('control groups, version 2', () => {
     expect(cpuWeight(shares)).toBe(weight);
   });
 
-  it('makes, limits and removes the group in its one tree', async () => {
+  it('creates, limits and removes the cgroup in the unified hierarchy', async () => {
     const cgroups = new CgroupsV2(
       root,
       createIn(() => root),
@@ -194,7 +194,7 @@ describe('control groups, version 2', () => {
     expect(() => readFileSync(join(root, path))).toThrow(/ENOENT/);
   });
 
-  it('reads usage from the files of its one tree', async () => {
+  it('reads usage from the unified hierarchy', async () => {
     fill({
       [`${path}/cpu.stat`]: 'usage_usec 5\nnr_throttled 2\n',
       [`${path}/memory.current`]: '4096\n',

@@ -36,13 +36,13 @@ describe('the directory of a claim', () => {
   });
   afterEach(() => rmSync(rootDirectory, { recursive: true }));
 
-  it('is made for its first task, open to everybody, and that is written on the volume', async () => {
+  it('is created world-writable for its first task, and the volume is marked as having data', async () => {
     expect(await open()).toBe(path);
     expect(statSync(path).mode & 0o777).toBe(0o777);
     expect(hasData(await volume())).toBe(true);
   });
 
-  it('is not made again when it is gone: its task is told which claim it is, and what helps', async () => {
+  it('is not recreated when missing, and the error names the claim and the fix', async () => {
     await open();
     rmSync(path, { recursive: true });
     await expect(open()).rejects.toThrow(
@@ -51,7 +51,7 @@ describe('the directory of a claim', () => {
     expect(existsSync(path)).toBe(false);
   });
 
-  it('is made anew, once, when somebody says that the volume has no data', async () => {
+  it('is recreated once after the has-data annotation is removed', async () => {
     await open();
     rmSync(path, { recursive: true });
     const body = { metadata: { annotations: { [hasDataAnnotation]: null } } };
@@ -61,14 +61,14 @@ describe('the directory of a claim', () => {
     await expect(open()).rejects.toThrow('is missing from node n1');
   });
 
-  it('is mounted without the API server when it is there, and not made without it', async () => {
+  it('is mounted without the API server if it exists, but is not created without it', async () => {
     const cutOff = claimsWith({ list: away, patch: away });
     await expect(open(cutOff)).rejects.toThrow('nobody answers');
     mkdirSync(path, { recursive: true });
     expect(await open(cutOff)).toBe(path);
   });
 
-  it('that an agent before this one has made is noted, and one that never was is not', async () => {
+  it('is marked as having data only if a previous agent created it', async () => {
     await claims.note(await volume());
     expect(hasData(await volume())).toBe(false);
     mkdirSync(path, { recursive: true });

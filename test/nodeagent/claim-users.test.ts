@@ -11,7 +11,7 @@ function user(name: string, changes: Partial<TaskRecord> = {}, { readOnly = fals
   return record(of, changes);
 }
 
-it('a task waits for one that ends and writes to the same volume, and for no other', () => {
+it('a task waits only for a terminating task that writes to the same volume', () => {
   const own = user('db-0-1');
   expect(endingUserOf(own, [own, user('db-0-0', { stop })])).toEqual({ claim: 'data', task: 'db-0-0' });
   const others = [
@@ -22,7 +22,7 @@ it('a task waits for one that ends and writes to the same volume, and for no oth
   expect(endingUserOf(own, [own, ...others])).toBeUndefined();
 });
 
-it('a task that has begun beside another does not wait for its end to restart', () => {
+it('a task that has already started restarts without waiting for a terminating user of its volume', () => {
   const own = user('db-0-1');
   own.containers[0]!.starts = 1;
   expect(endingUserOf(own, [user('db-0-0', { stop })])).toBeUndefined();

@@ -11,7 +11,7 @@ describe.each([
   ['forward', hourMs],
   ['back', -hourMs],
 ])('when the clock is set %s by an hour', (_way, jumpMs) => {
-  it('a container has its grace, no less and no more', async () => {
+  it('a container gets exactly its grace period', async () => {
     const clock = new VirtualClock();
     const told: ContainerLife = {
       state: 'running',
@@ -32,7 +32,7 @@ describe.each([
     expect(decideTask(stopping, clock.now()).steps).toMatchObject([{ signal: 'KILL' }]);
   });
 
-  it('a sidecar has its grace after the last main container, no less and no more', async () => {
+  it('a sidecar gets exactly its grace period after the last main container exits', async () => {
     const clock = new VirtualClock();
     const nowMs = clock.now();
     const sidecar = { ...container({ name: 'side' }), restartPolicy: 'Always' as const };
@@ -54,7 +54,7 @@ describe.each([
     expect(decideTask(ending, clock.now()).steps).toMatchObject([{ signal: 'KILL' }]);
   });
 
-  it('a container that crashed is started again when its back-off is over', async () => {
+  it('a crashed container restarts when its back-off expires', async () => {
     const clock = new VirtualClock();
     const retryAtMs = clock.now() + 20_000;
     const crashed: ContainerLife = { state: 'waiting', reason: 'CrashLoopBackOff', retryAtMs };
@@ -70,7 +70,7 @@ describe.each([
   });
 });
 
-it('times that lie too far ahead, of before a reboot with a wrong clock, are waited for no longer than ever', () => {
+it('timestamps far in the future, saved before a reboot with a wrong clock, are clamped to the normal wait', () => {
   const clock = new VirtualClock(0);
   const retryAtMs = Date.UTC(2030, 0, 1);
   const crashed: ContainerLife = { state: 'waiting', reason: 'CrashLoopBackOff', retryAtMs };

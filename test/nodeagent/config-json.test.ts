@@ -45,11 +45,11 @@ const spec: ContainerSpec = {
 const config = (changes: Partial<ContainerSpec> = {}): Config =>
   configJson({ ...spec, ...changes }, { host, rootPath: '/b/merged' }) as Config;
 
-describe('the rights of a container', () => {
+describe('the privileges of a container', () => {
   const rightsOf = (securityContext: Container['securityContext'], common: TaskSecurity = {}): Config =>
     config({ security: containerSecurity({ securityContext: common }, { securityContext }) });
 
-  it('are few unless it asks for others', () => {
+  it('are minimal unless it requests more', () => {
     expect(rightsOf({}).process.capabilities.bounding).toHaveLength(9);
     expect(containerSecurity({ hostNetwork: false }, {}).capabilities).toContain('CAP_NET_RAW');
     const { bounding } = rightsOf({ capabilities: { drop: ['ALL'], add: ['NET_RAW'] } }).process.capabilities;
@@ -58,7 +58,7 @@ describe('the rights of a container', () => {
     expect(rightsOf({ allowPrivilegeEscalation: true }).process.noNewPrivileges).toBe(false);
   });
 
-  it('are all the agent itself has when it is privileged, and nothing is hidden', () => {
+  it("match the agent's when it is privileged, with no masked paths", () => {
     const { process, linux, mounts } = rightsOf({ privileged: true });
     expect(process.capabilities.bounding).toEqual(['CAP_CHOWN', 'CAP_SYS_ADMIN']);
     expect(linux).not.toHaveProperty('maskedPaths');
@@ -66,18 +66,18 @@ describe('the rights of a container', () => {
     expect(mounts).toContainEqual(expect.objectContaining({ destination: '/dev', type: 'bind' }));
   });
 
-  it('come with the groups of its task', () => {
+  it('include the supplemental groups of its task', () => {
     const { process } = rightsOf({}, { fsGroup: 5, supplementalGroups: [6, 5] });
     expect(process).toMatchObject({ user: { additionalGids: [5, 6] } });
   });
 
-  it('are those of its own users only, in a range of the node', () => {
+  it('are confined to a user namespace that maps to an ID range on the node', () => {
     const { linux } = config({ userRange: { base: 1_048_576 } });
     expect(linux.namespaces).toContainEqual({ type: 'user' });
     expect(linux).toMatchObject({ uidMappings: [{ containerID: 0, hostID: 1_048_576, size: 65_536 }] });
   });
 
-  it('are those of the users whose network it joins, told to a runc that does not read them there', () => {
+  it('use the user namespace of the joined network, with explicit mappings if runc needs them', () => {
     const networkNamespace = { path: '/net', users: '/users' };
     const joining = { ...spec, userRange: { base: 1_048_576 }, networkNamespace };
     const linuxOf = (tellsJoinedIds: boolean) =>
@@ -87,7 +87,7 @@ describe('the rights of a container', () => {
     expect(linuxOf(true)).toHaveProperty('uidMappings');
   });
 
-  it('leave out the calls that need a capability it has not', () => {
+  it('exclude system calls that need a capability it lacks', () => {
     const callsOf = (capabilities: string[]): string[] =>
       (defaultSeccomp(capabilities, host).syscalls as { names: string[]; action: string }[])
         .filter(({ action }) => action === 'SCMP_ACT_ALLOW')
@@ -107,27 +107,27 @@ describe('configJson', () => {
     });
   });
 
-  it('does not speak of swap where the kernel keeps no account of it', () => {
+  it('omits the swap limit if the kernel has no swap accounting', () => {
     const surroundings = { host: { ...host, limitsSwap: false }, rootPath: '/' };
     const { resources } = (configJson(spec, surroundings) as Config).linux;
     expect(resources).toHaveProperty('memory', { limit: 33_554_432 });
   });
 
-  it('always limits pids, and sets neither quota nor memory when none is asked for', () => {
+  it('always limits pids, and sets no CPU quota or memory limit unless requested', () => {
     const { resources } = config({ limits: { cpuShares: 2, pids: 1024, oomScoreAdj: 0 } }).linux;
     expect(resources).toMatchObject({ pids: { limit: 1024 }, cpu: { shares: 2 } });
     expect(resources).not.toHaveProperty('memory');
     expect(resources).not.toHaveProperty('cpu.quota');
   });
 
-  it('clamps to what the agent itself may do', () => {
+  it("clamps the OOM score and file limit to the agent's own", () => {
     expect(config().process).toMatchObject({
       oomScoreAdj: 0,
       rlimits: [{ type: 'RLIMIT_NOFILE', soft: 1024, hard: 20_000 }],
     });
   });
 
-  it("shares the node's network and nothing else of it", () => {
+  it('shares only the network namespace with the node', () => {
     expect(config().linux.namespaces.map(({ type }) => type)).toEqual([
       'pid',
       'ipc',
@@ -137,11 +137,11 @@ describe('configJson', () => {
     ]);
   });
 
-  it('puts the container below the group of its task', () => {
+  it("puts the container under its task's cgroup", () => {
     expect(config().linux.cgroupsPath).toBe('/gantry/c/n1/uid/abc-0-0');
   });
 
-  it('binds what the task has on the node after everything else, without devices and set-user-id', () => {
+  it("bind-mounts the task's volumes last, with nodev and nosuid", () => {
     const mounts = [
       { source: '/v/data', destination: '/data', readOnly: true },
       { source: '/v/own', destination: '/own', readOnly: false },
@@ -153,7 +153,7 @@ describe('configJson', () => {
     ]);
   });
 
-  it('binds host directories read-only without an image, none with one, and only what exists', () => {
+  it('mounts existing host directories read-only, and only if the container has no image', () => {
     const binds = (changes: Partial<ContainerSpec>) =>
       config(changes).mounts.filter(({ type }) => type === 'bind');
     expect(binds({ root: { from: 'host' } }).map(({ destination }) => destination)).toEqual([

@@ -6,14 +6,14 @@ import { createUnderConmon } from '../../nodeagent/runtime/oci/conmon.ts';
 import { identify, isRunning } from '../../nodeagent/runtime/process-id.ts';
 import { eventually } from '../kit/eventually.ts';
 
-/** Goes into the background, as conmon does, and hangs there. */
+/** A fake conmon that daemonizes, as the real one does, and then hangs. */
 const hanging = `#!/bin/sh
 while [ "$1" != -P ]; do shift; done
 sleep 600 &
 echo $! > "$2"
 `;
 
-it('a conmon that hangs is killed, and holds up its task no longer', async () => {
+it('the agent kills a hung conmon so that it does not block its task', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-conmon-'));
   const conmon = join(directory, 'conmon');
   writeFileSync(conmon, hanging, { mode: 0o755 });

@@ -1,4 +1,4 @@
-/** An agent's view of the revoked certificates, with and without an API server. */
+/** Tests the agent's copy of the certificate revocation list, with and without an API server. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { silentLogger as logger } from '../../lib/logger.ts';
 import { CredentialsWatch } from '../../nodeagent/credentials/credentials-watch.ts';
 import { nodeUser } from '../api/server/test-server.ts';
 
-it('follows the record, and a restarted agent knows it before an API server answers', async () => {
+it('the agent watches revocations, and knows them after a restart before the API server responds', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'gantry-credentials-'));
   const cluster = await testCluster();
   onTestFinished(() => cluster.stop().then(() => rm(directory, { recursive: true })));

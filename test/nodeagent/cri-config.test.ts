@@ -1,4 +1,4 @@
-/** What an engine is told of a container. */
+/** Tests the container configuration that the agent sends to a CRI runtime. */
 import { describe, expect, it } from 'vitest';
 import { containerConfig, sandboxConfig } from '../../nodeagent/runtime/cri/cri-config.ts';
 import { namespaceMode, profileType } from '../../nodeagent/runtime/cri/cri-messages.ts';
@@ -33,8 +33,8 @@ const facts = { host, agent: '/root', image: 'gantry.local/i:1' };
 const config = (changes: Partial<ContainerSpec> = {}, parts = {}) =>
   containerConfig({ ...spec, ...changes }, { ...facts, ...parts });
 
-describe('what an engine is told', () => {
-  it('finds the container again: by agent, container and group', () => {
+describe('the CRI container config', () => {
+  it('labels the container with its agent, container ID and cgroup', () => {
     expect(config().labels).toEqual({
       'gantry.dev/agent': '/root',
       'gantry.dev/cid': 'abc-0-0',
@@ -47,7 +47,7 @@ describe('what an engine is told', () => {
     });
   });
 
-  it('keeps values of the environment whole, and the log where it belongs', () => {
+  it('preserves environment values and sets the log path', () => {
     const { envs, logPath, command, workingDir } = config();
     expect(envs).toEqual([
       { key: 'A', value: 'b=c' },
@@ -60,7 +60,7 @@ describe('what an engine is told', () => {
     });
   });
 
-  it('allows no swap, and no score the agent may not give', () => {
+  it('disables swap and clamps the OOM score to what the agent may set', () => {
     expect(config().linux.resources).toEqual({
       cpuQuota: 30_000,
       cpuPeriod: 100_000,
@@ -71,7 +71,7 @@ describe('what an engine is told', () => {
     });
   });
 
-  it('gives just the capabilities that are meant, and a filter where there is one', () => {
+  it('grants exactly the requested capabilities, and sets a seccomp profile if there is one', () => {
     const security = containerSecurity(
       {},
       { securityContext: { capabilities: { drop: ['ALL'], add: ['CHOWN'] } } },
@@ -89,7 +89,7 @@ describe('what an engine is told', () => {
     expect(config({ security }).linux.securityContext.seccomp.profileType).toBe(profileType.unconfined);
   });
 
-  it('shows the processes of another container where that is asked', () => {
+  it('shares the PID namespace of another container on request', () => {
     expect(config().linux.securityContext.namespaceOptions.pid).toBe(namespaceMode.container);
     expect(config({}, { processesOf: 'ff' }).linux.securityContext.namespaceOptions).toMatchObject({
       pid: namespaceMode.target,
@@ -97,7 +97,7 @@ describe('what an engine is told', () => {
     });
   });
 
-  it("mounts the node's files below a root of the node, and the task's own over them", () => {
+  it("mounts the node's files into a container without an image, and lets task volumes override them", () => {
     expect(config().mounts.map(({ containerPath }) => containerPath)).toEqual([
       '/usr',
       '/etc/ssl',
@@ -118,20 +118,23 @@ describe('what an engine is told', () => {
   });
 });
 
-describe('an engine that was there before', () => {
+describe('an externally managed CRI runtime', () => {
   const infoOf = (SystemdCgroup: boolean) => ({
     config: JSON.stringify({
       containerd: { defaultRuntimeName: 'runc', runtimes: { runc: { options: { SystemdCgroup } } } },
     }),
   });
 
-  it('is refused when it leaves control groups to systemd, and the way out is told', () => {
+  it('is rejected if it uses the systemd cgroup driver, and the error explains the fix', () => {
     expect(settingsProblem(infoOf(true))).toMatch(
       /SystemdCgroup = true.*set it to false, or omit --cri-endpoint/,
     );
   });
 
-  it.each([infoOf(false), {}, { config: 'cgroup_manager = "systemd"' }])('is taken otherwise: %j', (info) => {
-    expect(settingsProblem(info)).toBeUndefined();
-  });
+  it.each([infoOf(false), {}, { config: 'cgroup_manager = "systemd"' }])(
+    'is accepted otherwise: %j',
+    (info) => {
+      expect(settingsProblem(info)).toBeUndefined();
+    },
+  );
 });

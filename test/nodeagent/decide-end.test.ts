@@ -12,8 +12,8 @@ function endOf(own: ReturnType<typeof record>, end: Termination, lastWords?: str
   return decideEnd(own, own.containers[0]!, { end, lastWords, nowMs: 6000 });
 }
 
-describe('a container that has ended', () => {
-  it('is started again at once, and after its next end with a pause that is told', () => {
+describe('a container that has exited', () => {
+  it('restarts immediately the first time, then with a back-off and a warning', () => {
     const always = task({ spec: { restartPolicy: 'Always' } });
     const first = endOf(record(always, {}, { life: running }), failed);
     expect(first.changes).toMatchObject({
@@ -36,14 +36,14 @@ describe('a container that has ended', () => {
       {},
       { stop: { ...stop, message: 'stopped', isInterruption: true } },
     ],
-  ] as const)('%s starts at once, however often, and counts no failure', (_why, task, life) => {
+  ] as const)('%s restarts immediately every time, without counting a failure', (_why, task, life) => {
     const own = record(undefined, task, { life: { ...running, ...life }, failures: 3 });
     const { changes, warnings } = endOf(own, { ...failed, ...('lost' in task ? task.lost : {}) });
     expect(changes).toMatchObject({ failures: 3, life: { retryAtMs: 6000, message: 'stopped' } });
     expect(warnings).toEqual([]);
   });
 
-  it('is over when its task is to end, or its policy says so', () => {
+  it('is not restarted if its task is stopping or its restart policy forbids it', () => {
     const stopping = record(task({ spec: { restartPolicy: 'Always' } }), { stop }, { life: running });
     const successful = record(task({ spec: { restartPolicy: 'OnFailure' } }), {}, { life: running });
     const termination = { ...done, startedAtMs: 1000 };
@@ -51,14 +51,14 @@ describe('a container that has ended', () => {
       expect(endOf(own, done).changes).toEqual({ life: { state: 'ended', termination, knownSinceMs: 6000 } });
   });
 
-  it('has failed when a probe ended it, whatever its exit code', () => {
+  it('counts as failed if a probe killed it, whatever its exit code', () => {
     const why = { message: 'liveness probe failed', failedProbe: 'liveness' } as const;
     const life: ContainerLife = { ...running, stop: { ...stop, ...why } };
     const { changes } = endOf(record(task({ spec: { restartPolicy: 'OnFailure' } }), {}, { life }), done);
     expect(changes).toMatchObject({ life: { state: 'waiting' }, last: why });
   });
 
-  it('has the last word on why', () => {
+  it("reports its own termination message in preference to the agent's", () => {
     const life: ContainerLife = { ...running, stop: { ...stop, message: 'liveness probe failed' } };
     const { changes } = endOf(
       record(task({ spec: { restartPolicy: 'Never' } }), {}, { life }),
@@ -68,7 +68,7 @@ describe('a container that has ended', () => {
     expect(changes.life).toMatchObject({ termination: { message: 'disk gone' } });
   });
 
-  it('that used too much memory is told', () => {
+  it('produces a warning if it was OOM-killed', () => {
     const { warnings } = endOf(record(task(), {}, { life: running }), { ...failed, reason: 'OOMKilled' });
     expect(warnings).toMatchObject([{ reason: 'OOMKilled' }]);
   });

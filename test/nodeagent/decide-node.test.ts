@@ -5,16 +5,16 @@ import { record, task, testUid } from '../kit/nodeagent-objects.ts';
 const deleting = { deletionTimestamp: '2030-01-01T00:00:00Z', deletionGracePeriodSeconds: 7 };
 
 describe('decideNode', () => {
-  it('runs a task that is not held yet', () => {
+  it('runs a task that the agent has no record of', () => {
     const wanted = task();
     expect(decideNode([wanted], [])).toEqual([{ do: 'run', task: wanted }]);
   });
 
-  it.each(['Succeeded', 'Failed'])('leaves a task alone that is %s already', (phase) => {
+  it.each(['Succeeded', 'Failed'])('ignores a task that is already %s', (phase) => {
     expect(decideNode([task({ status: { phase } })], [])).toEqual([]);
   });
 
-  it('does nothing about a task that is held as it is wanted', () => {
+  it("does nothing if a task's record matches the desired state", () => {
     const wanted = task();
     expect(decideNode([wanted], [record(wanted)])).toEqual([]);
   });
@@ -29,7 +29,7 @@ describe('decideNode', () => {
     expect(decideNode([wanted], [record(wanted)])).toEqual([{ do: 'stop', uid: testUid, graceSeconds: 7 }]);
   });
 
-  it('confirms a deletion when nothing of the task is left', () => {
+  it('confirms a deletion once the task is cleaned up', () => {
     const wanted = task({ metadata: deleting });
     expect(decideNode([wanted], [record(wanted, { cleaned: true })])).toEqual([
       { do: 'confirm', task: wanted },
@@ -37,20 +37,20 @@ describe('decideNode', () => {
     expect(decideNode([wanted], [])).toEqual([{ do: 'confirm', task: wanted }]);
   });
 
-  it('stops a task somebody else declared over', () => {
+  it('stops a task that another component marked as Failed', () => {
     const wanted = task({ status: { phase: 'Failed' } });
     expect(decideNode([wanted], [record(wanted)])).toEqual([{ do: 'stop', uid: testUid, graceSeconds: 30 }]);
   });
 
-  it('stops a vanished task within seconds, whatever its grace', () => {
+  it('stops a force-deleted task within seconds, whatever its grace period', () => {
     expect(decideNode([], [record()])).toEqual([{ do: 'stop', uid: testUid, graceSeconds: 5 }]);
   });
 
-  it('forgets a vanished task once it is cleaned', () => {
+  it('drops the record of a force-deleted task once it is cleaned up', () => {
     expect(decideNode([], [record(task(), { cleaned: true })])).toEqual([{ do: 'forget', uid: testUid }]);
   });
 
-  it('takes a task made again under its name for another one', () => {
+  it('treats a task recreated under the same name as a new task', () => {
     const again = task({ metadata: { uid: 'other' } });
     expect(decideNode([again], [record()]).map((action) => action.do)).toEqual(['run', 'stop']);
   });

@@ -35,7 +35,7 @@ describe('countOutcome', () => {
 });
 
 describe('the health of a container', () => {
-  it('is good from the start without probes', () => {
+  it('is started and ready immediately without startup or readiness probes', () => {
     expect(firstHealth({})).toEqual({ started: true, ready: true });
     expect(firstHealth({ livenessProbe: probe })).toEqual({ started: true, ready: true });
   });
@@ -71,7 +71,7 @@ describe('the health of a container', () => {
     ['startup', true],
     ['liveness', true],
     ['readiness', false],
-  ] as const)('ends the container when %s has failed: %s', (kind, deadly) => {
+  ] as const)('a failed %s probe kills the container: %s', (kind, deadly) => {
     expect(isDeadly(kind, 'failed')).toBe(deadly);
     expect(isDeadly(kind, 'open')).toBe(false);
   });

@@ -12,7 +12,7 @@ import { record, task } from '../kit/nodeagent-objects.ts';
 const directory = mkdtempSync(join(tmpdir(), 'gantry-destroy-'));
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-it('a node that is stopped tells the next agent why its containers are gone', async () => {
+it('stopping a node records why its containers exited, for the next agent to report', async () => {
   const place = { rootDirectory: join(directory, 'root'), runDirectory: join(directory, 'run') };
   const records = new TaskRecords(place.rootDirectory, silentLogger);
   await records.save(record(task(), {}, { life: { state: 'running', cid: 'c', pid: 1, startedAtMs: 0 } }));
@@ -20,8 +20,10 @@ it('a node that is stopped tells the next agent why its containers are gone', as
   expect(await records.load()).toMatchObject([{ lost: { message: 'stopped with the cluster' } }]);
 });
 
-/** The driver oci used to remove the files by which the other driver finds its processes. */
-it('a node that is removed takes its plain processes along', async () => {
+/**
+ * Regression test: the oci driver deleted the files that the unconfined driver uses to find its processes.
+ */
+it('destroying a node kills its unconfined processes', async () => {
   const place = { rootDirectory: join(directory, 'root'), runDirectory: join(directory, 'run') };
   const runtime = new UnconfinedRuntime({ ...place, logger: silentLogger });
   await runtime.create({

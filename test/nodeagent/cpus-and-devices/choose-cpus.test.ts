@@ -1,14 +1,14 @@
-/** Cores of their own: who gets some, which, and how lists of them are written. */
+/** Tests exclusive CPUs: which containers get them, which CPUs are chosen, and the CPU list format. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Container } from '../../../api/kinds/tasks/task-spec.ts';
 import { chooseCpus, ownCpuCount } from '../../../nodeagent/cpus-and-devices/choose-cpus.ts';
 import { formatCpuList, parseCpuList } from '../../../nodeagent/cpus-and-devices/cpu-list.ts';
 
-/** Two threads to a core: 0 and 4, 1 and 5, … */
+/** Maps a CPU to its physical core. Each core has two threads: 0 and 4, 1 and 5, and so on. */
 const coreOf = (cpu: number): string => `${cpu % 4}`;
 
-describe('the cores of a container', () => {
+describe('the exclusive CPUs of a container', () => {
   it.each([
     [[0, 1, 2, 3, 4, 5, 6, 7], 2, [0, 4]],
     [[1, 2, 3, 5, 6], 2, [1, 5]],
@@ -17,11 +17,11 @@ describe('the cores of a container', () => {
     [[1, 2, 5], 3, [1, 2, 5]],
     [[1, 2, 3], 4, undefined],
     [[], 1, undefined],
-  ])('of %j, %i are %j', (free, count, chosen) => {
+  ])('with %j free and %i requested are %j', (free, count, chosen) => {
     expect(chooseCpus(free, count, coreOf)).toEqual(chosen);
   });
 
-  it('are as many as asked for, free, and each once', () => {
+  it('are free, distinct and as many as requested', () => {
     fc.assert(
       fc.property(
         fc.uniqueArray(fc.integer({ min: 0, max: 15 })),
@@ -47,7 +47,7 @@ describe('the cores of a container', () => {
     [0, [both('2')]],
     [0, [both('2', '1Gi'), {}]],
     [0, [{ requests: { cpu: '1', memory: '1Gi' }, limits: { cpu: '2', memory: '1Gi' } }]],
-  ])('are %i for the first of %j', (count, all) => {
+  ])('number %i for the first container of %j', (count, all) => {
     const containers = all.map((resources, index): Container => ({ name: `c${index}`, resources }));
     expect(ownCpuCount({ containers }, containers[0]!)).toBe(count);
   });
@@ -57,7 +57,7 @@ it.each([
   ['0-3,8', [0, 1, 2, 3, 8]],
   ['5', [5]],
   ['', []],
-])('%j is a list of cores', (text, cpus) => {
+])('parses and formats the CPU list %j', (text, cpus) => {
   expect(parseCpuList(`${text}\n`)).toEqual(cpus);
   expect(formatCpuList([...cpus].reverse())).toBe(text);
 });

@@ -19,7 +19,7 @@ const gpu = (name: string): Device => ({
 });
 const wants = (count: string) => container({ resources: { limits: { 'example.com/gpu': count } } });
 
-describe('device files', () => {
+describe('CDI spec files', () => {
   let devices: Device[] = [];
   beforeAll(async () => {
     const spec = {
@@ -39,7 +39,7 @@ describe('device files', () => {
     devices = await readDevices([directory, '/nowhere'], silentLogger);
   });
 
-  it('name what a node has, in JSON and YAML; broken ones are passed over', () => {
+  it("declare the node's devices in JSON or YAML, and are skipped if invalid", () => {
     expect(devices.map(qualifiedName)).toEqual(['example.com/gpu=gpu0', 'example.com/nic=eth1']);
     expect(new DevicePool(devices, () => []).capacity()).toEqual({
       'example.com/gpu': '1',
@@ -47,7 +47,7 @@ describe('device files', () => {
     });
   });
 
-  it("become a container's configuration, with numbers from the node", async () => {
+  it('become container configuration, with device numbers read from the node', async () => {
     const parts = await deviceParts(devices[0]?.edits ?? []);
     expect(parts.env).toEqual(['DRIVER=1']);
     expect(parts.devices).toMatchObject([{ path: '/dev/gpu0', type: 'c', major: 1, minor: 11 }]);
@@ -74,7 +74,7 @@ describe('devices', () => {
     expect(pool.assign(wants('1'), other.containers[0]!)).toEqual([{ env: ['GPU=a'] }]);
   });
 
-  it('stay with their container over restarts', () => {
+  it('stay assigned to their container across restarts', () => {
     const [one, other] = [record(), record(task())];
     const records: TaskRecord[] = [one];
     const pool = new DevicePool([gpu('a'), gpu('b')], () => records);
@@ -84,7 +84,7 @@ describe('devices', () => {
     expect(pool.assign(wants('1'), other.containers[0]!)).toEqual([{ env: ['GPU=b'] }]);
   });
 
-  it('of an init container that is over are free for the containers after it', () => {
+  it('of a finished init container are free for later containers', () => {
     const own = record(task({ spec: { initContainers: [container({ name: 'init' })] } }));
     const [init, main] = own.containers;
     const pool = new DevicePool([gpu('a')], () => [own]);
@@ -95,12 +95,12 @@ describe('devices', () => {
     expect(pool.assign(wants('1'), main!)).toEqual([{ env: ['GPU=a'] }]);
   });
 
-  it('that nobody describes are counted, and nothing more', () => {
+  it('without a CDI spec are only counted, and do not change the container', () => {
     const pool = new DevicePool([], () => []);
     expect(pool.assign(wants('1'), record().containers[0]!)).toEqual([]);
   });
 
-  it('that are shared are told by name, counted in thousandths, and given as the bind says', () => {
+  it('that are shared are reported by name, counted in thousandths, and assigned as the binding specifies', () => {
     const pool = new DevicePool([gpu('a'), gpu('b')], () => [], ['example.com/gpu']);
     expect(pool.shared()).toEqual([{ name: 'example.com/gpu=a' }, { name: 'example.com/gpu=b' }]);
     expect(pool.capacity()).toEqual({ 'gantry.dev/gpu-milli': '2000' });
