@@ -1,6 +1,6 @@
 /**
- * The real API server over the memory store, in this process, with clients of any identity: what the
- * controllers' tests run on. Nothing listens on a port.
+ * The fixture for controller tests: the real API server on the memory store, in this process, with clients
+ * for any user. It opens no port unless `listen` is called.
  */
 import { builtinKinds } from '../../api/kinds/registry.ts';
 import { Lease, Node, Task } from '../../api/kinds/resources.ts';
@@ -42,7 +42,7 @@ export class ControlPlane {
     this.client = this.clientAs(admin);
   }
 
-  /** Whoever is given as `nodeClient` answers in place of the nodes' agents. */
+  /** Starts the API server. If `nodeClient` is given, it responds in place of the node agents. */
   static async start(
     store: Store = openMemoryStore(),
     options: Pick<ApiServerOptions, 'nodeClient'> = {},
@@ -50,12 +50,15 @@ export class ControlPlane {
     return new ControlPlane(await serve(store, options), store);
   }
 
-  /** Around a server that somebody else has started, and ends: `stopControllers` is all there is to do here. */
+  /** Wraps a server that the caller starts and closes. Clean up with `stopControllers` instead of `stop`. */
   static around({ server, store }: { server: ApiServer; store: Store }): ControlPlane {
     return new ControlPlane(server, store);
   }
 
-  /** Ends the API server and its store, and starts another one on what `reopen` gives; its clients stay. */
+  /**
+   * Closes the API server and its store, and starts a new server on the store that `reopen` returns. Existing
+   * clients keep working.
+   */
   async restartServer(reopen: () => Promise<Store>): Promise<void> {
     const server = this.#server;
     this.#server = undefined;
@@ -65,7 +68,7 @@ export class ControlPlane {
     this.#server = await serve(this.#store);
   }
 
-  /** Starts the controllers; `wrap` puts something between them and the server. */
+  /** Starts the controllers. `wrap` can wrap their client, for example to inject faults. */
   startControllers(
     wrap: (client: Client) => Client = (client) => client,
     more: Pick<
@@ -105,7 +108,9 @@ export class ControlPlane {
     await this.#store.close();
   }
 
-  /** Serves over TLS too, and writes a kubeconfig, with the identity of the controllers by default. */
+  /**
+   * Starts a TLS listener and writes a kubeconfig for `user`, which defaults to the controllers' identity.
+   */
   async listen(kubeconfigFile: string, user = controllers): Promise<{ port: number; authority: KeyPair }> {
     const authority = await createCertificateAuthority();
     const issue = (request: Omit<CertificateRequest, 'days'>): Promise<KeyPair> =>
@@ -124,12 +129,12 @@ export class ControlPlane {
     return { port, authority };
   }
 
-  /** Tells nodes, and strangers, where the server is. */
+  /** Publishes the server's address to nodes and anonymous clients. */
   advertise(own: ApiServerAddress, authority: string): void {
     this.#running.advertise(own, () => authority);
   }
 
-  /** A node whose agent has just renewed its lease. */
+  /** Creates a ready node with a freshly renewed Lease. */
   async addNode(name: string, { leaseDurationSeconds = 20 } = {}): Promise<void> {
     await this.client.create(Node, { metadata: { name } });
     const allocatable = { cpu: '8', memory: '16Gi', pods: '110' };
@@ -154,7 +159,7 @@ export class ControlPlane {
     return (await this.tasks(namespace)).map(({ metadata }) => metadata.name);
   }
 
-  /** Binds tasks and reports a phase for them, as scheduler and agent do. */
+  /** Binds tasks and reports their phase, as the scheduler and the node agent do. */
   async report(names: readonly string[], phase: Task['status']['phase'], node = 'n1'): Promise<void> {
     for (const name of names) {
       const task = await this.client.get(Task, { namespace: 'default', name });
@@ -174,7 +179,7 @@ export class ControlPlane {
     }
   }
 
-  /** Deletes tasks for good, as their agent does once it has ended them. */
+  /** Deletes tasks without a grace period, as the node agent does after it has stopped them. */
   async end(...names: string[]): Promise<void> {
     const client = this.clientAs(controllers);
     for (const name of names)

@@ -1,4 +1,7 @@
-/** Certificates by the cluster's own authority, and what becomes of it when another refuses. On the real API server. */
+/**
+ * Tests certificates issued by the cluster's own CA, and the handling of ACME errors, against the real API
+ * server.
+ */
 import { X509Certificate } from 'node:crypto';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -48,7 +51,7 @@ const eventsOf = async (name: string) =>
     ({ involvedObject }) => involvedObject.name === name,
   );
 
-test('without another authority, one of the cluster signs, whose certificate everybody may read', async () => {
+test("without ACME settings, the cluster's ingress CA issues the certificate, and any user can read the CA certificate", async () => {
   plane.startControllers();
   await createIngress('shop', 'shop.example');
   const made = await eventually('the Secret', () => secret('shop-cert'));
@@ -77,7 +80,7 @@ test('without another authority, one of the cluster signs, whose certificate eve
   expect((await secret('shop-cert')).metadata.uid).toBe(again.metadata.uid);
 });
 
-test('a Secret that a user has made stays as it is', async () => {
+test('a Secret that a user created is not overwritten', async () => {
   await plane.client.create(Secret, {
     metadata: { namespace, name: 'shop-cert' },
     stringData: { mine: 'x' },
@@ -91,7 +94,7 @@ test('a Secret that a user has made stays as it is', async () => {
   expect((await secret('shop-cert')).data).toEqual({ mine: Buffer.from('x').toString('base64') });
 });
 
-test('an authority that limits the rate is asked again when it says, also by controllers that start anew', async () => {
+test("the controller honors an ACME server's Retry-After, even across a restart", async () => {
   const { authority, serving } = await testAuthority();
   const orders: string[] = [];
   const address = await listening(

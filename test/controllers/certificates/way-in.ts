@@ -1,4 +1,7 @@
-/** A way in as on a node: a real HAProxy that follows the objects of a test's control plane, and its task there. */
+/**
+ * Starts an ingress proxy as it runs on a node: a real HAProxy that watches the objects of the test's control
+ * plane.
+ */
 import { Task } from '../../../api/kinds/resources.ts';
 import { decideRoutes } from '../../../controllers/ingress/decide-routes.ts';
 import { Follower } from '../../../controllers/ingress/proxy/follower.ts';
@@ -30,7 +33,7 @@ export async function startWayIn(
   };
 }
 
-/** What its agent says once HAProxy is ready. */
+/** Binds the proxy's task and reports it as ready, as the node agent does once HAProxy is up. */
 export async function reportProxy(plane: ControlPlane): Promise<void> {
   await plane.addNode('n1');
   const task = await eventually('a task', async () => (await plane.tasks('kube-system'))[0]);

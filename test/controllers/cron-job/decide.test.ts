@@ -4,7 +4,7 @@ import { decideCron } from '../../../controllers/cron-job/decide.ts';
 
 const at = (time: string): number => Date.parse(`2030-01-01T${time}Z`);
 
-/** Every hour, since midnight. */
+/** Returns an hourly CronJob that was created shortly after midnight. */
 function cronJob(spec: object = {}, status: object = {}): CronJob {
   return {
     metadata: { name: 'backup', creationTimestamp: '2030-01-01T00:10:00Z' },
@@ -30,7 +30,7 @@ function job(name: string, end?: { type: 'Complete' | 'Failed'; time: string }):
 const namesOf = (jobs: readonly Job[]): string[] => jobs.map(({ metadata }) => metadata.name);
 
 describe('a cron job', () => {
-  it('starts a job when its time has come, once, and knows when the next is due', () => {
+  it('starts one job at the scheduled time and reports when the next is due', () => {
     expect(decideCron(cronJob(), [], at('00:59:59'))).toMatchObject({
       nextMs: at('01:00:00'),
     });
@@ -40,20 +40,20 @@ describe('a cron job', () => {
     expect(decideCron(started, [], at('01:00:01')).startMs).toBeUndefined();
   });
 
-  it('makes up for the last of several missed times, unless it is too late for that', () => {
+  it('starts only the latest of several missed runs, unless its starting deadline has passed', () => {
     expect(decideCron(cronJob(), [], at('05:30:00')).startMs).toBe(at('05:00:00'));
     const late = decideCron(cronJob({ startingDeadlineSeconds: 600 }), [], at('05:30:00'));
     expect(late).toMatchObject({ skipped: { reason: 'MissSchedule' } });
     expect(late.startMs).toBeUndefined();
   });
 
-  it('does not start what was due before it was made, nor while it is suspended', () => {
+  it('starts no job for a time before its creation, or while it is suspended', () => {
     expect(decideCron(cronJob(), [], at('00:30:00')).startMs).toBeUndefined();
     const { startMs, nextMs, times } = decideCron(cronJob({ suspend: true }), [], at('05:30:00'));
     expect({ startMs, nextMs, times }).toEqual({ times: {} });
   });
 
-  it('runs beside, after or instead of a job that still runs', () => {
+  it('follows concurrencyPolicy Allow, Forbid or Replace while a job is running', () => {
     const running = job('backup-1');
     const decide = (concurrencyPolicy: string) =>
       decideCron(cronJob({ concurrencyPolicy }), [running], at('01:00:00'));
@@ -64,7 +64,7 @@ describe('a cron job', () => {
     expect(decide('Forbid').active).toEqual([running]);
   });
 
-  it('keeps the newest of the jobs that ended, by how they ended', () => {
+  it('retains the newest finished jobs, with separate limits for successes and failures', () => {
     const jobs = [
       ...['01', '02', '03', '04'].map((hour) =>
         job(`ok-${hour}`, { type: 'Complete', time: `${hour}:10:00` }),
@@ -76,13 +76,13 @@ describe('a cron job', () => {
     expect(times.lastSuccessfulTime).toBe('2030-01-01T04:10:00Z');
   });
 
-  it('keeps the later of two that ended in the same second', () => {
+  it('retains the later of two jobs that finished in the same second', () => {
     const jobs = ['web-999', 'web-1000'].map((name) => job(name, { type: 'Failed', time: '01:20:00' }));
     expect(namesOf(decideCron(cronJob({}), jobs, at('01:30:00')).outdated)).toEqual(['web-999']);
   });
 
   it.each(['Forbid', 'Replace'])(
-    'with %s, a job that is known before the status that came with it is not in its own way',
+    'with %s, does not conflict with the job it just started while its cached status is stale',
     (concurrencyPolicy) => {
       const started = job(`backup-${at('01:00:00') / 60_000}`);
       const decision = decideCron(cronJob({ concurrencyPolicy }), [started], at('01:00:01'));
@@ -92,7 +92,7 @@ describe('a cron job', () => {
     },
   );
 
-  it('starts nothing twice when the clock is set back', () => {
+  it('does not repeat a run when the clock is set back', () => {
     const started = cronJob({}, { lastScheduleTime: '2030-01-01T05:00:00Z' });
     expect(decideCron(started, [], at('03:30:00')).startMs).toBeUndefined();
   });

@@ -1,4 +1,4 @@
-/** The cron job controller on the real API server, hours in a moment. */
+/** Tests the cron job controller against the real API server with a virtual clock. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { scheduledAtAnnotation } from '../../../api/kinds/jobs/job-labels.ts';
 import { BatchCronJob, BatchJob, CronJob, Job } from '../../../api/kinds/resources.ts';
@@ -49,7 +49,7 @@ async function jobs(): Promise<Job[]> {
   return items.sort((left, right) => (left.metadata.name < right.metadata.name ? -1 : 1));
 }
 
-/** As the job controller says it. */
+/** Marks the job as complete, as the job controller would. */
 async function finish({ metadata: { name } }: Job): Promise<void> {
   const time = new Date(cluster.clock.now()).toISOString().replace(/\.\d+/, '');
   const conditions = [{ type: 'Complete', status: 'True', lastTransitionTime: time }];
@@ -58,7 +58,7 @@ async function finish({ metadata: { name } }: Job): Promise<void> {
   await cluster.client.patch(Job, job, { type: 'merge', body }, { subresource: 'status' });
 }
 
-test('each hour has its job, which says which hour it is for; old ones go', async () => {
+test('the controller creates a job each hour, annotates it with its scheduled time, and deletes old jobs', async () => {
   await create();
   await startController();
   await cluster.clock.advance(hour + 1000);
@@ -83,7 +83,7 @@ test('each hour has its job, which says which hour it is for; old ones go', asyn
   });
 });
 
-test('a job that may not run beside another starts as soon as that has ended', async () => {
+test('with concurrencyPolicy Forbid, a job starts as soon as the previous one finishes', async () => {
   await create({ concurrencyPolicy: 'Forbid' });
   await startController();
   await cluster.clock.advance(2.5 * hour);
@@ -94,7 +94,7 @@ test('a job that may not run beside another starts as soon as that has ended', a
   expect((await jobs())[1]?.metadata.annotations?.[scheduledAtAnnotation]).toBe('2030-01-01T02:00:00Z');
 });
 
-test('a controller that dies once it has started a job does not start it again, even when the job is gone', async () => {
+test('a controller that crashes after creating a job does not create it again, even if the job was deleted', async () => {
   await create();
   const faulty = new FaultyClient(cluster.clientAs(controllers));
   faulty.inject({ verb: 'transact', kind: 'CronJob', fault: 'crashAfter' });
@@ -110,7 +110,7 @@ test('a controller that dies once it has started a job does not start it again, 
   expect((await cluster.client.get(CronJob, key)).status.lastScheduleTime).toBe('2030-01-01T01:00:00Z');
 });
 
-test('what is no schedule, and a job that never ends, are refused with their places', async () => {
+test('an invalid schedule and a Service job template are rejected with their field paths', async () => {
   await expect(create({ schedule: '61 * * * *', timeZone: 'Mars/Olympus' })).rejects.toMatchObject({
     details: { causes: [{ field: 'spec.schedule' }, { field: 'spec.timeZone' }] },
   });
@@ -119,7 +119,7 @@ test('what is no schedule, and a job that never ends, are refused with their pla
   await expect(create({ jobTemplate: { spec } })).rejects.toThrow(/spec\.jobTemplate\.spec/);
 });
 
-test('a CronJob of batch/v1 makes Jobs of batch/v1, and says which still run', async () => {
+test('a batch/v1 CronJob creates batch/v1 Jobs and lists the active ones', async () => {
   const template = { spec: { restartPolicy: 'Never', containers: [{ name: 'main', image: 'v1' }] } };
   await cluster.client.create(BatchCronJob, {
     metadata: { ...key },

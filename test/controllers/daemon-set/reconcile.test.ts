@@ -1,4 +1,4 @@
-/** DaemonSets on the real API server, with their and the job controller. */
+/** Tests DaemonSets against the real API server, with the DaemonSet and job controllers. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ControllerRevision, DaemonSet, Job, Node, Task } from '../../../api/kinds/resources.ts';
 import { controllerOf, type KubeObject } from '../../../api/meta/object-meta.ts';
@@ -35,7 +35,7 @@ const setImage = (image: string): Promise<DaemonSet> =>
     body: { spec: { template: { spec: { containers: [{ name: 'c', image }] } } } },
   });
 
-/** As `kubectl rollout status` judges it. */
+/** Waits until the rollout is complete by the criteria of `kubectl rollout status`. */
 const rolledOut = (nodes: number, updated = nodes): Promise<DaemonSet> =>
   cluster.until(
     async (): Promise<DaemonSet | undefined> => {
@@ -48,7 +48,7 @@ const rolledOut = (nodes: number, updated = nodes): Promise<DaemonSet> =>
     { stepMs: 100, limitMs: 900_000 },
   );
 
-test('a DaemonSet has a pod on every node, also on one that comes later, and says so', async () => {
+test('a DaemonSet runs a pod on every node, including nodes added later, and reports the counts', async () => {
   await create();
   await rolledOut(2);
   await workloads.addNode('n3');
@@ -67,7 +67,7 @@ test('a DaemonSet has a pod on every node, also on one that comes later, and say
   expect((await cluster.client.get(Job, key)).spec.type).toBe('PerNode');
 });
 
-test('what runs on a node that takes no more pods may stay, and counts as misplaced', async () => {
+test('a pod stays on a node that gets a NoSchedule taint, and counts as misscheduled', async () => {
   await create();
   await rolledOut(2);
   const body = { spec: { taints: [{ key: 'for', value: 'others', effect: 'NoSchedule' }] } };
@@ -77,7 +77,7 @@ test('what runs on a node that takes no more pods may stay, and counts as mispla
   expect((await workloads.pods()).length).toBe(2);
 });
 
-test('each template has a revision that its pods name, and one that is come back to is the newest', async () => {
+test("pods are labeled with their template's revision, and a rollback makes that revision the newest", async () => {
   await create();
   await rolledOut(2);
   await setImage('v2');
@@ -109,7 +109,7 @@ test('with OnDelete a pod is replaced only when it is deleted', async () => {
   expect((await workloads.pods()).map(({ spec }) => spec.containers[0]?.image).sort()).toEqual(['v1', 'v2']);
 });
 
-test('its pods show that they are of it, and stay with the Job when they are written', async () => {
+test('a pod shows the DaemonSet as its owner, and the Job still owns the task after a pod update', async () => {
   const { metadata } = await create();
   await rolledOut(2);
   const path = '/api/v1/namespaces/default/pods/eyes-0-0';
@@ -127,11 +127,11 @@ test('its pods show that they are of it, and stay with the Job when they are wri
   expect(controllerOf(task)).toMatchObject({ kind: 'Job', name: 'eyes' });
 });
 
-test('an idle DaemonSet costs no writes', async () => {
+test('an idle DaemonSet causes no writes', async () => {
   await create();
   await rolledOut(2);
   await cluster.settle([workloads.runtime]);
-  // What has happened until now is written down.
+  // Let pending writes finish before taking the baseline.
   await cluster.clock.advance(10_000);
   const before = await lastWrite(cluster.store);
   await cluster.clock.advance(3_600_000);

@@ -1,4 +1,7 @@
-/** Deployments on the real API server, with the deployment and job controllers, and agents that run what is not broken. */
+/**
+ * Tests Deployments against the real API server, with the Deployment and job controllers. Simulated node
+ * agents run every pod whose image is not broken.
+ */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import {
   Deployment,
@@ -59,7 +62,10 @@ const setImage = (image: string): Promise<Deployment> =>
 const imagesOf = (tasks: readonly Task[]): (string | undefined)[] =>
   tasks.map(({ spec }) => spec.containers[0]?.image).sort();
 
-/** Until the Deployment says so, as `kubectl rollout status` reads it. */
+/**
+ * Waits until the Progressing condition has the given reason for the current generation, as `kubectl rollout
+ * status` does.
+ */
 const settled = (reason: string): Promise<Deployment> =>
   cluster.until(
     async (): Promise<Deployment | undefined> => {
@@ -84,7 +90,7 @@ const versions = async (): Promise<[string, string, number, number][]> =>
     ])
     .sort();
 
-test('a Deployment has a job, a version and the status that rollouts are judged by', async () => {
+test('a Deployment gets a job, a ReplicaSet and a rollout status', async () => {
   await create();
   const { status, metadata } = await settled('NewReplicaSetAvailable');
   expect(status).toMatchObject({ replicas: 3, updatedReplicas: 3, readyReplicas: 3, availableReplicas: 3 });
@@ -104,11 +110,11 @@ test('a Deployment has a job, a version and the status that rollouts are judged 
   expect(controllerOf(pod)).toMatchObject({ kind: 'ReplicaSet', name: `web-${hash}` });
 });
 
-test('an idle Deployment costs no writes', async () => {
+test('an idle Deployment causes no writes', async () => {
   await create();
   await settled('NewReplicaSetAvailable');
   await cluster.settle([runtime]);
-  // What has happened until now is written down.
+  // Let pending writes finish before taking the baseline.
   await cluster.clock.advance(10_000);
   const before = await lastWrite(cluster.store);
   await cluster.clock.advance(3_600_000);
@@ -116,7 +122,7 @@ test('an idle Deployment costs no writes', async () => {
   expect(await lastWrite(cluster.store)).toBe(before);
 });
 
-test('a new template is rolled out, and a version that is gone back to is the newest', async () => {
+test('a new template is rolled out, and a rollback makes the old ReplicaSet the newest revision', async () => {
   await create();
   await settled('NewReplicaSetAvailable');
   await setImage('v2');
@@ -137,7 +143,7 @@ test('a new template is rolled out, and a version that is gone back to is the ne
   ]);
 });
 
-test('a broken version gets stuck, says so, and takes no more than may be away', async () => {
+test('a broken rollout reports ProgressDeadlineExceeded and stays within maxUnavailable', async () => {
   await create('v1', { progressDeadlineSeconds: 60 });
   await settled('NewReplicaSetAvailable');
   await setImage('broken');
@@ -150,7 +156,7 @@ test('a broken version gets stuck, says so, and takes no more than may be away',
   expect(imagesOf(await pods())).toEqual(['v1', 'v1', 'v1']);
 });
 
-test('a paused Deployment scales, and rolls out when it goes on', async () => {
+test('a paused Deployment still scales, and rolls out when it is resumed', async () => {
   await create();
   await settled('NewReplicaSetAvailable');
   await patch({
@@ -169,7 +175,7 @@ test('a paused Deployment scales, and rolls out when it goes on', async () => {
   expect(new Set(imagesOf(await pods()))).toEqual(new Set(['v2']));
 });
 
-test('with strategy Recreate all old pods have ended before the first new one comes', async () => {
+test('with strategy Recreate, all old pods terminate before the first new pod is created', async () => {
   await create('v1', { strategy: { type: 'Recreate' } });
   await settled('NewReplicaSetAvailable');
   await setImage('v2');
@@ -184,7 +190,7 @@ test('with strategy Recreate all old pods have ended before the first new one co
   await settled('NewReplicaSetAvailable');
 });
 
-test('it stands beside a job of its name', async () => {
+test('a Deployment coexists with a job of the same name', async () => {
   const template = { spec: { containers: [{ name: 'main', command: ['true'] }] } };
   await cluster.client.create(Job, { metadata: { ...key }, spec: { template } });
   await create();
@@ -194,13 +200,13 @@ test('it stands beside a job of its name', async () => {
   );
 });
 
-test('it takes over what an orphaning delete left, and its pods run on', async () => {
+test('a recreated Deployment adopts what an orphaning delete left, and its pods keep running', async () => {
   await create();
   await settled('NewReplicaSetAvailable');
   const before = (await pods()).map(({ metadata }) => metadata.uid);
   const [set] = (await cluster.client.list(ReplicaSet, { namespace })).items;
   await cluster.client.delete(Deployment, key, { propagationPolicy: 'Orphan' });
-  // The garbage collector's part.
+  // Remove the owner references and finalizers, as the garbage collector would.
   const orphaned = {
     type: 'merge',
     body: { metadata: { ownerReferences: null, finalizers: null } },
@@ -215,7 +221,7 @@ test('it takes over what an orphaning delete left, and its pods run on', async (
 });
 
 test.each(['web', 'web.example'])(
-  'the version of Deployment %s that went without it makes no second pods',
+  'the orphaned ReplicaSet of Deployment %s creates no duplicate pods',
   async (name) => {
     await create('v1', {}, name);
     await cluster.until(async () => (await pods()).length === 3);
@@ -238,7 +244,7 @@ test('pods whose template names a node run there', async () => {
   for (const pod of await pods()) expect(homeOf(pod)).toBe('n1');
 });
 
-test('a pod whose label is changed is let go and replaced, and taken back with its label', async () => {
+test('a relabeled pod is released and replaced, and is adopted again when its label is restored', async () => {
   await create();
   await settled('NewReplicaSetAvailable');
   const [job] = (await cluster.client.list(Job, { namespace })).items;
@@ -263,7 +269,7 @@ test('a pod whose label is changed is let go and replaced, and taken back with i
 test.each([
   [ReplicaSet, { matchLabels: { app: 'alone' } }],
   [ReplicationController, { app: 'alone' }],
-])("a $kind that is nobody's runs pods of its own", async (resource, selector) => {
+])('a $kind without an owner runs its own pods', async (resource, selector) => {
   const name = 'alone';
   const labels = { app: name };
   const template = { metadata: { labels }, spec: { containers: [{ name: 'main', image: 'v1' }] } };
@@ -289,7 +295,7 @@ test.each([
   expect((await pods()).length).toBe(1);
 });
 
-test('a ReplicaSet takes over the pods that it selects, makes the others, and lets go of what it no longer selects', async () => {
+test('a ReplicaSet adopts matching pods, creates the missing ones, and releases pods that no longer match', async () => {
   const { client } = cluster;
   const labels = { app: 'mine' };
   const containers = [{ name: 'main', image: 'v1', command: ['true'] }];
@@ -323,7 +329,7 @@ test('a ReplicaSet takes over the pods that it selects, makes the others, and le
   await cluster.until(isSettled(/^by-hand of undefined/, /^mine-/, /^mine-/));
 });
 
-test('a quota that stops its pods shows on the Deployment and its ReplicaSet, until there is room', async () => {
+test('a Deployment and its ReplicaSet report ReplicaFailure while a quota blocks their pods', async () => {
   const { client } = cluster;
   const quota = { namespace, name: 'few' };
   await client.create(ResourceQuota, { metadata: quota, spec: { hard: { pods: '1' } } });
@@ -352,7 +358,7 @@ const earlierSet = (image: string, replicas: number, annotations: Record<string,
   } as never);
 };
 
-test('a ReplicaSet that was there before becomes its old version, whose pods make way step by step', async () => {
+test('an existing ReplicaSet is adopted as the old revision, and its pods are replaced gradually', async () => {
   const revision = 'deployment.kubernetes.io/revision';
   await earlierSet('v1', 4, { [revision]: '3546343826724305832' });
   await cluster.until(async () => {
@@ -388,7 +394,7 @@ test('a ReplicaSet that was there before becomes its old version, whose pods mak
   expect(controllerOf(earlier)).toMatchObject({ kind: 'Deployment', name: 'web' });
 });
 
-test('a ReplicaSet that was there before, and is as the Deployment, goes when its pods have', async () => {
+test("an existing ReplicaSet with the Deployment's template is deleted once its pods are gone", async () => {
   await earlierSet('v1', 2);
   await create('v1', { strategy: { type: 'Recreate' } });
   await settled('NewReplicaSetAvailable');
@@ -399,7 +405,7 @@ test('a ReplicaSet that was there before, and is as the Deployment, goes when it
   expect(imagesOf(await pods())).toEqual(['v1', 'v1', 'v1']);
 });
 
-test('scaled while its update is stuck, it gets old and new pods in the shares that it has', async () => {
+test('scaling a Deployment during a stuck rollout scales old and new pods proportionally', async () => {
   await create('v1', { replicas: 10, strategy: { rollingUpdate: { maxSurge: 3, maxUnavailable: 2 } } });
   await settled('NewReplicaSetAvailable');
   await setImage('broken');

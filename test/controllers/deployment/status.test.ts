@@ -4,7 +4,7 @@ import { conditionOf } from '../../../api/meta/conditions.ts';
 import { deploymentStatus } from '../../../controllers/deployment/status.ts';
 import { podHashLabel } from '../../../controllers/workloads/job-of.ts';
 
-it('what was rolled out once does not begin to progress again when pods are lost', () => {
+it('a completed rollout stays complete when pods are lost', () => {
   const labels = { [podHashLabel]: 'abc' };
   const template = { metadata: { labels } };
   const current = { metadata: { name: 'web-abc', labels }, spec: { template } } as unknown as ReplicaSet;

@@ -1,4 +1,4 @@
-/** How a PodDisruptionBudget stands, in its status. */
+/** Tests the computed status of a PodDisruptionBudget. */
 import { describe, expect, it } from 'vitest';
 import type { Job, PodDisruptionBudget, Task } from '../../../api/kinds/resources.ts';
 import { decideStatus } from '../../../controllers/disruption/decide.ts';
@@ -17,8 +17,8 @@ const tasks = (...phases: string[]): Task[] =>
 const statusOf = (spec: object, members: Task[], of?: Job) =>
   decideStatus(budget(spec), { tasks: members, jobOf: () => of, nowMs });
 
-describe('the status of a budget', () => {
-  it('says how many there should be, must be and are, and how many may go', () => {
+describe('the status of a PodDisruptionBudget', () => {
+  it('reports the expected, desired and healthy pods and the allowed disruptions', () => {
     const members = tasks('Running', 'Running', 'Running', 'Pending', 'Failed');
     expect(statusOf({ maxUnavailable: 2 }, members, job({ replicas: 4 }))).toMatchObject({
       observedGeneration: 3,
@@ -30,7 +30,7 @@ describe('the status of a budget', () => {
     });
   });
 
-  it('of a plain minAvailable counts the tasks there are, whosever they are', () => {
+  it('counts existing tasks regardless of their owner if minAvailable is an integer', () => {
     expect(statusOf({ minAvailable: 2 }, tasks('Running', 'Running'))).toMatchObject({
       expectedPods: 2,
       disruptionsAllowed: 0,
@@ -38,21 +38,21 @@ describe('the status of a budget', () => {
     });
   });
 
-  it('says that it cannot tell where tasks belong to no job', () => {
+  it('reports SyncFailed if maxUnavailable applies to tasks without a job', () => {
     expect(statusOf({ maxUnavailable: 1 }, tasks('Running'))).toMatchObject({
       disruptionsAllowed: 0,
       conditions: [{ status: 'False', reason: 'SyncFailed' }],
     });
   });
 
-  it('of a suspended job allows nothing, for there is nothing to disrupt', () => {
+  it('allows no disruptions for a suspended job, which has no tasks', () => {
     expect(statusOf({ maxUnavailable: 1 }, [], job({ replicas: 3, suspend: true }))).toMatchObject({
       expectedPods: 0,
       disruptionsAllowed: 0,
     });
   });
 
-  it('stays the same when it is worked out again', () => {
+  it('does not change when it is recomputed', () => {
     const first = statusOf({ minAvailable: 1 }, tasks('Running', 'Running'));
     const again = decideStatus(budget({ minAvailable: 1 }, first), {
       tasks: tasks('Running', 'Running'),

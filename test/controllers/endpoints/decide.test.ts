@@ -51,7 +51,7 @@ const labels = { [serviceNameLabel]: 'web', [managedByLabel]: endpointsManager }
 const decide = (of: Service, tasks: Task[], slices: readonly EndpointSlice[]): Action[] =>
   decideEndpoints({ uid: 'uid-web', prefix: 'web', labels }, wantedGroups(of, tasks), slices);
 
-/** What the slices are after the actions. */
+/** Returns the slices that result from applying the actions. */
 function carryOut(slices: readonly EndpointSlice[], actions: readonly Action[]): EndpointSlice[] {
   const next = new Map(slices.map((slice) => [slice.metadata.name, slice]));
   for (const action of actions) {
@@ -75,7 +75,7 @@ const namesIn = (slices: readonly EndpointSlice[]): (string | undefined)[] =>
   slices.flatMap(({ endpoints }) => endpoints.map(({ targetRef }) => targetRef?.name));
 
 describe('endpoints', () => {
-  test('are of the IP families that the service has, in slices for each; those of a job of all', () => {
+  test("have one slice per IP family: the Service's families, or all families for a job", () => {
     const dual = { ...task('a'), status: { ...task('a').status, addresses: ['10.0.0.1', 'fd88::1'] } };
     const tasks = [dual, task('b')];
     const shown = (groups: ReturnType<typeof wantedGroups>): string[] =>
@@ -92,7 +92,7 @@ describe('endpoints', () => {
     expect(new Set(names).size).toBe(2);
   });
 
-  test('are the tasks the selector finds that have an address and are not over', () => {
+  test('are the selected tasks that have an address and have not finished', () => {
     const slices = settled([
       task('a'),
       task('unplaced', { address: '' }),
@@ -118,18 +118,18 @@ describe('endpoints', () => {
   test.each<[string, TaskFacts, object, object]>([
     ['not ready', { ready: false }, {}, { ready: false, serving: false, terminating: false }],
     ['being deleted', { deleted: true }, {}, { ready: false, serving: true, terminating: true }],
-    ['of a lost node', { phase: 'Unknown' }, {}, { ready: false, serving: false, terminating: false }],
+    ['on a lost node', { phase: 'Unknown' }, {}, { ready: false, serving: false, terminating: false }],
     [
       'not ready, published',
       { ready: false },
       { publishNotReadyAddresses: true },
       { ready: true, serving: false, terminating: false },
     ],
-  ])('of a task %s say so', (_name, facts, spec, conditions) => {
+  ])('have the right conditions for a task that is %s', (_name, facts, spec, conditions) => {
     expect(settled([task('a', facts)], [], service(spec))[0]?.endpoints[0]?.conditions).toEqual(conditions);
   });
 
-  test('a target port leads, by number or name, to the port the task has on its node', () => {
+  test("resolve a target port, by number or name, to the task's host port", () => {
     const ports = [{ name: 'http', containerPort: 8080, hostPort: 23456, protocol: 'TCP' }];
     for (const targetPort of [8080, 'http'])
       expect(
@@ -145,7 +145,7 @@ describe('endpoints', () => {
     ).toEqual([]);
   });
 
-  test('tasks with different port numbers are in different slices', () => {
+  test('are in separate slices for tasks with different port numbers', () => {
     const at = (hostPort: number) => ({ ports: [{ containerPort: 8080, hostPort, protocol: 'TCP' }] });
     const slices = settled([task('a', at(20001)), task('b', at(20002)), task('c', at(20001))]);
     expect(slices.map((slice) => [slice.ports[0]?.port, namesIn([slice])])).toEqual([
@@ -154,7 +154,7 @@ describe('endpoints', () => {
     ]);
   });
 
-  test('a service without a selector is left to others, and an alias has none', () => {
+  test('are not managed for an ExternalName Service or a Service without a selector', () => {
     expect(decide(service({ selector: {} }), [task('a')], [])).toEqual([]);
     expect(decide(service({ type: 'ExternalName' }), [task('a')], [])).toEqual([]);
     const [foreign] = settled([task('a')]);
@@ -163,7 +163,7 @@ describe('endpoints', () => {
   });
 });
 
-test('a task that leaves gets no new connections once its stand-in is ready', () => {
+test('a task that is being moved gets no new connections once its replacement is ready', () => {
   const leaving = task('a');
   leaving.status.conditions?.push({ type: 'Leaving', status: 'True' });
   const readyOnes = (tasks: Task[]): unknown[] =>
@@ -174,7 +174,7 @@ test('a task that leaves gets no new connections once its stand-in is ready', ()
   expect(readyOnes([leaving, task('b')])).toEqual(['b']);
 });
 
-test('tasks of a job are endpoints under their indexes, with the ports of their containers', () => {
+test("a job's endpoints use the task indexes as hostnames and the container ports", () => {
   const ports = [{ name: 'http', containerPort: 80, hostPort: 20001, protocol: 'TCP' }];
   expect(wantedGroupsOfJob([task('a', { ports })])).toMatchObject([
     {
@@ -192,19 +192,19 @@ describe('slices', () => {
     expect(slices.map(({ endpoints }) => endpoints.length)).toEqual([100, 100, 50]);
     const lost = many(250).slice(1);
     expect(decide(service(), lost, slices)).toHaveLength(1);
-    // A new endpoint takes the place of the one that went: one write.
+    // A new endpoint fills the gap of the removed one, so one write is enough.
     expect(decide(service(), [...lost, task('new')], slices)).toHaveLength(1);
     expect(decide(service(), many(250), slices)).toEqual([]);
   });
 
-  test('an endpoint left in two slices by a write cut short stays in one', () => {
+  test('drop the duplicate of an endpoint that an interrupted write left in two slices', () => {
     const [slice] = settled([task('a')]);
     if (!slice) throw new Error('no slice');
     const twin = { ...slice, metadata: { ...slice.metadata, name: 'web-x-1' } };
     expect(namesIn(settled([task('a')], [slice, twin]))).toEqual(['a']);
   });
 
-  test('after any history they are the wanted endpoints, each once, and nothing is left to do', () => {
+  test('converge on exactly the desired endpoints after any sequence of changes', () => {
     const history = fc.array(fc.uniqueArray(fc.integer({ min: 0, max: 260 }), { maxLength: 260 }), {
       maxLength: 6,
     });

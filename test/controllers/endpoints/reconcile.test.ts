@@ -1,4 +1,4 @@
-/** The endpoints controller on the real API server: what a user sees, and what survives a crash between two writes. */
+/** Tests the endpoints controller against the real API server, including crashes between two writes. */
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import {
   EndpointSlice,
@@ -34,7 +34,7 @@ async function createService(): Promise<void> {
 
 async function createTask(name: string, address = '10.0.0.1'): Promise<void> {
   const metadata = { namespace: 'default', name, labels: { app: 'web' } };
-  // Its own port on the node: tasks of one node cannot share one.
+  // Each task needs its own host port, because all tasks run on the same node.
   const [container] = containers;
   const hostPort = 9000 + Number(name.slice(1));
   const ports = [{ containerPort: 8080, hostPort, protocol: 'TCP' }];
@@ -58,8 +58,8 @@ async function expectEndpoints(...names: string[]): Promise<void> {
   }, patience);
 }
 
-describe('a service', () => {
-  test("does not publish a port of the node that another namespace's task has", async () => {
+describe('a Service', () => {
+  test('does not publish a host port that belongs to a task of another namespace', async () => {
     const { client } = plane;
     await client.create(Namespace, { metadata: { name: 'other' } });
     const main = { name: 'main', command: ['sleep', '1d'] };
@@ -94,7 +94,7 @@ describe('a service', () => {
     await expectPorts(8080);
   });
 
-  test('without a selector has the endpoints that somebody writes', async () => {
+  test('without a selector mirrors a manually created Endpoints object', async () => {
     plane.startControllers();
     await plane.client.create(Service, { metadata: { ...web }, spec: { ports: [{ port: 80 }] } as never });
     const addresses = [{ ip: '192.0.2.7', hostname: 'db' }];
@@ -116,7 +116,7 @@ describe('a service', () => {
     );
   });
 
-  test('has its ready tasks as endpoints, and loses those that end or go', async () => {
+  test('has its ready tasks as endpoints, and drops tasks that fail or are deleted', async () => {
     plane.startControllers();
     await createService();
     for (const name of ['t1', 't2', 't3']) await createTask(name);
@@ -126,7 +126,7 @@ describe('a service', () => {
     await expectEndpoints('t3');
   });
 
-  test('takes its slices along when it goes', async () => {
+  test('has its slices deleted when it is deleted', async () => {
     plane.startControllers();
     await createService();
     await createTask('t1');
@@ -135,7 +135,7 @@ describe('a service', () => {
     await expectEndpoints();
   });
 
-  test('that was deleted without its slices and made anew has slices of its own', async () => {
+  test('gets new slices when it is recreated after an orphaning delete', async () => {
     plane.startControllers();
     await createService();
     await createTask('t1');
@@ -148,7 +148,7 @@ describe('a service', () => {
     await expectEndpoints('t2');
   });
 
-  test('created after its tasks finds them; a changed selector finds others', async () => {
+  test('finds tasks that existed before it, and follows a changed selector', async () => {
     plane.startControllers();
     await createTask('t1');
     await createService();
@@ -157,7 +157,7 @@ describe('a service', () => {
     await expectEndpoints();
   });
 
-  test('leads to the tasks of a job by the labels of its template', async () => {
+  test("selects the tasks of a job by the labels of the job's template", async () => {
     plane.startControllers();
     await createService();
     const template = { metadata: { labels: { app: 'web' } }, spec: { containers } };
@@ -175,7 +175,7 @@ describe('a service', () => {
       { subresource: 'status' },
     );
     await expectEndpoints('web-0-0');
-    // And, under its index, by the job itself.
+    // The job also has its own slice, in which the task's index is the hostname.
     await vi.waitFor(async () => {
       const { items } = await plane.client.list(EndpointSlice, { labelSelector: 'gantry.dev/job=web' });
       expect(items).toMatchObject([{ endpoints: [{ hostname: '0', addresses: ['10.0.0.9'] }] }]);
@@ -187,7 +187,7 @@ const faults: Fault[] = ['crashBefore', 'crashAfter', 'lostAnswer', 'conflict', 
 const writes = ['create', 'update', 'delete'] as const;
 
 test.each(writes.flatMap((verb) => faults.map((fault) => [verb, fault] as const)))(
-  'a controller that meets %s × %s ends where an undisturbed one does',
+  'converges to the same endpoints when %s fails with %s',
   async (verb, fault) => {
     let faulty: FaultyClient | undefined;
     const start = (): void =>

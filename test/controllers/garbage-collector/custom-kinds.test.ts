@@ -1,4 +1,7 @@
-/** The garbage collector and the namespace controller on kinds that come while they run. */
+/**
+ * Tests the garbage collector and the namespace controller with custom kinds that are registered while they
+ * run.
+ */
 import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
@@ -41,7 +44,7 @@ async function expectGone(read: Promise<unknown>): Promise<void> {
   expect(gone).toBe(true);
 }
 
-test('what custom objects own goes after them, and they after what owns them', async () => {
+test('deletion cascades to and through custom objects', async () => {
   const top = await plane.client.create(ConfigMap, { metadata: { namespace: 'default', name: 'top' } });
   const middle = await createCronTab('middle', 'default', top);
   const metadata = { namespace: 'default', name: 'bottom', ownerReferences: [ownerReference(middle)] };
@@ -53,7 +56,7 @@ test('what custom objects own goes after them, and they after what owns them', a
   }, patience);
 });
 
-test('a custom object that is deleted in the foreground waits for what it owns', async () => {
+test('foreground deletion of a custom object waits for its dependents', async () => {
   const owner = await createCronTab('owner');
   const reference = { ...ownerReference(owner), blockOwnerDeletion: true };
   await plane.client.create(ConfigMap, {
@@ -79,7 +82,7 @@ test('a custom object that is deleted in the foreground waits for what it owns',
   await vi.waitFor(() => expectGone(plane.client.get(CronTab, key)), patience);
 });
 
-test('a namespace takes its custom objects with it', async () => {
+test('deleting a namespace deletes its custom objects', async () => {
   await plane.client.create(Namespace, { metadata: { name: 'team-a' } });
   await createCronTab('a', 'team-a');
   await plane.client.delete(Namespace, { name: 'team-a' });
@@ -87,7 +90,7 @@ test('a namespace takes its custom objects with it', async () => {
   expect((await plane.client.list(CronTab)).items).toEqual([]);
 });
 
-test('the controllers go on when a custom kind goes', async () => {
+test('the controllers keep working after a CustomResourceDefinition is deleted', async () => {
   await createCronTab('a');
   await plane.client.delete(CustomResourceDefinition, { name: definition.metadata.name });
   await vi.waitFor(

@@ -19,7 +19,7 @@ const owner = (uid: string, blockOwnerDeletion = true): OwnerReference => {
   return { apiVersion: 'gantry.dev/v1', kind: 'Job', name: uid, uid, blockOwnerDeletion };
 };
 
-describe('a child', () => {
+describe('a dependent', () => {
   test.each<[OwnerState[], 'keep' | 'delete' | 'forget']>([
     [[], 'keep'],
     [['present'], 'keep'],
@@ -34,12 +34,12 @@ describe('a child', () => {
     expect(type).toBe(verdict);
   });
 
-  test('that is going already is left alone', () => {
+  test('is skipped if it is already being deleted', () => {
     const child = object({ ownerReferences: [owner('a')], deletionTimestamp: '2030-01-01T00:00:00Z' });
     expect(decideChild(child, () => 'absent').type).toBe('keep');
   });
 
-  test('forgets one owner and keeps the others', () => {
+  test('loses one owner reference and keeps the others', () => {
     const child = object({ ownerReferences: [owner('a'), owner('b')] });
     expect(withoutOwner(child, 'a').metadata.ownerReferences).toEqual([owner('b')]);
     expect(withoutOwner(withoutOwner(child, 'a'), 'b').metadata).not.toHaveProperty('ownerReferences');
@@ -49,13 +49,13 @@ describe('a child', () => {
 describe('an owner', () => {
   const going = { deletionTimestamp: '2030-01-01T00:00:00Z' };
 
-  test('is held by a finalizer only while it is going', () => {
+  test('is held by a garbage collection finalizer only while it is being deleted', () => {
     expect(heldBy(object({ finalizers: [foregroundFinalizer] }))).toBeUndefined();
     expect(heldBy(object({ finalizers: ['other', orphanFinalizer], ...going }))).toBe(orphanFinalizer);
     expect(heldBy(object({ finalizers: ['other'], ...going }))).toBeUndefined();
   });
 
-  test('in the foreground deletes its dependents, waits for those that block, then goes', () => {
+  test('in foreground deletion deletes its dependents and waits for the blocking ones', () => {
     const child = object({ ownerReferences: [owner('a')] });
     const goingChild = object({ ownerReferences: [owner('a')], ...going });
     const loose = object({ ownerReferences: [owner('a', false)], ...going });
@@ -68,7 +68,7 @@ describe('an owner', () => {
     expect(decideOwner(foregroundFinalizer, [], 'a').type).toBe('release');
   });
 
-  test('that orphans lets every dependent forget it before it goes', () => {
+  test('in orphan deletion is released only after its dependents are orphaned', () => {
     const child = object({ ownerReferences: [owner('a')] });
     expect(decideOwner(orphanFinalizer, [child], 'a').type).toBe('orphanDependents');
     expect(decideOwner(orphanFinalizer, [], 'a').type).toBe('release');

@@ -1,4 +1,4 @@
-/** The garbage collector and the namespace controller on the real API server. */
+/** Tests the garbage collector and the namespace controller against the real API server. */
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ConfigMap, Job, Namespace } from '../../../api/kinds/resources.ts';
 import type { OwnerReference } from '../../../api/meta/object-meta.ts';
@@ -35,11 +35,11 @@ async function expectConfigMaps(...names: string[]): Promise<void> {
   }, patience);
 }
 
-/** Gives a collector that would be wrong the time to be so. */
+/** Waits long enough for a faulty garbage collector to delete something that it should keep. */
 const aWhile = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 300));
 
-describe('in the background', () => {
-  test('what is owned goes after its owner, down to the last generation', async () => {
+describe('background deletion', () => {
+  test('deletes dependents recursively after their owner', async () => {
     plane.startControllers();
     const top = await createConfigMap('top');
     const middle = await createConfigMap('middle', referenceTo(top));
@@ -49,7 +49,7 @@ describe('in the background', () => {
     await expectConfigMaps('other');
   });
 
-  test('an owner that went before the collector started is missed all the same', async () => {
+  test('deletes the dependents of an owner that was deleted before the collector started', async () => {
     const top = await createConfigMap('top');
     await createConfigMap('child', referenceTo(top));
     await plane.client.delete(ConfigMap, { namespace: 'default', name: 'top' });
@@ -57,7 +57,7 @@ describe('in the background', () => {
     await expectConfigMaps();
   });
 
-  test('an owner of the same name with another uid is no owner', async () => {
+  test('does not treat an object with the same name but another UID as the owner', async () => {
     const top = await createConfigMap('top');
     await createConfigMap('child', referenceTo(top));
     await plane.client.delete(ConfigMap, { namespace: 'default', name: 'top' });
@@ -66,7 +66,7 @@ describe('in the background', () => {
     await expectConfigMaps('top');
   });
 
-  test('what has two owners forgets the first that goes, and goes with the second', async () => {
+  test('deletes a dependent with two owners only when both are deleted', async () => {
     plane.startControllers();
     const [first, second] = [await createConfigMap('first'), await createConfigMap('second')];
     await createConfigMap('child', referenceTo(first), referenceTo(second));
@@ -79,7 +79,7 @@ describe('in the background', () => {
     await expectConfigMaps();
   });
 
-  test('a child that changed under the collector’s hands goes all the same', async () => {
+  test('retries deleting a dependent after a conflict', async () => {
     plane.startControllers((client) => {
       const conflicts = { fault: 'conflict', verb: 'delete', kind: 'ConfigMap', times: 3 } as const;
       return new FaultyClient(client).inject(conflicts).client;
@@ -90,7 +90,7 @@ describe('in the background', () => {
     await expectConfigMaps();
   });
 
-  test('an owner of a kind nobody knows keeps its child', async () => {
+  test('keeps a dependent whose owner is of an unknown kind', async () => {
     plane.startControllers();
     await createConfigMap('child', { apiVersion: 'demo.dev/v1', kind: 'Backup', name: 'b', uid: 'u' });
     await aWhile();
@@ -98,10 +98,10 @@ describe('in the background', () => {
   });
 });
 
-describe('in the foreground', () => {
+describe('foreground deletion', () => {
   const foreground = { propagationPolicy: 'Foreground' } as const;
 
-  test('what somebody else owns, too, stays and forgets the owner that goes', async () => {
+  test("keeps a dependent that has another owner, and removes the deleted owner's reference", async () => {
     plane.startControllers();
     const [first, second] = [await createConfigMap('first'), await createConfigMap('second')];
     await createConfigMap('child', referenceTo(first), referenceTo(second));
@@ -111,7 +111,7 @@ describe('in the foreground', () => {
     expect(child.metadata.ownerReferences).toMatchObject([{ name: 'second' }]);
   });
 
-  test('the last generation goes first', async () => {
+  test('deletes the deepest dependents first', async () => {
     plane.startControllers();
     const top = await createConfigMap('top');
     const middle = await createConfigMap('middle', referenceTo(top));
@@ -126,9 +126,9 @@ describe('in the foreground', () => {
   });
 });
 
-describe('objects that own each other', () => {
+describe('objects in an ownership cycle', () => {
   const names = ['first', 'second', 'third'];
-  /** Each owned by the one before it, the first by the last. */
+  /** Creates ConfigMaps that are each owned by the previous one. The last owns the first. */
   async function createCircle(): Promise<void> {
     let owner: ConfigMap | undefined;
     for (const name of names) owner = await createConfigMap(name, ...(owner ? [referenceTo(owner)] : []));
@@ -145,14 +145,17 @@ describe('objects that own each other', () => {
     await expectConfigMaps(...names);
   });
 
-  test.each(['Background', 'Foreground'] as const)('go together when one is deleted: %s', async (policy) => {
-    plane.startControllers();
-    await createCircle();
-    await deleteOne('second', policy);
-    await expectConfigMaps();
-  });
+  test.each(['Background', 'Foreground'] as const)(
+    'are all deleted when one is deleted with policy %s',
+    async (policy) => {
+      plane.startControllers();
+      await createCircle();
+      await deleteOne('second', policy);
+      await expectConfigMaps();
+    },
+  );
 
-  test('do not wait for each other when all are deleted in the foreground', async () => {
+  test('do not deadlock when all are deleted in the foreground', async () => {
     await createCircle();
     for (const name of names) await deleteOne(name, 'Foreground');
     await expectConfigMaps(...names);
@@ -160,7 +163,7 @@ describe('objects that own each other', () => {
     await expectConfigMaps();
   });
 
-  test('part when one orphans the others', async () => {
+  test('survive when one is deleted with policy Orphan', async () => {
     plane.startControllers();
     await createCircle();
     await deleteOne('first', 'Orphan');
@@ -181,7 +184,7 @@ describe('a deleted job', () => {
   const deleteJob = (parameters: DeleteParameters = {}): Promise<void> =>
     plane.client.delete(Job, web, parameters);
 
-  test('takes its tasks along, and no new ones are made', async () => {
+  test('has its tasks deleted and gets no new ones', async () => {
     await startJob();
     await deleteJob();
     await vi.waitFor(async () => expect(await plane.taskNames()).toEqual([]), patience);
@@ -189,7 +192,7 @@ describe('a deleted job', () => {
     expect(await plane.taskNames()).toEqual([]);
   });
 
-  test('in the foreground stays until the last task has stopped', async () => {
+  test('with policy Foreground remains until its last task has stopped', async () => {
     await startJob();
     await plane.report(['web-0-0'], 'Running');
     await deleteJob({ propagationPolicy: 'Foreground' });
@@ -203,7 +206,7 @@ describe('a deleted job', () => {
     );
   });
 
-  test('that orphans leaves its tasks behind, owned by nobody', async () => {
+  test('with policy Orphan leaves its tasks without an owner', async () => {
     await startJob();
     await deleteJob({ propagationPolicy: 'Orphan' });
     await vi.waitFor(
@@ -218,7 +221,7 @@ describe('a deleted job', () => {
 });
 
 describe('a deleted namespace', () => {
-  test('is emptied, jobs and tasks included, before it goes', async () => {
+  test('is emptied, including jobs and tasks, before it is removed', async () => {
     plane.startControllers();
     await plane.client.create(Namespace, { metadata: { name: 'team' } });
     const metadata = { namespace: 'team', name: 'web' };
@@ -234,7 +237,7 @@ describe('a deleted namespace', () => {
     expect(await plane.taskNames('team')).toEqual([]);
   });
 
-  test('waits for what takes its time, and says for what', async () => {
+  test('waits for finalizers and reports what remains', async () => {
     plane.startControllers();
     await plane.client.create(Namespace, { metadata: { name: 'team' } });
     const held = { namespace: 'team', name: 'held', finalizers: ['example.com/wait'] };

@@ -1,4 +1,7 @@
-/** What is decided for a Gateway and its routes; rows carry the names of the conformance tests that ask for the same. */
+/**
+ * Tests the decisions for a Gateway and its routes. Cases are named after the equivalent Gateway API
+ * conformance tests.
+ */
 import { describe, expect, it } from 'vitest';
 import { decideGateway } from '../../../controllers/gateway/decide-gateway.ts';
 import { isServed } from '../../../controllers/gateway/listeners.ts';
@@ -21,7 +24,9 @@ import {
 
 const shop = await secretFor('shop.example');
 
-/** `NAME accepted resolved`, where a reason says that something is not so. */
+/**
+ * Returns `NAME Accepted ResolvedRefs` for each route. A condition that is false is replaced by its reason.
+ */
 const verdictsOf = (world: GatewayWorld, of = gateway()): string[] =>
   decideGateway(of, world).verdicts.map(({ route, refusal, unresolved, partly }) =>
     [
@@ -141,7 +146,7 @@ describe('a route', () => {
     expect(verdictsOf(worldOf(objects), gateway(listeners))).toEqual([`a ${expected}`]);
   });
 
-  it('is told what of it is not served: that alone, where other rules are', () => {
+  it('with unsupported rules is rejected, or partially accepted if it also has valid rules', () => {
     const regular = {
       matches: [{ path: { type: 'RegularExpression', value: '/a+' } }],
       backendRefs: [ref('web')],
@@ -166,7 +171,7 @@ describe('a route', () => {
     ]);
   });
 
-  it('for gRPC does not share a host with an older one for HTTP', () => {
+  it('for gRPC cannot share a hostname with an older HTTPRoute', () => {
     const httpRoutes = [httpRoute('older', service, { hostnames: ['a.example'] })];
     const grpcRoutes = [
       grpcRoute('same', service, { hostnames: ['*.example'] }),
@@ -241,7 +246,7 @@ describe('listeners', () => {
     ).toEqual(expected);
   });
 
-  it('GatewayWithAttachedRoutes: count the routes that they serve', () => {
+  it('GatewayWithAttachedRoutes: count their attached routes', () => {
     const httpRoutes = [
       httpRoute('all', undefined),
       httpRoute('one', undefined, { hostnames: ['a.example'] }),
@@ -253,7 +258,7 @@ describe('listeners', () => {
   });
 });
 
-describe('what proxies do', () => {
+describe('the proxy configuration', () => {
   const to = (name: string, ...matches: object[]) => ({ matches, backendRefs: [ref(name)] });
   const target = (world: GatewayWorld, place: string): unknown => {
     const { exact, prefixes, plans } = decideGateway(gateway(), world).routes;
@@ -265,7 +270,7 @@ describe('what proxies do', () => {
     return follow(exact.get(`80/*${place}`) ?? prefixes.get(`80/*${place}`));
   };
 
-  it('HTTPRouteMatching: the backend alone, where a rule says no more', () => {
+  it('HTTPRouteMatching: maps a path directly to its backend if the rule has no other conditions', () => {
     const httpRoutes = [httpRoute('a', [to('web', path('/')), to('api', path('/v2'))])];
     const { routes } = decideGateway(gateway(), worldOf({ httpRoutes }));
     expect([...routes.prefixes]).toEqual([
@@ -276,7 +281,7 @@ describe('what proxies do', () => {
     expect([...routes.ports!]).toEqual([[80, 'http']]);
   });
 
-  it('HTTPRoutePathMatchOrder: a rule with conditions is followed by the next that may fit, up to one without', () => {
+  it('HTTPRoutePathMatchOrder: falls through conditional rules in order of precedence, up to an unconditional rule', () => {
     const services = Object.fromEntries(
       ['a', 'b', 'c', 'd', 'e', 'f'].map((name) => [`default/${name}`, {}]),
     );
@@ -296,7 +301,7 @@ describe('what proxies do', () => {
     expect(target(world, '/v')).toEqual(['f', chain]);
   });
 
-  it('HTTPRouteRequestPercentageMirror: copies for the tasks of a Service, if it may be named', () => {
+  it('HTTPRouteRequestPercentageMirror: mirrors requests to a Service only if the reference is permitted', () => {
     const mirror = (backendRef: object) => ({
       type: 'RequestMirror',
       requestMirror: { backendRef, fraction: { numerator: 1, denominator: 8 } },
@@ -308,7 +313,7 @@ describe('what proxies do', () => {
     expect(plan?.copies).toEqual([{ servers: ['10.0.0.1:8080'], share: 125_000 }]);
   });
 
-  it('GatewayHTTPListenerIsolation: a host is served by the listener that says most about it, even without a route', () => {
+  it('GatewayHTTPListenerIsolation: assigns a host to the most specific listener, even if that listener has no route', () => {
     const listeners = [
       http(),
       http({ name: 'one', hostname: 'one.example' }),
@@ -329,7 +334,7 @@ describe('what proxies do', () => {
     });
   });
 
-  it('nothing for a host of a route that is refused, or has no rules: who else has it goes on', () => {
+  it('ignores the hosts of rejected and empty routes, so that other routes keep serving them', () => {
     const httpRoutes = [httpRoute('a', [to('web', path('/'))], { hostnames: ['*.example'] })];
     const grpcRoutes = [
       grpcRoute('refused', [to('api')], { hostnames: ['one.example'] }),
@@ -339,7 +344,7 @@ describe('what proxies do', () => {
     expect([...hosts.keys()].sort()).toEqual(['80/', '80/*', '80/.example']);
   });
 
-  it('GRPCExactMethodMatching: methods are paths, and tasks are spoken to by HTTP/2', () => {
+  it('GRPCExactMethodMatching: maps methods to paths and uses HTTP/2 to the backends', () => {
     const method = { service: 'shop.Cart', method: 'Add' };
     const grpcRoutes = [
       grpcRoute('a', [to('web', { method }), to('api', { method: { service: 'shop.Cart' } })]),
@@ -352,7 +357,7 @@ describe('what proxies do', () => {
     expect(backends.get('default:web:80:h2c')?.get('web-0')?.protocol).toBe('h2c');
   });
 
-  it('whole connections: by their port, or by the host that the client names', () => {
+  it('routes TCP connections by port and TLS connections by SNI', () => {
     const listeners = [
       { name: 'db', port: 5432, protocol: 'TCP' },
       { name: 'tls', port: 443, protocol: 'TLS', tls: { mode: 'Passthrough' } },
@@ -377,7 +382,7 @@ describe('what proxies do', () => {
     ]);
   });
 
-  it('nothing for a value that would be a line or a rule of its own', () => {
+  it('escapes or drops values that could inject a line or a rule', () => {
     const odd = httpRoute('a', [to('web', path('/', { headers: [{ name: 'x', value: 'a' }] }))]);
     odd.spec.rules[0]!.matches[0]!.headers![0]!.value = 'a\nb|b:1:other';
     const route = httpRoute('b', [

@@ -1,4 +1,4 @@
-/** A Gateway with listeners of all protocols, on a real HAProxy. */
+/** Tests a Gateway with listeners of all protocols on a real HAProxy. */
 import { type RequestOptions, request } from 'node:http';
 import { request as requestByTls } from 'node:https';
 import { text } from 'node:stream/consumers';
@@ -16,9 +16,9 @@ import { gateway, httpRoute, path, ref, tcpRoute, tlsRoute, worldOf } from './ob
 let proxy: TestProxy;
 let ports: Record<'http' | 'tls' | 'tcp' | 'https', number>;
 let entrance: Gateway;
-/** Where the tasks of services listen. */
+/** The port of the task behind each Service. */
 const tasks: Record<string, number> = { web: 9, api: 9, flaky: 9 };
-/** By path: the bodies of requests that flaky got. */
+/** The request bodies that the `flaky` backend received, by path. */
 const tried = new Map<string, string[]>();
 
 const metricsToken = 'a-token';
@@ -91,7 +91,10 @@ beforeAll(async () => {
     tlsRoutes: [tlsRoute('open', [ref('api')], { hostnames: ['open.example'] })],
     tcpRoutes: [tcpRoute('db', [ref('web', 1), ref('api', 1)])],
   });
-  /** Tasks listen on this machine, where no Service may lead. */
+  /**
+   * Returns the routes with every backend address replaced by loopback. The test's backends listen there, but
+   * a Service may not route to it.
+   */
   const decided = () => {
     const routes = {
       ...decideGateway(entrance, world).routes,
@@ -105,7 +108,7 @@ beforeAll(async () => {
   };
   proxy = await TestProxy.start(decided());
   for (const name of ['web', 'api']) tasks[name] = await proxy.serve(name);
-  // `/RULE/HOW/TIMES` fails so many times.
+  // A request for `/RULE/HOW/TIMES` fails TIMES times in the manner HOW, and then succeeds.
   tasks['flaky'] = await proxy.serveAt('127.0.0.1', 'flaky', async (asked, response) => {
     const { url = '' } = asked;
     const [, , how, times] = url.split('/');
@@ -119,7 +122,10 @@ beforeAll(async () => {
 });
 afterAll(() => proxy?.stop());
 
-/** Who answers, and the name in the certificate. */
+/**
+ * Sends a request. Returns the name of the backend that responded, the status code if it is not 200, or
+ * `refused`.
+ */
 function ask(
   port: number,
   host: string,
@@ -148,11 +154,11 @@ it.each([
   ['a.wild.example', 'api'],
   ['a.b.wild.example', 'api'],
   ['wild.example', 'web'],
-])('a request for %s is answered by %s: *. stands for any number of labels', async (host, name) => {
+])('a request for %s goes to %s, because a wildcard matches any number of labels', async (host, name) => {
   expect(await ask(ports.http, host)).toBe(name);
 });
 
-it('a rule whose Service is none gives 500', async () => {
+it('a rule whose Service does not exist responds with 500', async () => {
   expect(await ask(ports.http, 'any.example', { url: '/none' })).toBe('500');
 });
 
@@ -160,11 +166,14 @@ it.each([
   ['shop.example', 'web'],
   ['open.example', 'api'],
   ['other.example', 'refused'],
-])('TLS for %s, on a port with HTTPS and TLS, leads to %s', async (host, name) => {
-  expect(await ask(ports.tls, host, { isTls: true })).toBe(name);
-});
+])(
+  'a TLS connection for %s on a port shared by HTTPS and TLS listeners results in %s',
+  async (host, name) => {
+    expect(await ask(ports.tls, host, { isTls: true })).toBe(name);
+  },
+);
 
-it('a listener for all hosts shows its certificate to all', async () => {
+it('a listener without a hostname presents its certificate for every host', async () => {
   const nameFor = (servername: string) =>
     new Promise((resolve, reject) => {
       const socket = connect({ port: ports.https, servername, rejectUnauthorized: false }, () => {
@@ -179,20 +188,20 @@ it('a listener for all hosts shows its certificate to all', async () => {
   expect(await ask(ports.https, 'other.example', { isTls: true })).toBe('web');
 });
 
-it('connections to a port are parted by weight', async () => {
+it('TCP connections are distributed by weight', async () => {
   const answers = await Promise.all(Array.from({ length: 40 }, () => ask(ports.tcp, 'any.example')));
   expect([...new Set(answers)].sort()).toEqual(['api', 'web']);
 });
 
 it.each(['http', 'https', 'tls', 'tcp'] as const)(
-  'a listener for %s is reached by IPv6',
+  'a listener for %s is reachable over IPv6',
   async (protocol) => {
     const isTls = protocol === 'https' || protocol === 'tls';
     expect(await ask(ports[protocol], 'shop.example', { at: '::1', isTls })).toMatch(/^(web|api)$/);
   },
 );
 
-/** The status of the answer. */
+/** Sends a request and returns the status code of the response. */
 const send = (options: RequestOptions, body = ''): Promise<number | undefined> =>
   new Promise((resolve, reject) => {
     const asked = request({ ...options, port: ports.http, agent: false }, (response) =>
@@ -211,13 +220,16 @@ it.each([
   ['GET', '/usual/503/1', 503, 1],
   ['GET', '/usual/close/1', 200, 2],
   ['POST', '/usual/close/2', 502, 1],
-])('%s %s is tried again as its rule says: %i after %i', async (method, url, status, count) => {
-  const body = method === 'POST' ? 'an order' : '';
-  const answered = await send({ method, path: url }, body);
-  expect([answered, tried.get(url)]).toEqual([status, Array.from({ length: count }, () => body)]);
-});
+])(
+  '%s %s is retried according to its rule: status %i after %i attempts',
+  async (method, url, status, count) => {
+    const body = method === 'POST' ? 'an order' : '';
+    const answered = await send({ method, path: url }, body);
+    expect([answered, tried.get(url)]).toEqual([status, Array.from({ length: count }, () => body)]);
+  },
+);
 
-it('logs and metrics tell the rules of a route apart, although they have one Service', async () => {
+it('logs and metrics distinguish the rules of a route, even if they share a Service', async () => {
   const asked = [
     'GET /x/200/0',
     'GET /x/404/1',
@@ -245,7 +257,7 @@ it('logs and metrics tell the rules of a route apart, although they have one Ser
 });
 
 it.each(['127.0.0.1', '::1'])(
-  'a task is told that its client is %s, also behind a port for TLS',
+  'a backend receives the client address %s, even behind a shared TLS port',
   async (at) => {
     const host = 'shop.example';
     const options = {

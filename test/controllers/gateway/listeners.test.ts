@@ -1,10 +1,10 @@
-/** Which certificates the proxies of a Gateway show to whom. */
+/** Tests which certificate a Gateway's proxies present for each host. */
 import { expect, it } from 'vitest';
 import { decideGateway } from '../../../controllers/gateway/decide-gateway.ts';
 import { secretFor } from '../ingress/objects.ts';
 import { gateway, https, worldOf } from './objects.ts';
 
-it('a host is shown the certificate of its own listener, and of several there the one that is for it', async () => {
+it("a host gets its own listener's certificate, and the matching one if the listener has several", async () => {
   const [shop, other] = [await secretFor('shop.example'), await secretFor('other.example')];
   const secrets = { 'default/all': shop, 'default/shop': shop, 'default/other': other };
   const listeners = [

@@ -1,4 +1,7 @@
-/** Objects of the Gateway API as the API server stores them, with their defaults, and a world that has them. */
+/**
+ * Builders for Gateway API objects, with defaults applied as by the API server, and for a `GatewayWorld` that
+ * contains them.
+ */
 import type { ParentReference } from '../../../api/kinds/gateways/reference-shapes.ts';
 import { names } from '../../../api/kinds/names.ts';
 import { builtinKinds } from '../../../api/kinds/registry.ts';
@@ -21,7 +24,9 @@ import { service, slice } from '../ingress/objects.ts';
 
 let age = 0;
 
-/** Each newer than the one before. `name`: in another namespace than the default, with it. */
+/**
+ * Builds and validates an object that is newer than all previous ones. `name` is `NAME` or `NAMESPACE/NAME`.
+ */
 function made(kindName: string, name: string, spec: object): AnyObject {
   const kind = builtinKinds.find((each) => each.group === names.Gateway.group && each.kind === kindName)!;
   const [own = '', namespace = 'default'] = name.split('/').reverse();
@@ -77,7 +82,7 @@ export const path = (value: string, fields: object = {}) => ({ path: { value }, 
 
 const ownClass = { metadata: { name: 'gantry' }, spec: { controllerName: 'gantry.dev/gateway' } };
 
-/** `services`: each has a task of its name. */
+/** Builds a `GatewayWorld`. By default, each of `services` has one task that is named after it. */
 export function worldOf({
   services = { 'default/web': {}, 'default/api': {} },
   secrets = {},

@@ -1,4 +1,7 @@
-/** The gateway controller on the real API server, with its proxies' tasks reported by hand. */
+/**
+ * Tests the Gateway controller against the real API server. The tests report the status of the proxy tasks
+ * themselves.
+ */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import {
   ConfigMap,
@@ -38,7 +41,7 @@ const reasonsOf = (conditions: readonly { type: string; reason?: string }[] = []
   Object.fromEntries(conditions.map(({ type, reason }) => [type, reason]));
 const gatewayReasons = async () => reasonsOf((await plane.client.get(Gateway, place)).status.conditions);
 
-test('a Gateway gets proxies and an address, says so, and leaves nothing', async () => {
+test('a Gateway gets proxies and an address, reports them, and is cleaned up on deletion', async () => {
   await createGateway();
   await vi.waitFor(
     async () =>
@@ -72,7 +75,7 @@ test('a Gateway gets proxies and an address, says so, and leaves nothing', async
   }, patience);
 });
 
-test('of a route, each controller tells its own part', async () => {
+test("the controller updates only its own entries in a route's status", async () => {
   await createGateway();
   const controllerName = 'example.com/other';
   const theirs = {
@@ -104,7 +107,7 @@ test('of a route, each controller tells its own part', async () => {
   }, patience);
 });
 
-test('one whose proxies or address are refused says why, and keeps no other waiting', async () => {
+test('a Gateway whose Service is rejected reports why, and its routes still get a status', async () => {
   const metadata = { namespace: 'kube-system', name: 'few' };
   const spec = { hard: { 'services.loadbalancers': '0' } };
   await plane.client.create(ResourceQuota, { metadata, spec } as never);
@@ -173,7 +176,7 @@ test('the proxies of a Gateway wait in the queue of its namespace', async () => 
   await vi.waitFor(async () => expect(await plane.tasks('kube-system')).toHaveLength(2), patience);
 });
 
-test('a route says when the tasks of a mirror speak what copies do not', async () => {
+test("a route reports UnsupportedProtocol if requests cannot be mirrored over the backend's protocol", async () => {
   const metadata = { namespace: 'default', name: 'copy' };
   await plane.client.create(Service, {
     metadata,
@@ -197,7 +200,7 @@ test('a route says when the tasks of a mirror speak what copies do not', async (
   }, patience);
 });
 
-test("somebody else's class is left alone", async () => {
+test('a GatewayClass of another controller is ignored', async () => {
   await plane.client.create(GatewayClass, {
     metadata: { name: 'theirs' },
     spec: { controllerName: 'example.com/gateways' },
@@ -215,7 +218,7 @@ test("somebody else's class is left alone", async () => {
   ]);
 });
 
-test('the proxies may read the Secrets that a Gateway of ours names, and may name', async () => {
+test('the proxies can read only the Secrets that a Gantry Gateway references and is permitted to reference', async () => {
   const proxy = plane.clientAs({
     name: 'system:serviceaccount:kube-system:ingress',
     groups: ['system:serviceaccounts', 'system:authenticated'],

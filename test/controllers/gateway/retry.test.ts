@@ -1,4 +1,4 @@
-/** What a route is told of `retry`; what HAProxy does with it is in haproxy.test.ts. */
+/** Tests the status that a route reports for `retry`. haproxy.test.ts covers the retries themselves. */
 import { expect, it } from 'vitest';
 import { decideGateway } from '../../../controllers/gateway/decide-gateway.ts';
 import { parentStatus } from '../../../controllers/gateway/statuses.ts';
@@ -37,7 +37,7 @@ it.each<[object, string | undefined, string]>([
     ':retry-2',
   ],
   [{ sessionPersistence: { type: 'Cookie' } }, 'sessionPersistence, which is not supported', ''],
-])('a rule with %j is served, and says what is passed over', (rule, words, ending) => {
+])('a rule with %j is served, and the status reports any ignored settings', (rule, words, ending) => {
   const { verdicts, routes } = decided(rule);
   const { conditions = [] } = parentStatus(verdicts[0]!, undefined, 0);
   expect(conditions[0]).toMatchObject({ type: 'Accepted', status: 'True' });
@@ -46,7 +46,7 @@ it.each<[object, string | undefined, string]>([
   expect([...routes.backends.keys()]).toEqual([`default:web:80${ending}`]);
 });
 
-it('nothing is said any more once the rule is mended', () => {
+it('the PassedOver condition is removed once the rule is fixed', () => {
   const before = parentStatus(decided({ retry: { backoff: '1s' } }).verdicts[0]!, undefined, 0);
   const { conditions = [] } = parentStatus(decided({ retry: {} }).verdicts[0]!, before, 1);
   expect(conditions.map(({ type }) => type)).toEqual(['Accepted', 'ResolvedRefs']);

@@ -1,4 +1,4 @@
-/** Autoscaling by what only other programs know: an adapter serves custom and external metrics behind the API server. */
+/** Tests autoscaling on custom and external metrics, which an adapter serves through API aggregation. */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -13,7 +13,7 @@ import { type ReachableTask, startReachableTask } from '../../api/server/reachab
 import { eventually } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';
 
-/** By path below the group; in the words of the adapters that people run. */
+/** The adapter's responses by request path, in the format of real metrics adapters. */
 const values: Record<string, object[]> = {
   '/apis/custom.metrics.k8s.io/v1beta1/namespaces/default/services/front/requests': [{ value: '70' }],
   '/apis/custom.metrics.k8s.io/v1beta1/namespaces/default/metrics/requests': [{ value: '30' }],
@@ -79,7 +79,7 @@ afterAll(async () => {
   adapter.closeAllConnections();
 });
 
-/** Two pods, which run. */
+/** Two running pods. */
 const tasks = ['shop-0-0', 'shop-1-0'].map((name) => ({
   metadata: { namespace: 'default', name, labels: { app: 'shop' } },
   spec: { containers: [] },
@@ -91,7 +91,7 @@ const scale = {
   status: { replicas: 2, selector: 'app=shop' },
 };
 
-it('their groups are told, although nothing in them has a name of its own', async () => {
+it('discovery lists the metrics API groups, although they serve no named objects', async () => {
   const { body } = await front.server.get('/apis');
   expect(body.groups.map(({ name }: { name: string }) => name)).toEqual(expect.arrayContaining(groups));
 });
@@ -145,7 +145,7 @@ it.each<[string, MetricSpec, number, object]>([
     { pods: { current: { averageValue: '20' } } },
   ],
   [
-    'something outside',
+    'an external system',
     {
       type: 'External',
       external: {
@@ -156,7 +156,7 @@ it.each<[string, MetricSpec, number, object]>([
     4,
     { external: { current: { averageValue: '12250m' } } },
   ],
-])('a metric of %s leads to as many pods as it asks for', async (_what, spec, replicas, current) => {
+])('a metric of %s determines the replica count', async (_what, spec, replicas, current) => {
   const question = { namespace: 'default', metrics: [spec], scale };
   const context = {
     cache: () => ({ list: (namespace?: string) => (namespace === undefined ? [] : tasks) }),

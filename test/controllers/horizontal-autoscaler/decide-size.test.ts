@@ -1,4 +1,4 @@
-/** How many tasks a job with `spec.scale` gets, on a clock that stands still until it is told to go on. */
+/** Tests how many tasks a job with `spec.scale` gets. The tests pass the time explicitly. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { wantedTasks } from '../../../api/kinds/jobs/job-state.ts';
@@ -42,8 +42,8 @@ function decide(job: Job, more: Partial<SizeQuestion> = {}) {
   });
 }
 
-describe('a job that scales', () => {
-  it('says why it has the size it has', () => {
+describe('an autoscaled job', () => {
+  it('reports the reason for its replica count', () => {
     const { scale, conditions } = decide(jobOf({ max: 9, cpu: '60%' }, { scale: { replicas: 2 } }), {
       answers: [asks(3)],
     });
@@ -60,7 +60,7 @@ describe('a job that scales', () => {
     });
   });
 
-  it('tells amounts as people write them', () => {
+  it('reports metric values in a readable format', () => {
     const current = { averageValue: '19307m' };
     const told = {
       ...asks(4),
@@ -70,14 +70,14 @@ describe('a job that scales', () => {
     expect(scale.reason).toBe('rps was 19.3 (target 5)');
   });
 
-  it('keeps its size while nobody knows what its tasks use, and says so', () => {
+  it('keeps its replica count while metrics are unavailable, and reports the failure', () => {
     const { scale, conditions } = decide(jobOf({ max: 9 }, { scale: { replicas: 4 } }), {
       answers: [unknown],
     });
     expect([scale.replicas, conditions['ScalingActive']]).toEqual([4, { status: 'False', ...unknown }]);
   });
 
-  it('has no tasks when nobody has connected for long, and one when somebody does', () => {
+  it('scales to zero when idle, and to one when a client connects', () => {
     const job = jobOf({ min: 0, max: 9 }, { scale: { replicas: 1, lastDemandTime: '2030-01-01T00:00:00Z' } });
     expect(decide(job, { answers: [asks(1, 0)], idleMs: 299_999 }).scale.replicas).toBe(1);
     const asleep = decide(job, { answers: [asks(1, 0)], idleMs: 300_000 }).scale;
@@ -94,7 +94,7 @@ describe('a job that scales', () => {
     });
   });
 
-  it('says when new limits gave it another size', () => {
+  it('reports when a change of min or max rescaled it', () => {
     const scale = { replicas: 0, reason: 'no client connected for 5m' };
     expect(decide(jobOf({ min: 2, max: 2 }, { scale }), { answers: [asks(2)] }).scale).toMatchObject({
       replicas: 2,
@@ -102,13 +102,13 @@ describe('a job that scales', () => {
     });
   });
 
-  it('keeps a task where no connection could bring one back', () => {
+  it('keeps one task if no connection could scale it up from zero', () => {
     const job = jobOf({ min: 0, max: 1 }, { scale: { replicas: 1 } });
     const { scale, conditions } = decide(job, { idleMs: 1e9, canWake: false });
     expect([scale.replicas, conditions['ScalingLimited']?.reason]).toEqual([1, 'NobodyCouldWakeIt']);
   });
 
-  it('names all of its metrics when it shrinks', () => {
+  it('lists all its metrics when it scales down', () => {
     const current = { averageValue: '0' };
     const quiet = {
       ...asks(0),
@@ -120,7 +120,7 @@ describe('a job that scales', () => {
     );
   });
 
-  it('takes one step for a metric that jumps once, and goes back after its window', () => {
+  it('scales up one step for a single spike, and back down after the stabilization window', () => {
     const histories = new Histories();
     const sizes = [2];
     for (let round = 0; round < 25; round++) {
@@ -136,7 +136,7 @@ describe('a job that scales', () => {
     expect(sizes).toEqual([2, 6, 2]);
   });
 
-  it('does not flap, whatever noise its metrics make, vanish or lie', () => {
+  it('does not flap when its metrics are noisy, missing or extreme', () => {
     const noise = fc.oneof(
       fc.integer({ min: 1, max: 12 }),
       fc.constantFrom(0, 1e9, Number.POSITIVE_INFINITY),
@@ -163,7 +163,7 @@ describe('a job that scales', () => {
           if (change !== 0) way = Math.sign(change);
           job = jobOf({ max: 10 }, { scale: size.scale });
         }
-        // An hour has twelve windows of five minutes: down once in each at most, and up again.
+        // An hour has twelve five-minute windows. In each, the job can scale down once and up again once.
         expect(turns).toBeLessThanOrEqual(24);
       }),
       { seed: 15, numRuns: 60 },
