@@ -55,7 +55,7 @@ it.each<[ApiServerOptions, string]>([
     '"store=memory" must be NAME=VALUE with one of these names: audit-log-maxsize',
   ],
   [{ apiserverFlag: ['namespace-write-rate=fast'] }, '--namespace-write-rate must be a positive quantity'],
-  [{ apiserverFlag: ['max-streams=0'] }, '--max-streams must be a whole number from 1 on, not "0"'],
+  [{ apiserverFlag: ['max-streams=0'] }, '--max-streams must be a positive integer, not "0"'],
 ])('invalid settings are rejected before anything starts (%#)', async (flags, message) => {
   await expect(planUp(flags)).rejects.toThrow(message);
 });

@@ -155,7 +155,7 @@ it('the CA and the service account keys are rotated while tasks keep running', a
   await first.gantry('certificate', 'rotate-sa-key', '--grace', '1s');
 
   const refused = await first.tryGantry('--kubeconfig', oldAdmin, 'get', 'nodes');
-  expect(refused.stderr).toContain("was not signed by this cluster's authority");
+  expect(refused.stderr).toContain("was not signed by this cluster's CA");
   const newCa = readFileSync(`${first.directory}/config/pki/ca.crt`, 'utf8').trim();
   expect(newCa).not.toContain(oldCa);
   // A client that has only the old ca.crt still verifies the server.

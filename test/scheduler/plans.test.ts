@@ -137,7 +137,7 @@ describe('a plan', () => {
     [{ revision: 'yesterday' }, 'revision: Invalid value'],
     [
       { mode: 'Incremental', evictions: [{ namespace: 'default', name: 'a' }] },
-      'a plan with evictions of its own is AllOrNothing',
+      'must be AllOrNothing if the plan has top-level evictions',
     ],
   ])('that makes no sense is refused: %j', async (plan, message) => {
     await expect(commit(plan as never)).rejects.toMatchObject({

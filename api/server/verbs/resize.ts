@@ -129,7 +129,11 @@ function unitOfSize(unit: Task, { allocation, node }: AllocatedSpace, key: strin
   );
   if (short === undefined) return next;
   const missing = formatAmount(short, after[short]! - (room[short] ?? 0));
-  throw conflict(names.Task, unit.metadata.name, `its node is short of ${missing} ${short} for the new size`);
+  throw conflict(
+    names.Task,
+    unit.metadata.name,
+    `its node would need ${missing} more ${short} to fit the new size`,
+  );
 }
 
 /**

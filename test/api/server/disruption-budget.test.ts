@@ -41,7 +41,9 @@ describe('one server', () => {
     const refused = answers.find(({ status }) => status === 429);
     expect(refused?.body).toMatchObject({
       reason: 'TooManyRequests',
-      message: expect.stringContaining('would violate the disruption budget of job web: 3 of 4 tasks serve'),
+      message: expect.stringContaining(
+        'would violate the disruption budget of job web: 3 of 4 tasks are available',
+      ),
       details: { causes: [{ reason: 'DisruptionBudget' }] },
     });
   });

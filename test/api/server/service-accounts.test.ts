@@ -157,7 +157,7 @@ describe('a token', () => {
     ['too long', { expirationSeconds: 1e9 }, /a year/],
     ['no time at all', { expirationSeconds: 'long' }, /whole number/],
     ['for a control character', { audiences: ['a\nb'] }, /spec\.audiences/],
-    ['bound to what is no pod', { boundObjectRef: { kind: 'Secret', name: 'x' } }, /must be a Pod of v1/],
+    ['bound to what is no pod', { boundObjectRef: { kind: 'Secret', name: 'x' } }, /must reference a v1 Pod/],
   ])('%s is refused', async (_what, spec, says) => {
     const { status, body } = await server.post(`${accounts}/robot/token`, { spec });
     expect([status, body.reason]).toEqual([422, 'Invalid']);

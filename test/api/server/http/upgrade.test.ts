@@ -447,7 +447,7 @@ it('a server takes no more streams, no larger messages and no longer silence tha
       const large = await open(exec);
       expect((await refused(exec)).body).toMatchObject({
         code: 429,
-        message: expect.stringMatching(/^1 streams are open/),
+        message: expect.stringMatching(/^too many open streams \(1\)/),
       });
       const [code] = await Promise.all([once(large, 'close'), large.send(Buffer.alloc(1025))]);
       expect(code[0]).toBe(1009);

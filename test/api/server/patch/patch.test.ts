@@ -121,7 +121,7 @@ describe('a JSON patch', () => {
       /must have a path/,
     ],
     ['a move into itself', [{ op: 'move', from: '/spec', path: '/spec/inner' }], 'BadRequest', /into itself/],
-    ['an unknown operation', [{ op: 'merge', path: '/spec' }], 'BadRequest', /must have op/],
+    ['an unknown operation', [{ op: 'merge', path: '/spec' }], 'BadRequest', /must have "op" set to one of/],
     ['no value', [{ op: 'add', path: '/spec/x' }], 'BadRequest', /must have a value/],
     ['no path', [{ op: 'remove' }], 'BadRequest', /must have a path/],
     ['a path without a slash', [{ op: 'remove', path: 'spec' }], 'BadRequest', /must have a path/],
@@ -247,7 +247,7 @@ describe('a strategic merge patch', () => {
     const error = reasonOf(() => applyPatch(patchTypes.strategic, { spec: {} }, web(), custom));
     expect(error.reason).toBe('UnsupportedMediaType');
     expect(error.message).toBe(
-      'the body of the patch was in an unknown format (application/strategic-merge-patch+json): example.com/v1 Job takes application/json-patch+json, application/merge-patch+json, application/apply-patch+yaml',
+      'the body of the patch was in an unknown format (application/strategic-merge-patch+json): example.com/v1 Job accepts application/json-patch+json, application/merge-patch+json, application/apply-patch+yaml',
     );
   });
 });
