@@ -92,7 +92,7 @@ export const patchRows: readonly Row[] = [
     { method: 'PATCH', path: `${jobs}/kept`, headers: { 'content-type': 'text/plain' }, body: '{}' },
     415,
     'UnsupportedMediaType',
-    /takes/,
+    /accepts/,
   ],
 
   operations(
@@ -178,7 +178,7 @@ export const patchRows: readonly Row[] = [
       ...times(20, { op: 'copy', from: '/metadata/x', path: '/metadata/y' }),
     ],
     tooLarge,
-    /copies/,
+    /copy operations/,
   ),
   operations(
     'that shifts a long list by one, 10,000 times',
