@@ -1,4 +1,4 @@
-/** Jobs that scale by themselves, and autoscalers that get in each other's way, on the real API server. */
+/** Tests jobs with `spec.scale`, and conflicts between autoscalers, against the real API server. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { HorizontalPodAutoscaler, Job, Service } from '../../../api/kinds/resources.ts';
 import { patience } from '../../kit/eventually.ts';
@@ -28,7 +28,7 @@ const activeOf = async (name: string) => {
   return status.conditions?.find(({ type }) => type === 'ScalingActive');
 };
 
-it('a job without tasks gets one when somebody wants to reach it', async () => {
+it('a job that is scaled to zero gets a task when demand is reported', async () => {
   plane.startControllers();
   await plane.client.create(Service, {
     metadata,
@@ -48,7 +48,7 @@ it('a job without tasks gets one when somebody wants to reach it', async () => {
   await vi.waitFor(async () => expect(await plane.taskNames()).toEqual(['web-0-0']), patience);
 });
 
-it('an autoscaler leaves a job alone that scales by itself, and says so', async () => {
+it('an HPA does not scale a job that has spec.scale, and reports why', async () => {
   plane.startControllers();
   await createJob({ scale: { min: 3, max: 5 } });
   await autoscale('outer', 2);
@@ -60,7 +60,7 @@ it('an autoscaler leaves a job alone that scales by itself, and says so', async 
   expect(await plane.taskNames()).toHaveLength(3);
 });
 
-it('two autoscalers of one job both stop, and name each other', async () => {
+it('two HPAs that target one job both stop and report the conflict', async () => {
   await createJob({ replicas: 4 });
   await Promise.all([autoscale('low', 2), autoscale('high', 9)]);
   plane.startControllers();

@@ -1,4 +1,7 @@
-/** How many replicas the usage of pods asks for; the numbers are those of Kubernetes' documentation of its algorithm. */
+/**
+ * Tests the replica count that is computed from pod usage. The numbers come from the Kubernetes documentation
+ * of the HPA algorithm.
+ */
 import { describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
 import {
@@ -46,27 +49,27 @@ describe('a workload gets', () => {
   it.each<[string, Pod[], number]>([
     ['twice the pods when they use twice as much as they should', [{ uses: 1000 }, { uses: 1000 }], 4],
     ['half of them when they use half', [{ uses: 250 }, { uses: 250 }], 1],
-    ['as many as it has within a tenth', [{ uses: 540 }, { uses: 540 }], 2],
-    ['fewer by an unknown pod taken as busy', [{ uses: 100 }, { uses: 100 }, { uses: 100 }, {}], 3],
-    ['more by an unknown pod taken as idle', [{ uses: 1000 }, { uses: 1000 }, {}], 4],
+    ['the same count within the 10% tolerance', [{ uses: 540 }, { uses: 540 }], 2],
+    ['a smaller scale-down if a pod has no sample', [{ uses: 100 }, { uses: 100 }, { uses: 100 }, {}], 3],
+    ['a smaller scale-up if a pod has no sample', [{ uses: 1000 }, { uses: 1000 }, {}], 4],
     [
       'no pods for one that is only starting',
       [{ uses: 600 }, { uses: 900, isReady: false, ageSeconds: 20 }],
       2,
     ],
-    ['nothing for one that has ended', [{ uses: 1000 }, { uses: 1, phase: 'Failed' }], 2],
+    ['a count that ignores failed pods', [{ uses: 1000 }, { uses: 1, phase: 'Failed' }], 2],
   ])('%s', (_what, pods, replicas) => {
     expect(asked(pods)?.replicas).toBe(replicas);
   });
 
-  it('as many as an amount for each asks for', () => {
+  it('as many pods as an average value target requires', () => {
     expect(asked([{ uses: 300 }, { uses: 500 }], { average: 200 }, false)).toEqual({
       replicas: 4,
       average: 400,
     });
   });
 
-  it('no answer while no pod has a sample', () => {
+  it('no recommendation while no pod has a sample', () => {
     expect(asked([{}, { phase: 'Pending' }])).toBeUndefined();
   });
 });

@@ -1,4 +1,4 @@
-/** What an autoscaler does with the numbers that its metrics ask for. */
+/** Tests how an autoscaler turns the replica counts that its metrics propose into a recommendation. */
 import { describe, expect, it } from 'vitest';
 import type { History } from '../../../controllers/horizontal-autoscaler/limits.ts';
 import {
@@ -61,13 +61,9 @@ describe('an autoscaler', () => {
       { has: 8, answers: [asks(40)] },
       { replicas: 10, AbleToScale: 'True SucceededRescale', ScalingLimited: 'True TooManyReplicas' },
     ],
+    ['enforces its limits even without metrics', { has: 1, answers: [unknown] }, { replicas: 2 }],
     [
-      'brings back what is outside them, whatever the metrics say',
-      { has: 1, answers: [unknown] },
-      { replicas: 2 },
-    ],
-    [
-      'at most doubles, where nothing is said of rates',
+      'at most doubles without a scaling policy',
       { has: 2, answers: [asks(9)] },
       { replicas: 4, ScalingLimited: 'True ScaleUpLimit' },
     ],
@@ -76,14 +72,14 @@ describe('an autoscaler', () => {
       { has: 5, answers: [asks(2), unknown] },
       { replicas: 5, ScalingActive: 'False FailedGetResourceMetric' },
     ],
-    ['scales up even then', { has: 5, answers: [asks(7), unknown] }, { replicas: 7 }],
+    ['scales up while a metric is unknown', { has: 5, answers: [asks(7), unknown] }, { replicas: 7 }],
     [
-      'leaves alone what is scaled to nothing',
+      'ignores a target that is scaled to zero',
       { has: 0, answers: [] },
       { replicas: 0, ScalingActive: 'False ScalingDisabled' },
     ],
     [
-      'scales down only as far as anybody has wanted for five minutes',
+      'scales down only to the highest recommendation of the last five minutes',
       { has: 8, answers: [asks(3)], history: { recommendations: [{ atMs: secondsAgo(200), replicas: 6 }] } },
       { replicas: 6 },
     ],
@@ -93,12 +89,12 @@ describe('an autoscaler', () => {
       { replicas: 8, AbleToScale: 'True ScaleDownStabilized' },
     ],
     [
-      'goes back to what was wanted lately, where nothing says how it is to behave',
+      'returns to a recent higher recommendation if behavior is unset',
       { has: 3, answers: [asks(3)], history: { recommendations: [{ atMs: secondsAgo(200), replicas: 5 }] } },
       { replicas: 5, AbleToScale: 'True SucceededRescale' },
     ],
     [
-      'does not go back up by itself where its behavior is given',
+      'does not return to a recent higher recommendation if behavior is set',
       {
         has: 3,
         answers: [asks(3)],
@@ -108,7 +104,7 @@ describe('an autoscaler', () => {
       { replicas: 3 },
     ],
     [
-      'counts what came within the period of a policy',
+      'counts earlier scaling within the period of a policy',
       {
         has: 5,
         answers: [asks(10)],

@@ -1,4 +1,7 @@
-/** The autoscaler on the real API server; what pods use is told in place of their agents, which are not there. */
+/**
+ * Tests the HorizontalPodAutoscaler against the real API server. There are no node agents, so the tests stub
+ * the pod metrics.
+ */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Deployment, HorizontalPodAutoscaler, Job } from '../../../api/kinds/resources.ts';
 import type { Client } from '../../../client/client.ts';
@@ -12,7 +15,7 @@ beforeEach(async () => {
 });
 afterEach(() => plane.stop());
 
-/** Each pod uses `milliCpu`. */
+/** Wraps a client so that the metrics API reports a CPU usage of `milliCpu` for every pod. */
 function measuring(client: Client, milliCpu: number): Client {
   const raw: Client['raw'] = async (path, options) => {
     if (!path.startsWith('/apis/metrics.k8s.io/')) return client.raw(path, options);
@@ -40,7 +43,7 @@ const autoscale = (apiVersion: string, kind: string) =>
   });
 
 describe('an autoscaler', () => {
-  it('scales a Deployment by the cpu of its pods, and says so', async () => {
+  it('scales a Deployment on the CPU usage of its pods, and reports the metric', async () => {
     plane.startControllers((client) => measuring(client, 150));
     const spec = { replicas: 2, selector: { matchLabels: template.metadata.labels }, template };
     await plane.client.create(Deployment, { metadata, spec: spec as never });
@@ -56,7 +59,7 @@ describe('an autoscaler', () => {
     }, patience);
   });
 
-  it('brings a job within its limits', async () => {
+  it('scales a job down to maxReplicas', async () => {
     plane.startControllers((client) => measuring(client, 0));
     const spec = {
       type: 'Service',
@@ -71,7 +74,7 @@ describe('an autoscaler', () => {
     );
   });
 
-  it('says what it cannot find', async () => {
+  it('reports FailedGetScale if its target does not exist', async () => {
     plane.startControllers();
     await autoscale('apps/v1', 'Deployment');
     await vi.waitFor(async () => {

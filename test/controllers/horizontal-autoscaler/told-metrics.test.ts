@@ -1,12 +1,12 @@
-/** What tasks tell of themselves, and what becomes of it. */
+/** Tests how the autoscaler scrapes and interprets the metrics that tasks expose. */
 import { describe, expect, it, test } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { findMetric, parseExposition } from '../../../controllers/horizontal-autoscaler/exposition.ts';
 import { ToldMetrics } from '../../../controllers/horizontal-autoscaler/told-metrics.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 
-describe('the text of Prometheus', () => {
-  it('has a value for each set of labels, whatever stands in them', () => {
+describe('the Prometheus text parser', () => {
+  it('returns one value per label set, whatever characters the labels contain', () => {
     const told = parseExposition(
       [
         '# HELP http_requests_total All of them.',
@@ -27,7 +27,7 @@ describe('the text of Prometheus', () => {
     );
   });
 
-  it('knows a counter by its type, or by its name', () => {
+  it('recognizes a counter by its type or its name', () => {
     const told = parseExposition(
       '# TYPE work counter\nwork_total 1\n# TYPE took histogram\ntook_count 2\njobs_total 3\n# TYPE all_total gauge\nall_total 4',
     );
@@ -38,7 +38,10 @@ describe('the text of Prometheus', () => {
   });
 });
 
-/** What the metric is, or why nobody knows, when a task answers with these texts ten seconds apart. */
+/**
+ * Scrapes a task that returns the given responses ten seconds apart. Returns the metric's value, or the error
+ * message, for each scrape.
+ */
 async function valuesOf(name: string, answers: readonly string[]): Promise<unknown[]> {
   const [metrics, clock] = [new ToldMetrics(), new VirtualClock()];
   const tasks = [
@@ -64,7 +67,7 @@ async function valuesOf(name: string, answers: readonly string[]): Promise<unkno
 
 const readOnce = 'the rate is not available until the counter has been scraped twice';
 
-test('a counter counts as a rate, also when it began anew', async () => {
+test('a counter is converted to a rate, even across a reset', async () => {
   const answers = [100, 250, 10, 'NaN', 25].map((value) => `requests_total ${value}`);
   expect(await valuesOf('requests_per_second', answers)).toEqual([
     readOnce,
@@ -75,14 +78,14 @@ test('a counter counts as a rate, also when it began anew', async () => {
   ]);
 });
 
-test('a series of a counter that vanishes, returns or begins anew is no burst of requests', async () => {
+test('a counter series that disappears, reappears or resets does not cause a spike', async () => {
   const answers = [[1_000_000, 5000], [1_000_010, 5010], [1_000_020], [1_000_030, 5030], [1_000_040, 10]].map(
     (workers) => workers.map((value, at) => `requests_total{worker="${at}"} ${value}`).join('\n'),
   );
   expect(await valuesOf('requests_per_second', answers)).toEqual([readOnce, 2, 1, 1, 2]);
 });
 
-test('a gauge below 0 or beyond all numbers is unknown, and not a task without work', async () => {
+test('a negative or infinite gauge is an error and does not count as an idle task', async () => {
   const answers = ['load{a="1"} 3\nload{a="2"} 4', 'load -1', 'load{a="1"} 1e308\nload{a="2"} 1e308'];
   expect(await valuesOf('load', answers)).toEqual([
     7,
@@ -91,7 +94,7 @@ test('a gauge below 0 or beyond all numbers is unknown, and not a task without w
   ]);
 });
 
-test('of a page that a task answers with in place of metrics, one line is told', async () => {
+test('an HTML error page from a task is summarized in one line', async () => {
   const tasks = [{ metadata: { namespace: 'default', name: 'web-0-0' }, status: { phase: 'Running' } }];
   const stream = (): never => {
     throw new Error(

@@ -1,4 +1,7 @@
-/** Access control that Gantry does not enforce: the protected paths are not served, and the author is told. */
+/**
+ * Tests access control settings that Gantry does not enforce: the protected paths are not served, and the
+ * user is warned.
+ */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { unsupportedAnnotations } from '../../../api/kinds/networking/ingress-annotations.ts';
 import { Ingress } from '../../../api/kinds/resources.ts';
@@ -60,12 +63,12 @@ describe('an annotation', () => {
     [`${nginx}/configuration-snippet`, 'add_header Cross-Origin-Resource-Policy same-site;'],
     ['alb.ingress.kubernetes.io/auth-type', 'none'],
     ['alb.ingress.kubernetes.io/scheme', 'internet-facing'],
-  ])('%s: %s does not', (key, value) => {
+  ])('%s: %s does not restrict access', (key, value) => {
     expect(classify({ [key]: value })).toEqual({ access: [], other: [key] });
   });
 });
 
-/** The status of each path at a real HAProxy, with every backend leading to a server that responds with 200. */
+/** Returns the status code that a real HAProxy gives for each path when every backend responds with 200. */
 async function statuses(
   routes: Routes,
   { paths, port }: { paths: string[]; port?: number },
@@ -84,7 +87,7 @@ async function statuses(
   return found;
 }
 
-it('protected paths of an Ingress get 403, although a less specific rule leads to the same backend', async () => {
+it('protected paths of an Ingress get 403, even if a less specific rule routes to the same backend', async () => {
   const pattern = annotated(ingress('pattern', { '/api(/private|/keys)': 'web' }), basicAuth);
   pattern.spec!.rules![0]!.http!.paths[0]!.pathType = 'ImplementationSpecific';
   const ingresses = [
@@ -112,7 +115,7 @@ it('protected paths of an Ingress get 403, although a less specific rule leads t
   expect(await statuses(routes, { paths: Object.keys(expected) })).toEqual(expected);
 });
 
-it('a protected Ingress denies its default backend too, and nothing on a host of another namespace', () => {
+it('a protected Ingress also denies its default backend, but does not affect a host of another namespace', () => {
   const { routes } = decideRoutes(
     world([
       ingress('shop', { 'shop.example/': 'web' }),
@@ -124,7 +127,7 @@ it('a protected Ingress denies its default backend too, and nothing on a host of
   expect([...routes.exact]).toEqual([['!', 'forbidden']]);
 });
 
-it('the author gets a warning, also when only annotations change, and the Ingress shows the problem', async () => {
+it('the user gets a warning even if only annotations change, and the Ingress reports the problem', async () => {
   const store = openMemoryStore();
   const api = await TestServer.start({ store });
   const plane = ControlPlane.around({ server: api.server, store });

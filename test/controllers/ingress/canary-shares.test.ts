@@ -8,7 +8,7 @@ const serversOf = (names: readonly string[]) => new Map(names.map((name) => [nam
 const tasks = (job: string, count: number) =>
   Array.from({ length: count }, (_, index) => `${job}-${index}-7`);
 
-/** What the tasks of an index below `last` get of a thousand requests. */
+/** Returns how many of 1000 requests go to the tasks with an index up to and including `last`. */
 function shareOfCanaries(names: string[], last: number, percent: number): number {
   const servers = weighted(serversOf(names), [{ tasks: 'web', first: 0, last, percent }]);
   const sum = (all: Server[]): number => all.reduce((total, { weight = 1 }) => total + weight, 0);
@@ -30,14 +30,14 @@ test.each([
   expect(Math.abs(shareOfCanaries(tasks('web', count), last, percent) - 10 * percent)).toBeLessThanOrEqual(5);
 });
 
-test('where there are only canaries, or none, all get the same', () => {
+test('weights stay equal if all tasks or no tasks are canaries', () => {
   for (const names of [['web-0-1'], ['web-1-0', 'web-2-0']])
     expect(weighted(serversOf(names), [{ tasks: 'web', first: 0, last: 0, percent: 5 }])).toEqual(
       serversOf(names),
     );
 });
 
-test('the annotation says it for each job, and what is none counts for nothing', () => {
+test('the annotation holds one share per job, and invalid entries are ignored', () => {
   const shares = [
     { tasks: 'web', first: 0, last: 1, percent: 5 },
     { tasks: 'web-next', first: 2, last: 2, percent: 0 },

@@ -1,4 +1,4 @@
-/** Which share of the requests the canaries of an update get, from its first moment to its last. */
+/** Tests the share of requests that canaries get during each stage of a rollout. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { promotedTemplateAnnotation } from '../../../api/kinds/jobs/job-labels.ts';
 import { Job, Service, Task } from '../../../api/kinds/resources.ts';
@@ -32,7 +32,7 @@ const settles = (reason: string): Promise<void> =>
     expect(status.observedGeneration).toBe(metadata.generation);
     expect(status.conditions?.find(({ type }) => type === 'Progressing')?.reason).toBe(reason);
   }, patience);
-/** Only then does an agent end it. */
+/** Waits until the task is marked for deletion. A node agent would not stop it any earlier. */
 const isToEnd = (name: string): Promise<void> =>
   vi.waitFor(async () => {
     const { metadata } = await plane.client.get(Task, { namespace: 'default', name });
@@ -41,7 +41,7 @@ const isToEnd = (name: string): Promise<void> =>
 const has = (...names: string[]): Promise<void> =>
   vi.waitFor(async () => expect(await plane.taskNames()).toEqual(names), patience);
 
-test('canaries have their share until they are promoted, and longer than their template when it is taken back', async () => {
+test('the canary traffic share applies until promotion, or after a rollback until the canaries are terminating', async () => {
   const spec = { selector: { app: 'web' }, ports: [{ port: 80 }] };
   await plane.client.create(Service, { metadata: key, spec });
   await plane.client.create(Job, {
@@ -68,7 +68,8 @@ test('canaries have their share until they are promoted, and longer than their t
 
   await change({ template: templateOf('v1') });
   await isToEnd('web-0-1');
-  // Who is to end gets no more requests, so the share may go from then on, and no sooner.
+  // A terminating task gets no more requests, so the share may be removed from that point on, but not
+  // earlier.
   await shareIs(undefined);
   const [told, unshared] = await Promise.all([
     plane.client.get(Task, { namespace: 'default', name: 'web-0-1' }),
@@ -90,7 +91,7 @@ test('canaries have their share until they are promoted, and longer than their t
   await shareIs(undefined);
 });
 
-test('a share without canaries is refused', async () => {
+test('canaryTraffic without canary is rejected', async () => {
   const update = { canaryTraffic: '5%' };
   const job = { metadata: key, spec: { type: 'Service' as const, template: templateOf('v1'), update } };
   await expect(plane.client.create(Job, job)).rejects.toMatchObject({

@@ -1,4 +1,4 @@
-/** What the proxies do for given objects. */
+/** Tests the routes that the ingress proxies get for a given set of objects. */
 import { describe, expect, it } from 'vitest';
 import { decideRoutes, type World } from '../../../controllers/ingress/decide-routes.ts';
 import { ingress, ownClass, secretFor, secretWithShortKey, service, slice, to, world } from './objects.ts';
@@ -19,7 +19,7 @@ const reasonsOf = (objects: World) =>
   [...decideRoutes(objects).problems.values()].flat().map(({ reason }) => reason);
 
 describe('rules', () => {
-  it('become places in maps, by host and path, and backends with the ready tasks of services', () => {
+  it('become map entries by host and path, with the ready tasks of their Services as backends', () => {
     const rules = {
       'Shop.Example/': 'web',
       'shop.example/cart': 'api',
@@ -47,13 +47,13 @@ describe('rules', () => {
     ['/größe', '/gr%C3%B6%C3%9Fe/'],
     ['/%61%2d%c3%bc', '/a-%C3%BC/'],
     ['/a;b#c', '/a;b%23c/'],
-  ])('have the path %s as requests have it', (path, place) => {
+  ])('normalize the path %s in the same way as request paths', (path, place) => {
     const { routes } = decideRoutes(world([ingress('i', { [`h.example${path}`]: 'web' })], { services }));
     expect([...routes.prefixes.keys()]).toEqual([`h.example${place}`]);
   });
 
   it.each(['/a//b', '/a/../b', '/a%2Fb', '/a%5cb', '/a\\b'])(
-    'never match the path %s, and say so',
+    'with the path %s are skipped and reported as BadPath',
     (path) => {
       const objects = world([ingress('i', { [`h.example${path}`]: 'web' })], { services });
       expect(reasonsOf(objects)).toEqual(['BadPath']);
@@ -61,7 +61,7 @@ describe('rules', () => {
     },
   );
 
-  it('are none for a path so long that HAProxy would read its end as a rule for another host', () => {
+  it('are skipped if the path is so long that HAProxy would read its tail as a rule for another host', () => {
     const path = `/${'a'.repeat(16_370)}shop.example/admin`;
     const objects = world([ingress('i', { [`h.example${path}`]: 'web' })], { services });
     expect(reasonsOf(objects)).toEqual(['BadPath']);
@@ -69,7 +69,7 @@ describe('rules', () => {
   });
 
   it.each(['a b', '10.0.0.1 x', '*.*.a', 'a\nb', 'a;b', '*'])(
-    'for the host %j are none, and say so',
+    'for the host %j are skipped and reported as BadHost',
     (host) => {
       const objects = world([ingress('i', { [host]: 'web' })], { services });
       expect(reasonsOf(objects)).toEqual(['BadHost']);
@@ -77,7 +77,7 @@ describe('rules', () => {
     },
   );
 
-  it('of other classes are left to others', () => {
+  it('of other Ingress classes are ignored', () => {
     const [nginx, old] = [
       ingress('nginx', { 'a.example': 'web' }, { ingressClassName: 'nginx' }),
       ingress('old', { 'b.example': 'web' }),
@@ -94,8 +94,8 @@ describe('rules', () => {
   });
 });
 
-describe('of two Ingresses', () => {
-  it('with the same host and path the older is served, and the other says so', () => {
+describe('when two Ingresses conflict', () => {
+  it('on host and path, the older is served and the newer reports the conflict', () => {
     const [older, newer] = [
       ingress('older', { 'shop.example/': 'web' }),
       ingress('newer', { 'shop.example/': 'api', 'shop.example/api': 'api' }),
@@ -111,7 +111,7 @@ describe('of two Ingresses', () => {
     });
   });
 
-  it('in different namespaces, a host belongs to the older one, certificates included', () => {
+  it('across namespaces, the older owns the host and its certificate', () => {
     const mine = ingress('mine', { 'shop.example/': 'web' });
     const tls = [{ hosts: ['shop.example'], secretName: 'shop' }];
     const theirs = ingress('theirs', { 'shop.example/admin': 'web' }, { namespace: 'other', tls });
@@ -125,7 +125,7 @@ describe('of two Ingresses', () => {
 });
 
 describe('a default backend', () => {
-  it('gets what no rule of its hosts takes, and without hosts what nobody takes', () => {
+  it('gets unmatched requests for its hosts, or all unmatched requests if it has no hosts', () => {
     const named = ingress('named', { 'a.example/x': 'web' }, { defaultBackend: to('api') });
     const whole = ingress('whole', { 'b.example/': 'web' }, { defaultBackend: to('api') });
     const bare = ingress('bare', {}, { defaultBackend: to('web') });
@@ -136,7 +136,7 @@ describe('a default backend', () => {
       'b.example/': 'default:web:80',
     });
     expect([...routes.exact]).toEqual([['!', 'default:web:80']]);
-    // As logs and metrics call them.
+    // These are the rule names that appear in logs and metrics.
     expect(Object.fromEntries(routes.rules ?? [])).toEqual({
       'a.example/x/': 'Ingress/default/named/0.0',
       'a.example/': 'Ingress/default/named/default',
@@ -153,13 +153,13 @@ describe('a backend', () => {
     return [...routes.backends.get('default:web:80')!.keys()];
   };
 
-  it('has no task that ends, unless all of them do', () => {
+  it('excludes terminating tasks unless no other task is ready', () => {
     const ending = { ready: false, serving: true, terminating: true };
     expect(serversFor({ a: ['10.0.0.1', ending], b: '10.0.0.2' })).toEqual(['b']);
     expect(serversFor({ a: ['10.0.0.1', ending], b: ['10.0.0.2', { ready: false }] })).toEqual(['a']);
   });
 
-  it('never leads to what listens for its node alone', () => {
+  it('excludes node-local and invalid addresses', () => {
     const written = [
       '127.0.0.1',
       '169.254.169.254',
@@ -174,7 +174,7 @@ describe('a backend', () => {
     expect(serversFor({ a: 'fd00::1' })).toEqual(['a']);
   });
 
-  it('finds ports by name, in each slice with its own number, and the protocol by what the port says', () => {
+  it('resolves a named port per slice, and takes the protocol from appProtocol', () => {
     const ports = [
       { port: 80, name: 'http' },
       { port: 9090, name: 'grpc', appProtocol: 'kubernetes.io/h2c' },
@@ -213,14 +213,14 @@ describe('a backend', () => {
       { 'default/web': [service('web'), slice({})] },
       'Service web has no ready endpoints: requests get 503',
     ],
-  ])('whose service %s gives 503, and the Ingress says so', (_what, found, message) => {
+  ])('whose Service %s responds with 503, and the Ingress reports it', (_what, found, message) => {
     const objects = world([ingress('i', { 'a.example': 'web' })], { services: found as never });
     expect(problemsOf(objects)).toEqual({ 'default/i': [message] });
     const backend = decideRoutes(objects).routes.prefixes.get('a.example/')!;
     expect(decideRoutes(objects).routes.backends.get(backend)?.size ?? 0).toBe(0);
   });
 
-  it('that sleeps is woken through the address of its service', () => {
+  it('that is scaled to zero is woken through the cluster IP of its Service', () => {
     const asleep = service('web', [{ port: 80 }], { clusterIP: '10.96.0.9' });
     asleep.metadata.annotations = { 'gantry.dev/wakes': 'web' };
     const found = { 'default/web': [asleep, slice({})] } as never;
@@ -236,7 +236,7 @@ describe('TLS', () => {
     tls: [{ secretName, ...(hosts[0] ? { hosts } : {}) }],
   });
 
-  it('has the certificate for its hosts, or for those that the certificate names', () => {
+  it('uses a certificate for the listed hosts, or else for the hosts that the certificate names', () => {
     const objects = world(
       [
         ingress('a', { 'shop.example': 'web' }, tls('shop', 'shop.example')),
@@ -255,7 +255,7 @@ describe('TLS', () => {
     expect(reasonsOf(objects)).toEqual([]);
   });
 
-  it('that is to come by itself is nothing to complain of, and its hosts answer for the account that asks', () => {
+  it("reports no problem for a pending automatic certificate, and serves ACME challenges for the host's owner", () => {
     const thumbprint = 't'.repeat(43);
     const asking = (name: string, host: string, namespace: string, account = thumbprint) => {
       const tls = [{ hosts: [host, `www.${host}`], secretName: 'cert' }];
@@ -276,7 +276,7 @@ describe('TLS', () => {
     expect(problems.get('one/first')?.map(({ reason }) => reason)).toEqual(['ServiceNotFound']);
   });
 
-  it('takes no host away from the rules for all hosts', () => {
+  it('does not remove its hosts from the catch-all rules', () => {
     const objects = world([ingress('a', { '/': 'web' }, tls('shop', 'shop.example'))], {
       services,
       secrets: { 'default/shop': shop },
@@ -296,18 +296,21 @@ describe('TLS', () => {
       { data: { 'tls.crt': 'eA==', 'tls.key': 'eA==' } } as never,
       'has no certificate in tls.crt',
     ],
-  ])('with a Secret that %s is self-signed, and the rest goes on', (_what, secret, why) => {
-    const objects = world([ingress('a', { 'shop.example': 'web' }, tls('shop', 'shop.example'))], {
-      services,
-      secrets: secret ? { 'default/shop': secret } : {},
-    });
-    expect(problemsOf(objects)).toEqual({
-      'default/a': [`Secret shop ${why}; a self-signed certificate is served instead`],
-    });
-    expect(decideRoutes(objects).routes.prefixes.size).toBe(1);
-  });
+  ])(
+    'with a Secret that %s falls back to a self-signed certificate and keeps routing',
+    (_what, secret, why) => {
+      const objects = world([ingress('a', { 'shop.example': 'web' }, tls('shop', 'shop.example'))], {
+        services,
+        secrets: secret ? { 'default/shop': secret } : {},
+      });
+      expect(problemsOf(objects)).toEqual({
+        'default/a': [`Secret shop ${why}; a self-signed certificate is served instead`],
+      });
+      expect(decideRoutes(objects).routes.prefixes.size).toBe(1);
+    },
+  );
 
-  it('tells of a certificate for other hosts', () => {
+  it('reports a certificate that is not valid for the host', () => {
     const objects = world([ingress('a', { 'shop.example': 'web' }, tls('other', 'shop.example'))], {
       services,
       secrets: { 'default/other': other },

@@ -1,4 +1,7 @@
-/** Requests through a real HAProxy, and what the job behind it hears of them on the real API server. */
+/**
+ * Sends requests through a real HAProxy and checks the demand that is reported for the job on the real API
+ * server.
+ */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Job, type Service } from '../../../api/kinds/resources.ts';
 import { Demand } from '../../../controllers/ingress/proxy/demand.ts';
@@ -56,8 +59,8 @@ async function look(): Promise<string[]> {
 
 it.each([
   ['under the name of a spare backend', false],
-  ['under its own', true],
-])('a request keeps the job of its service awake, %s, and no other does', async (_name, tidily) => {
+  ['under its own backend name', true],
+])('only a request for its own Service keeps a job awake, %s', async (_name, tidily) => {
   const metadata = { namespace: 'default', name: 'mill' };
   const template = { spec: { containers: [{ name: 'main', command: ['ls'] }] } };
   await plane.client.create(Job, { metadata, spec: { scale: { min: 0, max: 1 }, template } as never });
@@ -70,7 +73,7 @@ it.each([
   await eventually('nothing more is told', async () => (await look()).length === 0 || undefined);
 });
 
-it('a request counts for as long as it is open, also for a job that is gone', async () => {
+it('a request counts as demand while it is open, even if the job does not exist', async () => {
   let [arrive, finish] = [() => {}, () => {}];
   const arrived = new Promise<void>((resolve) => (arrive = resolve));
   const port = await proxy.serve('slow', new Promise<void>((resolve) => (finish = resolve)), () => arrive());

@@ -1,4 +1,4 @@
-/** Which certificates the proxies go on with when the API server says something else for a moment. */
+/** Tests which certificates the proxies keep when the API server returns a transient error. */
 import { expect, test } from 'vitest';
 import type { Secret } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
@@ -7,7 +7,7 @@ import { FollowedSecrets } from '../../../controllers/ingress/proxy/followed-sec
 import { VirtualClock } from '../../../lib/clock.ts';
 import { silentLogger as logger } from '../../../lib/logger.ts';
 
-test('a Secret is gone when it does not exist, and not when an API server has not heard yet who names it', async () => {
+test('a cached Secret is dropped on NotFound, but not on Forbidden from an API server with a stale cache', async () => {
   const clock = new VirtualClock();
   const secret = { metadata: { name: 'shop', resourceVersion: '1' } } as Secret;
   let answer: () => Promise<Secret> = async () => secret;

@@ -1,4 +1,4 @@
-/** What a real HAProxy does with our configuration, and what it takes to change it while it runs. */
+/** Tests the generated configuration, and changes to it at runtime, on a real HAProxy. */
 
 import { execFileSync } from 'node:child_process';
 import { readdir, readFile } from 'node:fs/promises';
@@ -71,7 +71,7 @@ interface Answer {
   url?: string;
   headers?: Record<string, string>;
   text?: string;
-  /** Headers of the answer itself. */
+  /** The response headers. */
   answer?: IncomingHttpHeaders;
 }
 
@@ -94,7 +94,7 @@ function ask(path: string, headers: Record<string, string> = {}, method = 'GET')
   });
 }
 
-/** The first line of the answer. */
+/** Sends a raw request and returns the status line of the response. */
 function send(text: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect(proxy.ports.http, '127.0.0.1', () => socket.write(text));
@@ -122,12 +122,12 @@ describe('a request', () => {
     ['/admin%2fusers', 'api-0', '/admin%2Fusers'],
     ['/group%2Fproject', 'web-0', '/group%2Fproject'],
     ['/a/b.c/d..e/...', 'web-0', '/a/b.c/d..e/...'],
-  ])('for %s is answered by %s, which sees %s', async (path, name, url) => {
+  ])('for %s goes to %s, which receives %s', async (path, name, url) => {
     expect(await ask(path)).toMatchObject({ status: 200, name, url });
   });
 
   it.each(['/x/..%2fadmin', '/x%2f%2e%2e%2fadmin', '/x/..;/admin', '/x\\..\\admin', '/x%5c..%5cadmin'])(
-    'for %s is refused, as servers do not agree on what it means',
+    'for %s is rejected, because servers interpret the path differently',
     async (path) => expect((await ask(path)).status).toBe(400),
   );
 
@@ -140,7 +140,7 @@ describe('a request', () => {
     ['other.example', 404],
   ])('to %s gets %i', async (host, status) => expect((await ask('/', { host })).status).toBe(status));
 
-  it('cannot be two hosts at once, or hide another in its body', async () => {
+  it('cannot name two hosts or smuggle another request in its body', async () => {
     const two = 'GET / HTTP/1.1\r\nHost: shop.example\r\nHost: other.example\r\n\r\n';
     expect(await send(two)).toContain('400');
     expect(await send('GET http://other.example/ HTTP/1.1\r\nHost: shop.example\r\n\r\n')).toContain('400');
@@ -152,7 +152,7 @@ describe('a request', () => {
     expect(proxy.output.slice(before)).not.toContain('/admin');
   });
 
-  it('cannot say by itself whom it comes from', async () => {
+  it('cannot spoof the client address with forwarding headers', async () => {
     const { headers } = await ask('/', {
       'x-forwarded-for': '8.8.8.8',
       'x-real-ip': '8.8.8.8',
@@ -167,17 +167,17 @@ describe('a request', () => {
   });
 });
 
-describe('an authority that asks whether a host is served here', () => {
+describe('an ACME HTTP-01 challenge', () => {
   const path = '/.well-known/acme-challenge/tok_en-1';
 
-  it('gets its answer, although a rule has all paths of the host, and for that host alone', async () => {
+  it('is answered by the proxy despite a catch-all rule, and only for the host being validated', async () => {
     expect(await ask(path)).toMatchObject({ status: 200, text: `tok_en-1.${thumbprint}` });
     expect((await ask(path, { host: 'a.wild.example' })).name).toBe('api-0');
     for (const other of [`${path}/x`, `${path}%0a`, '/.well-known/acme-challenge/'])
       expect((await ask(other)).name).toBe('web-0');
   });
 
-  it("is left to somebody else's client, whose rule has the whole path", async () => {
+  it('is passed to another ACME client that has an exact rule for the path', async () => {
     const { exact, ...routes } = routesWith(usual);
     const solver = new Map([...exact, [`shop.example${path}`, 'default:api:80']]);
     await proxy.driver.apply({ ...routes, exact: solver });
@@ -189,13 +189,13 @@ describe('an authority that asks whether a host is served here', () => {
   });
 });
 
-describe('a plan', () => {
+describe('a routing plan', () => {
   const share = (backend: string, weight = 1): Plan['shares'][number] => ({ backend, weight });
   const [web, api] = [share('default:web:80'), share('default:api:80')];
   const follow = (plans: Record<string, Plan>) =>
     proxy.driver.apply(routesWith(usual, { 'shop.example/plan/': '?first' }, plans));
 
-  it('parts requests by the weights of backends', async () => {
+  it('splits requests by backend weight', async () => {
     await follow({ '?first': { shares: [share('default:web:80', 9), share('default:api:80', 1)] } });
     const answers = await Promise.all(Array.from({ length: 400 }, () => ask('/plan')));
     const ofApi = answers.filter(({ name }) => name === 'api-0').length;
@@ -204,7 +204,7 @@ describe('a plan', () => {
     expect(ofApi).toBeLessThan(80);
   });
 
-  it('is for requests with its method, headers and parameters; others get the next one, or 404', async () => {
+  it('matches on method, headers and query, and otherwise falls through to the next plan or 404', async () => {
     await follow({
       '?first': {
         when: { method: 'GET', headers: [['X-Version', 'two|:%;']], query: [['a', 'b c']] },
@@ -220,7 +220,7 @@ describe('a plan', () => {
     expect((await ask('/plan?a=b', { 'x-version': 'two|:%;' })).status).toBe(404);
   });
 
-  it('changes headers, host and path of the request, and headers of the answer', async () => {
+  it("modifies the request's headers, host and path, and the response's headers", async () => {
     const headers = {
       set: [['x-set', 'a "b" %[src]']],
       add: [['x-had', 'new']],
@@ -255,12 +255,12 @@ describe('a plan', () => {
     ['/plan/x', '', '/x'],
     ['/plan', '', '/'],
     ['/plan/', '/', '/'],
-  ])('has %s, with %j instead of /plan, as %s', async (asked, path, url) => {
+  ])('rewrites %s, with %j replacing /plan, to %s', async (asked, path, url) => {
     await follow({ '?first': { path: { path, instead: '/plan' }, shares: [web] } });
     expect((await ask(asked)).url).toBe(url);
   });
 
-  it('sends elsewhere, or nowhere', async () => {
+  it('redirects, or responds with 500 if no backend has a weight', async () => {
     const redirect = { status: 301, scheme: 'https', port: 8443, path: { path: '/new' } } as const;
     await follow({ '?first': { redirect, shares: [] } });
     expect(await ask('/plan/a?b=c')).toMatchObject({
@@ -271,7 +271,7 @@ describe('a plan', () => {
     expect((await ask('/plan')).status).toBe(500);
   });
 
-  it('tells browsers which pages of other sites may ask, and with what', async () => {
+  it('sets CORS headers for the allowed origins only', async () => {
     const sharing = {
       origins: ['https://shop.example', 'https://*.pages.example'],
       methods: ['PUT', 'GET'],
@@ -305,7 +305,7 @@ describe('a plan', () => {
       expect((await from(origin, wish, 'OPTIONS')).answer).not.toHaveProperty('access-control-allow-origin');
   });
 
-  it('has copies sent to others, of what fits in memory, and waits for no answer', async () => {
+  it("mirrors requests without waiting for the mirror's response", async () => {
     const name = `copies-${proxy.ports.http}`;
     const asked: string[] = [];
     const port = await proxy.serve(name, new Promise(() => {}), ({ method, url }) =>
@@ -322,7 +322,7 @@ describe('a plan', () => {
     await proxy.end(name);
   });
 
-  it('gives a backend so much time and no more', async () => {
+  it('responds with 504 when the backend exceeds its timeout', async () => {
     const never = new Promise(() => {});
     at['slow-0'] = { address: '127.0.0.1', port: await proxy.serve('slow-0', never), protocol: 'http' };
     const slow = routesWith(
@@ -338,7 +338,7 @@ describe('a plan', () => {
   });
 });
 
-it('a server that is to be verified gets requests if its certificate has the name of the service, by the authority for services', async () => {
+it("a verified backend gets requests only if the service CA issued its certificate for the Service's name", async () => {
   const authority = await createCertificateAuthority();
   const hosts = ['web.default.svc'];
   const { certPem: cert, keyPem: key } = await issueCertificate(authority, {
@@ -357,7 +357,7 @@ it('a server that is to be verified gets requests if its certificate has the nam
     await proxy.driver.apply({ ...trusting, backends });
     return ask('/');
   };
-  // Said to the running process first, then read from the files.
+  // The first two changes go through HAProxy's runtime API. The third is read from the configuration files.
   expect((await answerOf('right', 'web.default.svc')).text).toBe('safe');
   expect((await answerOf('wrong', 'other.default.svc')).status).toBe(503);
   expect((await answerOf('new', 'web.default.svc', routesWith(usual))).status).toBe(503);
@@ -367,7 +367,7 @@ it('a server that is to be verified gets requests if its certificate has the nam
 describe('without a reload', () => {
   const workers = async () => (await proxy.ask(proxy.paths.master, 'show proc')).match(/^\d+ +worker/gm);
 
-  it('servers come and go, services are new, and certificates are exchanged', async () => {
+  it('the driver changes servers, adds Services and replaces certificates', async () => {
     const before = await workers();
     await proxy.driver.apply(routesWith({ ...usual, 'default:web:80': ['web-1'] }));
     expect((await ask('/')).name).toBe('web-1');
@@ -385,7 +385,7 @@ describe('without a reload', () => {
     }, patience);
   });
 
-  it('a server of IPv6 is added, or takes the place of one of IPv4, and is kept by a reload', async () => {
+  it('the driver adds an IPv6 server or replaces an IPv4 server with it, and it survives a later reload', async () => {
     const port = await proxy.serveAt('::1', 'six', (_request, response) => response.end('six'));
     const six: Server = { address: '::1', port, protocol: 'http' };
     const leading = (name: string): Routes => {
@@ -406,7 +406,7 @@ describe('without a reload', () => {
     await proxy.driver.apply(routesWith(usual));
   });
 
-  it('canaries get their share of the requests, and then as much as others', async () => {
+  it('canaries get their share of requests, and an equal share once the weights are removed', async () => {
     const names = ['web-0', 'web-1', 'web-2'];
     const routes = routesWith({ ...usual, 'default:web:80': names });
     const web = 'default:web:80';
@@ -430,7 +430,7 @@ describe('without a reload', () => {
     await proxy.driver.apply(routesWith(usual));
   });
 
-  it('a new certificate is in use at once', async () => {
+  it('a new certificate takes effect immediately', async () => {
     const before = await workers();
     const { certificates, ...routes } = routesWith(usual);
     const added = { pem: pems[1]!, hosts: ['new.example', '*.new.example'] };
@@ -440,7 +440,7 @@ describe('without a reload', () => {
     expect(await workers()).toEqual(before);
   });
 
-  it('a server that came later keeps its connections for the next requests, as others do', async () => {
+  it('a server added at runtime reuses idle connections like any other', async () => {
     await proxy.driver.apply(routesWith({ ...usual, 'default:web:80': ['web-0', 'web-2'] }));
     const table = await proxy.ask(proxy.paths.worker, 'show servers conn default:web:80');
     const [titles = [], row = []] = ['# bkname', 'default:web:80/web-2'].map((start) =>
@@ -453,7 +453,7 @@ describe('without a reload', () => {
     expect(row[titles.indexOf('idle_lim')]).toBe('-1');
   });
 
-  it('a server that is gone before anybody says so costs no request', async () => {
+  it('no request fails when a server stops before it is removed from the backend', async () => {
     await proxy.driver.apply(routesWith({ ...usual, 'default:web:80': ['web-0', 'web-2'] }));
     const answers = Array.from({ length: 20 }, () => ask('/'));
     await proxy.end('web-2');
@@ -461,7 +461,7 @@ describe('without a reload', () => {
     expect(new Set((await Promise.all(answers)).map(({ status }) => status))).toEqual(new Set([200]));
   });
 
-  it('a new service gets its own name at the next reload, which loses no request', async () => {
+  it('a new Service uses a spare backend until the next reload, which drops no request', async () => {
     const grown = routesWith(
       { ...usual, 'default:new:80': ['new-0'] },
       { 'shop.example/new/': 'default:new:80' },
@@ -515,13 +515,13 @@ it('a reload refuses no new connection', async () => {
   expect(answers).toEqual(new Set([200]));
 });
 
-it('names without a certificate get one that nobody has signed', async () => {
+it('hosts without a certificate get the self-signed one', async () => {
   const own = (await readFile(proxy.paths.ownCertificate, 'utf8')).split('-----')[2]!.replaceAll('\n', '');
   expect(await shownCertificate('other.example')).toBe(own);
   expect(await shownCertificate('shop.example')).not.toBe(own);
 });
 
-it('a HAProxy that was killed comes back with all routes, and is told of the next', async () => {
+it('a killed HAProxy restarts with all routes and receives later changes', async () => {
   const routes = routesWith(
     { ...usual, 'default:new:80': ['new-0'] },
     { 'shop.example/new/': 'default:new:80' },
@@ -534,7 +534,7 @@ it('a HAProxy that was killed comes back with all routes, and is told of the nex
   expect((await ask('/')).name).toBe('web-1');
 });
 
-it('a program that starts beside a running HAProxy brings it to what is wanted now, and leaves no old keys', async () => {
+it('a restarted driver brings a running HAProxy to the desired state and deletes old keys', async () => {
   const running = await TestProxy.start(routesWith(usual));
   try {
     const [secret, hosts] = [
@@ -552,7 +552,7 @@ it('a program that starts beside a running HAProxy brings it to what is wanted n
   }
 });
 
-/** Base64 of the certificate that the name gets. */
+/** Returns the certificate that the proxy presents for the server name, in base64. */
 function shownCertificate(servername: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const options = { port: proxy.ports.https, host: '127.0.0.1', servername, rejectUnauthorized: false };

@@ -1,4 +1,4 @@
-/** Which namespace gets a host, for objects as the real API server stores them. */
+/** Tests which namespace owns a host, using objects stored by the real API server. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { hostClaimsAnnotation, shareWildcardAnnotation } from '../../../api/kinds/networking/host-claims.ts';
 import { builtinKinds } from '../../../api/kinds/registry.ts';
@@ -47,13 +47,16 @@ async function edit(key: string, spec: object, annotations: object = {}): Promis
 
 const stored = async () => (await client.list(Ingress)).items;
 
-/** Host → the namespace whose rule serves it. A controller that has just started decides the same: it keeps no state. */
+/**
+ * Maps each host to the namespace whose rule serves it. The decision is stateless, so a restarted controller
+ * makes the same one.
+ */
 function servedBy(ingresses: Ingress[]): Record<string, string | undefined> {
   const { rules = new Map<string, string>() } = decideRoutes(world(ingresses)).routes;
   return Object.fromEntries([...rules].map(([place, rule]) => [place.split('/')[0], rule.split('/')[1]]));
 }
 
-describe('a host of an Ingress', () => {
+describe('an Ingress host', () => {
   it.each([
     ['its rules', { rules: rulesFor('a.example') }, { rules: rulesFor('shop.example') }],
     [
@@ -71,7 +74,7 @@ describe('a host of an Ingress', () => {
     ]);
   });
 
-  it('is neither gained nor lost by writing the annotation', async () => {
+  it('cannot be gained or lost by editing the host claims annotation', async () => {
     const forged = { [hostClaimsAnnotation]: '{"shop.example":"1971-01-01T00:00:00Z"}' };
     await create('b/shop', { rules: rulesFor('shop.example') });
     await create('a/first', { rules: rulesFor('shop.example') }, forged);
@@ -107,7 +110,7 @@ describe('a host of an Ingress', () => {
     expect(wantedCertificate('b/cert', await stored())?.hosts).toEqual(['shop.example']);
   });
 
-  it('and the default backend for all hosts follow the same rule', async () => {
+  it('is claimed in the same way as the catch-all default backend', async () => {
     await create('a/first', { rules: rulesFor('a.example') });
     await create('b/rest', { defaultBackend: to('web') });
     await edit('a/first', { rules: null, defaultBackend: to('web') });
@@ -116,7 +119,7 @@ describe('a host of an Ingress', () => {
 });
 
 describe('a wildcard', () => {
-  it('reserves the hosts under it that were free, until its owner shares them', async () => {
+  it('reserves the unclaimed hosts under it until its owner shares them', async () => {
     await create('a/early', { rules: rulesFor('early.apps.example') });
     await create('b/all', { rules: rulesFor('*.apps.example') });
     await create('a/login', { rules: rulesFor('login.apps.example') });
@@ -125,7 +128,7 @@ describe('a wildcard', () => {
     expect(servedBy(await stored())).toMatchObject({ 'login.apps.example': 'a' });
   });
 
-  it('in spec.tls reserves nothing, not even once it becomes a rule, and other namespaces can use the same certificate', async () => {
+  it('in spec.tls reserves no hosts, even if it later becomes a rule, and other namespaces can use the same certificate', async () => {
     const tls = [{ hosts: ['*.apps.example'], secretName: 'cert' }];
     await create('a/one', { rules: rulesFor('one.apps.example'), tls });
     await create('b/two', { rules: rulesFor('two.apps.example'), tls });

@@ -1,4 +1,4 @@
-/** Objects as the way in reads them from its caches, for tests of what it makes of them. */
+/** Builders for the objects that the ingress controller and proxies read from their caches. */
 import { webcrypto } from 'node:crypto';
 import type { EndpointSlice, Ingress, IngressClass, Secret, Service } from '../../../api/kinds/resources.ts';
 import { loadX509, privateKeyPem } from '../../../api/meta/certificates/x509.ts';
@@ -6,7 +6,7 @@ import { createCertificateAuthority, issueCertificate } from '../../../api/serve
 import type { World } from '../../../controllers/ingress/decide-routes.ts';
 
 let age = 0;
-/** Each newer than the one before. */
+/** Returns metadata that is newer than that of all previous objects. */
 const metadata = (name: string, namespace = 'default') => ({
   name,
   namespace,
@@ -16,7 +16,10 @@ const metadata = (name: string, namespace = 'default') => ({
 
 export const to = (name: string, number = 80) => ({ service: { name, port: { number } } });
 
-/** `shop.example/cart` → the service of that name; an equals sign before it makes the path exact. */
+/**
+ * Builds an Ingress. `rules` maps a host and path, such as `shop.example/cart`, to a Service name. A leading
+ * `=` makes the path exact.
+ */
 export function ingress(
   name: string,
   rules: Record<string, string>,
@@ -39,7 +42,7 @@ export function service(name: string, ports: object[] = [{ port: 80 }], more: ob
   return { metadata: metadata(name), spec } as unknown as Service;
 }
 
-/** Endpoints by the names of their tasks; the address alone, or with conditions. */
+/** Builds an EndpointSlice. `endpoints` maps a task name to an address, or to an address and conditions. */
 export function slice(
   endpoints: Record<string, string | [string, object]>,
   ports: object[] = [{ name: '', port: 8080 }],
@@ -79,7 +82,7 @@ export function world(
   };
 }
 
-/** With a certificate for the host. */
+/** Returns a TLS Secret with a certificate for the host. */
 export async function secretFor(host: string): Promise<Secret> {
   const authority = await createCertificateAuthority();
   const made = await issueCertificate(authority, {
@@ -91,7 +94,7 @@ export async function secretFor(host: string): Promise<Secret> {
   return secretOf(host, made);
 }
 
-/** As certificates had them twenty years ago. */
+/** Returns a TLS Secret with a 1024-bit RSA key, which is too short to be accepted. */
 export async function secretWithShortKey(host: string): Promise<Secret> {
   const x509 = await loadX509();
   const algorithm = { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256' };

@@ -1,4 +1,6 @@
-/** When the proxies are started and stopped, on the real API server with a clock of its own. */
+/**
+ * Tests when the ingress proxies are started and stopped, against the real API server with a virtual clock.
+ */
 import { expect, it } from 'vitest';
 import {
   EndpointSlice,
@@ -18,7 +20,7 @@ import { silentLogger } from '../../../lib/logger.ts';
 const key = { namespace: 'kube-system', name: 'ingress' };
 const spec = { defaultBackend: { service: { name: 'web', port: { number: 80 } } } };
 
-/** With the controller running. */
+/** Starts a test cluster with the ingress controller running. */
 async function started(): Promise<{ cluster: TestCluster; stop: () => Promise<void> }> {
   const cluster = await testCluster();
   const { clock, random, client } = cluster;
@@ -36,7 +38,7 @@ async function started(): Promise<{ cluster: TestCluster; stop: () => Promise<vo
 
 it.each([
   ['the proxies stop when there has been no Ingress for a while', undefined, true],
-  ['a job of the users that has the name of the proxies goes on', 'nginx', undefined],
+  ['a user job with the name of the proxy job keeps running', 'nginx', undefined],
 ])('%s', async (_what, command, suspend) => {
   const { cluster, stop } = await started();
   try {
@@ -59,7 +61,7 @@ it.each([
   }
 });
 
-it('an Ingress says that a network policy keeps proxies of other nodes from its tasks', async () => {
+it('an Ingress reports a NetworkPolicy that blocks proxies on other nodes from reaching its tasks', async () => {
   const { cluster, stop } = await started();
   try {
     const { client } = cluster;
@@ -98,7 +100,7 @@ it('an Ingress says that a network policy keeps proxies of other nodes from its 
     };
     const servers = new Map([['web-0', { address: '10.64.1.5', port: 8080, protocol: 'http' as const }]]);
     expect(keptOutBy(servers, { task: () => task, policies, proxies })).toBeUndefined();
-    // They come to an address of IPv6 from one of IPv6.
+    // The proxies reach an IPv6 backend from their IPv6 addresses, which the policy does not allow.
     servers.set('web-0', { address: 'fd64::5', port: 8080, protocol: 'http' });
     expect(keptOutBy(servers, { task: () => task, policies, proxies })).toEqual(['default/wall']);
   } finally {

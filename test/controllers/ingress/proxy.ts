@@ -1,4 +1,7 @@
-/** A real HAProxy in a directory of its own, driven as in a task, and servers behind it that say what they were asked. */
+/**
+ * Runs a real HAProxy in a temporary directory with the same driver as in a proxy task, plus backend servers
+ * that echo their requests.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http';
@@ -19,7 +22,7 @@ export class TestProxy {
   driver: Driver;
   readonly paths: ReturnType<typeof pathsIn>;
   readonly ask = askWith(clock);
-  /** What it has logged. */
+  /** HAProxy's log output. */
   output = '';
   readonly #directory: string;
   readonly #place: Place;
@@ -43,12 +46,12 @@ export class TestProxy {
     return new Driver({ place: this.#place, ask: this.ask, clock, logger, ownCertificate });
   }
 
-  /** HAProxy goes on meanwhile. */
+  /** Simulates a restart of the driver process while HAProxy keeps running. */
   async restartProgram(): Promise<void> {
     this.driver = this.#newDriver(await selfSigned(clock.now()));
   }
 
-  /** Begins with these routes. */
+  /** Starts HAProxy with the given routes. */
   static async start(routes: Routes): Promise<TestProxy> {
     const directory = await mkdtemp(join(tmpdir(), 'gantry-ingress-'));
     const [http = 0, https = 0, metrics = 0] = await freePorts(3);
@@ -60,7 +63,7 @@ export class TestProxy {
     return proxy;
   }
 
-  /** As the container does it. */
+  /** Launches HAProxy in the same way as the proxy's container does. */
   async launch(): Promise<void> {
     const { configuration, master } = this.paths;
     const script = `until [ -s ${configuration} ]; do sleep 0.01; done; exec haproxy -W -db -S ${master} -f ${configuration}`;
@@ -75,7 +78,7 @@ export class TestProxy {
     await ended;
   }
 
-  /** A server that answers with its name and the path it was asked for; gives its port. */
+  /** Starts a backend that responds with its name and the request's URL and headers. Returns its port. */
   async serve(
     name: string,
     answerAfter: Promise<unknown> = Promise.resolve(),
@@ -89,7 +92,7 @@ export class TestProxy {
     });
   }
 
-  /** A server that answers as it likes; gives its port. */
+  /** Starts a backend with a custom request handler. Returns its port. */
   async serveAt(address: string, name: string, answer: RequestListener): Promise<number> {
     const server = createServer(answer);
     this.#servers.set(name, server);
@@ -97,7 +100,7 @@ export class TestProxy {
     return (server.address() as AddressInfo).port;
   }
 
-  /** At once, with the requests it has. */
+  /** Stops a backend immediately and drops its open connections. */
   async end(name: string): Promise<void> {
     this.#servers.get(name)?.close().closeAllConnections();
     this.#servers.delete(name);

@@ -1,4 +1,7 @@
-/** The ingress controller on the real API server, with the proxies' tasks reported by hand. */
+/**
+ * Tests the ingress controller against the real API server. The tests report the status of the proxy tasks
+ * themselves.
+ */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import {
   Event,
@@ -43,7 +46,7 @@ const createIngress = (name: string, spec: object = {}) =>
     },
   } as never);
 
-test('the first Ingress of our class, which is the default, starts the proxies and gets their addresses', async () => {
+test('the first Ingress of the default gantry class starts the proxies and gets their addresses', async () => {
   await plane.client.create(IngressClass, {
     metadata: { name: 'other' },
     spec: { controller: 'example.com/x' },
@@ -83,7 +86,7 @@ test('the first Ingress of our class, which is the default, starts the proxies a
   expect(await statusOf('other')).toEqual({});
 });
 
-test('what is wrong is said in events, that the proxy does not start as well', async () => {
+test('problems are reported as events, including a proxy that fails to start', async () => {
   await createIngress('broken');
   await plane.addNode('n1');
   const task = await eventually('a task', async () => (await plane.tasks('kube-system'))[0]);
@@ -108,7 +111,7 @@ test('what is wrong is said in events, that the proxy does not start as well', a
   }, patience);
 });
 
-test('a class of the users that is marked as the default goes before ours', async () => {
+test("a user's default IngressClass takes precedence over gantry", async () => {
   const annotations = { 'ingressclass.kubernetes.io/is-default-class': 'true' };
   await plane.client.create(IngressClass, {
     metadata: { name: 'nginx', annotations },
@@ -117,7 +120,7 @@ test('a class of the users that is marked as the default goes before ours', asyn
   expect((await createIngress('theirs')).spec?.ingressClassName).toBe('nginx');
 });
 
-test('the proxies may read the Secrets that an Ingress of ours names, their metrics token, and no others', async () => {
+test('the proxies can read only their metrics token and the Secrets that a gantry Ingress references', async () => {
   const proxy: HttpClient = plane.clientAs({
     name: 'system:serviceaccount:kube-system:ingress',
     groups: ['system:serviceaccounts', 'system:authenticated'],
@@ -141,7 +144,7 @@ test('the proxies may read the Secrets that an Ingress of ours names, their metr
     reason: 'Forbidden',
   });
   expect((await proxy.list(Ingress)).items).toHaveLength(2);
-  // As people may have given an account of this name before.
+  // An existing RoleBinding for a service account of this name still grants its permissions.
   await plane.client.create(RoleBinding, {
     metadata: { name: 'proxies', namespace: 'default' },
     subjects: [{ kind: 'ServiceAccount', ...proxies }],

@@ -1,4 +1,4 @@
-/** What `get` shows of Ingresses and Gateways. */
+/** Tests the columns that `gantry get` shows for Ingresses and Gateways. */
 import { expect, it } from 'vitest';
 import { backendsCell, certificateCell, problemsCell } from '../../../api/kinds/services/way-in-columns.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
@@ -23,7 +23,7 @@ function cellsOf(summary: Summary | undefined): string[] {
   return [backendsCell(object), certificateCell(object)];
 }
 
-it('an Ingress shows how many of its services are ready, and when a certificate of its own ends', () => {
+it('an Ingress shows how many of its Services are ready and when its certificate expires', () => {
   const rules = {
     'shop.example/': 'web',
     'shop.example/a': 'web',
@@ -43,7 +43,7 @@ it('an Ingress shows how many of its services are ready, and when a certificate 
   expect(cellsOf(summaries.get('default/shop'))).toEqual(['1/3', until]);
 });
 
-it('a Gateway shows the same of the routes that it serves', () => {
+it('a Gateway shows the ready Services of its accepted routes and when its certificate expires', () => {
   const httpRoutes = [
     httpRoute('a', [{ backendRefs: [ref('web'), ref('none')] }, { retry: {}, backendRefs: [ref('web')] }]),
     httpRoute('refused', [{ backendRefs: [ref('api')] }], parent({ sectionName: 'other' })),
@@ -52,12 +52,12 @@ it('a Gateway shows the same of the routes that it serves', () => {
   expect(cellsOf(summary)).toEqual(['1/2', until]);
 });
 
-it('the end of a certificate goes with it', () => {
+it('the expiry annotation is removed with the certificate', () => {
   const before = having({ 'gantry.dev/ready-backends': '0/0', 'gantry.dev/certificate-end': '2027-01-01' });
   expect(changedAnnotations(before, emptySummary())).toEqual({ 'gantry.dev/certificate-end': null });
 });
 
-it('an Ingress shows what is wrong with it, until that is over', () => {
+it('an Ingress shows its problems until they are resolved', () => {
   const first = ingress('first', { 'shop.example/': 'web' });
   const second = ingress('second', {
     'shop.example/': 'web',
@@ -73,7 +73,7 @@ it('an Ingress shows what is wrong with it, until that is over', () => {
   expect(changedAnnotations(shown, emptySummary())).toEqual({ 'gantry.dev/problems': null });
 });
 
-it('what the controller says of an Ingress is no news for proxies, and all else is', () => {
+it("the proxies ignore the controller's own reports on an Ingress, but no other change", () => {
   const old = { ...ingress('shop', { 'shop.example/': 'web' }), kind: 'Ingress' };
   const isReport = (metadata: object, more: object = {}): boolean =>
     isOnlyReport({

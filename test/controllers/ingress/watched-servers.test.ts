@@ -1,4 +1,4 @@
-/** What a real HAProxy does with servers that count as ready and take no connections. */
+/** Tests how a real HAProxy handles backend servers that are reported as ready but refuse connections. */
 import { once } from 'node:events';
 import { createServer, get } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -51,7 +51,7 @@ async function untilDown(count: number): Promise<void> {
   await expect.poll(down, patience).toBe(count);
 }
 
-it('regression: most of them may be gone, and are asked again when they are back', async () => {
+it('requests succeed while most servers are down, and a server is used again when it recovers', async () => {
   const [live = 0, back = 0, ...others] = await freePorts(6);
   await listen(live, 'live');
   await proxy.driver.apply(
@@ -63,7 +63,7 @@ it('regression: most of them may be gone, and are asked again when they are back
   await expect.poll(ask, patience).toBe('back');
 });
 
-it('the only one gets its request as soon as it listens', async () => {
+it("a backend's only server gets requests as soon as it listens", async () => {
   const [late = 0] = await freePorts(1);
   await proxy.driver.apply(routesTo({ late }));
   await untilDown(1);

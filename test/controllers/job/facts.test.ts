@@ -1,4 +1,4 @@
-/** Small facts of the job controller, one by one. */
+/** Unit tests for individual rules and helpers of the job controller. */
 
 import { describe, expect, test } from 'vitest';
 import { formatRanges, parseRanges } from '../../../api/kinds/jobs/index-ranges.ts';
@@ -26,7 +26,7 @@ test.each([
   ['5', []],
   ['2-1', []],
   ['a,1,-2,1-b', [1]],
-])('of the ranges %j only what makes sense below 3 is read', (text, indexes) => {
+])('parsing %j keeps only valid indexes below 3', (text, indexes) => {
   expect([...parseRanges(text, 3)]).toEqual(indexes);
 });
 
@@ -42,7 +42,7 @@ test.each<[number | string, number, 'up' | 'down', number]>([
   expect(resolveCount(value, whole, round)).toBe(expected);
 });
 
-test('limits that both round to nothing let one task be down', () => {
+test('one task may be unavailable if maxUnavailable and maxSurge both round to zero', () => {
   const job = newJob({ type: 'Service', update: { maxUnavailable: '10%', maxSurge: 0, minReadySeconds: 0 } });
   expect(updateLimits(job, 3)).toEqual({ maxSurge: 0, maxUnavailable: 1 });
 });
@@ -72,14 +72,14 @@ describe('the template hash', () => {
   });
 });
 
-test('a task knows the gang it belongs to', () => {
+test("a task inherits the job's gang settings", () => {
   const job = newJob({ type: 'Service', gang: { minMember: 1 } });
   expect(taskDraft(job, { type: 'create', index: 0, attempt: 0, failures: 0 }).spec?.gang).toEqual({
     minMember: 1,
   });
 });
 
-test('a task inherits labels, annotations and priority, and says whose it is', () => {
+test('a task inherits labels, annotations and priority, and references its job', () => {
   const job = newJob({ type: 'Service', priorityClassName: 'production' });
   job.spec.template.metadata.annotations = { note: 'kept' };
   const draft = taskDraft(job, { type: 'create', index: 3, attempt: 2, failures: 1 });
@@ -109,7 +109,7 @@ describe('an Unknown task', () => {
     return world;
   }
 
-  test('whose node is given up is replaced', () => {
+  test('is replaced once its node is considered lost', () => {
     expect(
       worldWithSilentTask('True')
         .decide()
@@ -121,7 +121,7 @@ describe('an Unknown task', () => {
     [7200, 'node.kubernetes.io/unreachable', []],
     [1, 'node.kubernetes.io/unreachable', ['delete', 'create']],
     [7200, 'example.com/other', ['delete', 'create']],
-  ])('that tolerates for %i s that its node is %s: %j', (tolerationSeconds, key, expected) => {
+  ])('that has a %i s toleration for %s leads to the actions %j', (tolerationSeconds, key, expected) => {
     const world = worldWithSilentTask('True');
     const task = world.tasks.get('web-0-0')!;
     const tolerations = [
@@ -131,12 +131,12 @@ describe('an Unknown task', () => {
     expect(world.decide().actions.map(({ type }) => type)).toEqual(expected);
   });
 
-  test.each(['False', undefined] as const)('with Disconnected=%s is waited for without end', (status) => {
+  test.each(['False', undefined] as const)('with Disconnected=%s is never replaced', (status) => {
     expect(worldWithSilentTask(status).decide().actions).toEqual([]);
   });
 });
 
-test('a job that is going decides nothing: the collector ends its tasks', () => {
+test('the controller takes no action on a job that is being deleted, and leaves its tasks to the garbage collector', () => {
   const job = newJob({ type: 'Service', replicas: 3 });
   const world = new World({
     ...job,
@@ -145,7 +145,7 @@ test('a job that is going decides nothing: the collector ends its tasks', () => 
   expect(world.decide()).toEqual({ actions: [], status: job.status });
 });
 
-test('an agent whose clock is ahead does not make a pause longer', () => {
+test('a node agent whose clock is ahead does not lengthen the retry delay', () => {
   const world = new World(newJob({ type: 'Batch' }));
   world.reconcile();
   world.nowMs += 3_600_000;
@@ -158,7 +158,7 @@ test('an agent whose clock is ahead does not make a pause longer', () => {
   expect(world.decide().actions).toMatchObject([{ type: 'create', attempt: 1 }]);
 });
 
-test('containers that fail and start again count against the limit of a batch; sidecars do not', () => {
+test("container restarts count against a batch job's backoffLimit, but sidecar restarts do not", () => {
   const template = templateOf('v1');
   const spec = {
     ...template.spec,

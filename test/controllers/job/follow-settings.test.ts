@@ -1,4 +1,7 @@
-/** Jobs with `update.follow: settings`, on the real API server: which tasks have which content, and how people go back. */
+/**
+ * Tests jobs with `update.follow: settings` against the real API server: which version of a ConfigMap or
+ * Secret each task gets, and how rollback works.
+ */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import {
   ConfigMap,
@@ -51,7 +54,9 @@ const change = (level: string) =>
 const soon = (holds: () => Promise<void>): Promise<void> => vi.waitFor(holds, patience);
 const tasksAre = (...names: string[]) => soon(async () => expect(await plane.taskNames()).toEqual(names));
 
-/** What the agent of the task's node reads for it. */
+/**
+ * Returns the `level` value that the node agent reads from the ConfigMap version that the task is pinned to.
+ */
 async function levelOf(name: string): Promise<string | undefined> {
   const task = (await plane.tasks()).find(({ metadata }) => metadata.name === name);
   const asOf = pinsOf(task?.metadata ?? {}).get('configmap/conf')?.revision;
@@ -68,13 +73,13 @@ async function running(): Promise<void> {
   );
 }
 
-test('a changed setting is rolled out step by step, and old tasks keep the old content', async () => {
+test('a ConfigMap change is rolled out gradually, and old tasks keep the old content', async () => {
   await running();
   await change('debug');
   await tasksAre('web-0-0', 'web-0-1', 'web-1-0');
   await plane.report(['web-0-1'], 'Running');
   expect([await levelOf('web-0-1'), await levelOf('web-1-0')]).toEqual(['debug', 'info']);
-  // Labels are no content, and what no task has is nothing for a node.
+  // A label change starts no rollout, and a node cannot read a version that no task is pinned to.
   const now = await plane.client.patch(ConfigMap, key('conf'), {
     type: 'merge',
     body: { metadata: { labels: { a: 'b' } } },
@@ -87,7 +92,7 @@ test('a changed setting is rolled out step by step, and old tasks keep the old c
   expect((await plane.client.get(Job, key('web'))).metadata.generation).toBe(3);
 });
 
-test('an update that gets stuck by a setting goes back to the former content, and stays there', async () => {
+test('a rollout that is stuck on a ConfigMap change reverts to the previous content and stays there', async () => {
   await createJob('web', { autoRevert: true, progressDeadlineSeconds: 1 }, 1);
   await tasksAre('web-0-0');
   await plane.report(['web-0-0'], 'Running');
@@ -105,7 +110,7 @@ test('an update that gets stuck by a setting goes back to the former content, an
   await soon(async () => expect((await plane.client.get(Job, key('web'))).spec.template).not.toEqual(before));
 });
 
-test('an update that gets stuck says so in an event, which the timeline keeps', async () => {
+test('a stuck rollout records a Stuck event for the timeline', async () => {
   await createJob('web', { progressDeadlineSeconds: 1 }, 1);
   await soon(async () => {
     const { items } = await plane.client.list(Event, { namespace: 'default' });
@@ -119,7 +124,7 @@ test('an update that gets stuck says so in an event, which the timeline keeps', 
   });
 });
 
-test('going back brings the settings of then, in one transaction, and says who else has them', async () => {
+test('a rollback restores the earlier ConfigMaps and Secrets in one transaction, and lists the other jobs that use them', async () => {
   await running();
   await createJob('api', {}, 1);
   const before = await plane.client.get(Job, key('web'));
@@ -136,7 +141,7 @@ test('going back brings the settings of then, in one transaction, and says who e
   expect((await plane.client.get(Secret, key('db'))).data).toEqual({ password: btoa('old') });
 });
 
-test('of many jobs that share a setting, only some update at the same time', async () => {
+test('at most ten of the jobs that share a ConfigMap roll out at the same time', async () => {
   for (let at = 0; at < 14; at++) await createJob(`job-${at}`, {}, 1);
   await soon(async () => expect(await plane.taskNames()).toHaveLength(14));
   await plane.report(await plane.taskNames(), 'Running');
@@ -154,7 +159,7 @@ test('of many jobs that share a setting, only some update at the same time', asy
   expect(await begun()).toBe(10);
 });
 
-test('only who may read a Secret gives tasks what it was', async () => {
+test('pinning an old version of a Secret requires permission to read the Secret', async () => {
   const groups = ['system:authenticated'];
   const verbs = ['get', 'create', 'update', 'patch'];
   const rules = [
@@ -184,7 +189,7 @@ test('only who may read a Secret gives tasks what it was', async () => {
   await expect(
     eve.create(Job, { metadata: { ...key('c'), annotations: followed }, spec: plain } as never),
   ).rejects.toMatchObject(refusal);
-  // What is there already is not hers to answer for.
+  // The user needs no permission for pins that the job already has.
   await plane.client.create(Job, { metadata: key('d'), spec } as never);
   await eve.patch(Job, key('d'), { type: 'merge', body: { spec: { replicas: 2 } } });
   const labels = { app: 'e' };
@@ -199,7 +204,7 @@ test('only who may read a Secret gives tasks what it was', async () => {
   });
 });
 
-test('a job whose change of settings is refused goes on with its tasks', async () => {
+test('a job keeps replacing tasks when the update for a ConfigMap change is rejected', async () => {
   await running();
   await plane.stopControllers();
   plane.startControllers(
@@ -217,7 +222,7 @@ test('a job whose change of settings is refused goes on with its tasks', async (
   await tasksAre('web-0-0', 'web-0-1', 'web-1-0');
 });
 
-test('settings that no template names any more are forgotten', async () => {
+test('pins are dropped for ConfigMaps that no template references any more', async () => {
   await running();
   for (const name of ['conf-2', 'conf-3']) {
     await plane.client.create(ConfigMap, { metadata: key(name), data: { level: name } });
@@ -233,7 +238,7 @@ test('settings that no template names any more are forgotten', async () => {
   }
 });
 
-test('of the many jobs that wait for their turn, one a second counts those that update', async () => {
+test('jobs that wait to roll out share one count of the running rollouts per second', async () => {
   await running();
   const job = await plane.client.get(Job, key('web'));
   const conf = await change('debug');
@@ -262,7 +267,7 @@ test('of the many jobs that wait for their turn, one a second counts those that 
   expect(counts).toBe(1);
 });
 
-test('a change of a ConfigMap that is too large to be kept is followed as well', async () => {
+test('a change to a ConfigMap that is too large for the history also starts a rollout', async () => {
   const large = 'x'.repeat(300 * 1024);
   await plane.client.patch(ConfigMap, key('conf'), { type: 'merge', body: { data: { large } } });
   await running();
@@ -272,8 +277,9 @@ test('a change of a ConfigMap that is too large to be kept is followed as well',
   await soon(async () => expect(await generation()).toBe(before + 1));
 });
 
-// Found on a cluster: `undo` brought the former setting back, and a task was started with the undone one once more.
-test('what has changed again since it was heard of is not followed', async () => {
+// Regression test: after `undo` restored the previous ConfigMap, a task was started with the undone content
+// again.
+test('a cached ConfigMap version that has already been superseded is not rolled out', async () => {
   await running();
   await plane.stopControllers();
   const job = await plane.client.get(Job, key('web'));

@@ -1,6 +1,7 @@
 /**
- * Properties of the job controller over random histories: nodes that report what they like, a controller
- * that sees old views and is killed between any two writes (Sieve's modes), updates at any moment.
+ * Property tests for the job controller over random histories. Nodes report arbitrary states, the spec
+ * changes at any time, and the controller reads stale caches and crashes between any two writes (the fault
+ * modes of Sieve).
  */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -19,7 +20,10 @@ type Step =
   | { type: 'time'; seconds: number }
   | { type: 'scale'; replicas: number }
   | { type: 'template'; version: number }
-  /** By node: 0 it is gone, 1 silent, 2 tainted, else well. */
+  /**
+   * Each entry is one node's state: 0 is deleted, 1 is unreachable, 2 is tainted, and anything else is
+   * healthy.
+   */
   | { type: 'nodes'; states: number[] };
 
 const step: fc.Arbitrary<Step> = fc.oneof(
@@ -58,7 +62,7 @@ const update = fc.record({
   minReadySeconds: fc.constantFrom(0, 0, 30),
 });
 
-/** Plays a history; `check` looks at the world before and after every turn of the controller. */
+/** Replays a history. For every reconcile, `check` gets the state before and after it. */
 function play(world: World, history: readonly Step[], check: (before: World, world: World) => void): void {
   const views: Snapshot[] = [world.tasks];
   for (const step of history) {
@@ -103,7 +107,7 @@ function retemplate(world: World, version: number): void {
     world.apply((spec) => ({ ...spec, template: templateOf(`v${version}`) }));
 }
 
-/** The faults end: every node does its work and the controller runs until nothing is left to do. */
+/** Stops injecting faults, and runs the nodes and the controller until nothing is left to do. */
 function heal(world: World): void {
   for (let turn = 0; turn < 200; turn++) {
     for (const { metadata, status } of world.tasks.values()) {
@@ -132,7 +136,9 @@ function perIndex(world: World): Map<number, number> {
   return counts;
 }
 
-/** What an update has to spare: indexes with a task that is available, and with one that serves as far as is known. */
+/**
+ * Counts the indexes that have an available task, and those that have a task that is presumed to be serving.
+ */
 function indexesToSpare(world: World): { available: number; serving: number } {
   const { replicas = 1, update: limits, disconnect } = world.job.spec;
   const isOlder = ({ status }: Task, type: string, seconds: number): boolean =>
@@ -159,7 +165,7 @@ function batch(): World {
   return new World(newJob({ type: 'Batch', completions: 4, parallelism: 2, backoffLimit: 1_000_000 }));
 }
 
-test('a service converges to one live task of the current template per index, whatever happened before', () => {
+test('a service converges to one live task of the current template per index after any history', () => {
   fc.assert(
     fc.property(steps, update, (history, limits) => {
       const world = service(limits);
@@ -176,7 +182,7 @@ test('a service converges to one live task of the current template per index, wh
   );
 });
 
-test('a task that is to leave its node is never the last of its index that serves when it is ended for that', () => {
+test('a move never deletes the last serving task of an index', () => {
   fc.assert(
     fc.property(steps, update, (history, limits) => {
       const world = service(limits);
@@ -197,7 +203,7 @@ test('a task that is to leave its node is never the last of its index that serve
   );
 });
 
-test('a job of type PerNode converges to one live task on every node, whatever happened before', () => {
+test('a PerNode job converges to one live task on every node after any history', () => {
   const states = fc.array(fc.nat(9), { minLength: 5, maxLength: 5 });
   const change = fc.record({ type: fc.constant('nodes' as const), states });
   const anySteps = fc.array(fc.oneof({ weight: 4, arbitrary: step }, { weight: 1, arbitrary: change }), {
@@ -218,7 +224,7 @@ test('a job of type PerNode converges to one live task on every node, whatever h
   );
 });
 
-test('an update that is tried out changes the canaries alone, whatever happens meanwhile', () => {
+test('a canary rollout changes only the canaries until it is promoted', () => {
   const held = steps.map((history) => history.filter(({ type }) => type !== 'template'));
   fc.assert(
     fc.property(held, update, fc.integer({ min: 1, max: 3 }), (history, limits, canary) => {
@@ -243,7 +249,7 @@ test('an update that is tried out changes the canaries alone, whatever happens m
   );
 });
 
-test('a batch runs every index to success exactly once, whatever happened before', () => {
+test('a batch job runs every index to success exactly once after any history', () => {
   fc.assert(
     fc.property(steps, (history) => {
       const world = batch();
@@ -257,7 +263,7 @@ test('a batch runs every index to success exactly once, whatever happened before
   );
 });
 
-test('a job that may run at most once gets no task beside one that may run, and none with an old attempt', () => {
+test('an AtMostOnce job never creates a task while another of its index may be running, and never reuses an attempt number', () => {
   fc.assert(
     fc.property(steps, (history) => {
       const world = new World(newJob({ type: 'Service', replicas: 4, runPolicy: 'AtMostOnce' }));
@@ -282,7 +288,7 @@ test('a job that may run at most once gets no task beside one that may run, and 
   );
 });
 
-test('a turn of the controller never adds a live task to an index that has one, but to surge', () => {
+test('a reconcile adds a second live task to an index only to surge', () => {
   fc.assert(
     fc.property(steps, update, (history, limits) => {
       const world = service(limits);
@@ -307,7 +313,7 @@ test('a turn of the controller never adds a live task to an index that has one, 
   );
 });
 
-test('a batch never has more live tasks than its parallelism allows after a turn', () => {
+test("a reconcile never raises a batch job's live tasks above its parallelism", () => {
   fc.assert(
     fc.property(steps, (history) => {
       play(batch(), history, (before, after) => {
@@ -319,7 +325,7 @@ test('a batch never has more live tasks than its parallelism allows after a turn
   );
 });
 
-test('a job in a queue never has more tasks than its queue counts, however the queue changes its mind', () => {
+test('a queued job never has more tasks than its queue accounts for, however its admission changes', () => {
   const turn = fc.record({ step, admitted: fc.option(fc.nat(6)) });
   fc.assert(
     fc.property(fc.array(turn, { maxLength: 80 }), update, fc.boolean(), (history, limits, isService) => {
@@ -348,14 +354,14 @@ function expectAvailable(before: World, after: World): void {
   expect(is.serving).toBeGreaterThanOrEqual(Math.min(was.serving, floor));
 }
 
-test('no turn takes availability below what maxUnavailable allows', () => {
+test('no reconcile reduces availability below what maxUnavailable allows', () => {
   fc.assert(
     fc.property(steps, update, (history, limits) => play(service(limits), history, expectAvailable)),
     { numRuns: 500 },
   );
 });
 
-test('nor does one in a queue that lets in all replicas, and only sometimes more', () => {
+test('no reconcile violates maxUnavailable in a queue that admits all replicas but only sometimes a surge', () => {
   const turn = fc.record({ step, more: fc.nat(2) });
   fc.assert(
     fc.property(fc.array(turn, { maxLength: 80 }), update, (history, limits) => {
@@ -370,7 +376,7 @@ test('nor does one in a queue that lets in all replicas, and only sometimes more
   );
 });
 
-test('a second turn over the same world writes nothing', () => {
+test('reconciling an unchanged state writes nothing', () => {
   fc.assert(
     fc.property(steps, update, fc.boolean(), (history, limits, isService) => {
       const world = isService ? service(limits) : batch();
@@ -387,7 +393,7 @@ test('a second turn over the same world writes nothing', () => {
   );
 });
 
-test('an attempt is never made twice under one name while an earlier one of its index exists', () => {
+test("a new task's attempt number is one above the highest existing attempt of its index", () => {
   fc.assert(
     fc.property(steps, update, (history, limits) => {
       const world = service(limits);
