@@ -1,4 +1,4 @@
-/** `gantry backup` and `gantry restore`, as a person uses them. */
+/** Tests `gantry backup` and `gantry restore` through the command line. */
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true });
 });
 
-it('shows what going back would change, and does it with --yes', async () => {
+it('restore previews its changes, and applies them with --yes', async () => {
   const file = join(directory, 'one.backup');
   const { client } = line.cluster;
   await client.create(ConfigMap, { metadata: { name: 'settings' }, data: { text: 'old' } });
@@ -35,7 +35,7 @@ it('shows what going back would change, and does it with --yes', async () => {
   expect((await line.gantry(['restore', file])).out).toMatch(/^Nothing to restore: the cluster matches/);
 });
 
-it('keeps as many files as it is told, and no other file goes', async () => {
+it('backup --keep retains that many backups and deletes no other files', async () => {
   const place = join(directory, 'daily');
   for (let day = 0; day < 3; day++) {
     expect(await line.gantry(['backup', '--keep', '2', place])).toMatchObject({ code: 0, err: '' });
@@ -47,7 +47,7 @@ it('keeps as many files as it is told, and no other file goes', async () => {
   expect(files).toHaveLength(3);
 });
 
-it('a backup has Secrets encrypted, and goes back into another cluster with their key alone', async () => {
+it('backup encrypts Secrets, and restoring them in another cluster requires their key', async () => {
   const [file, keys] = [join(directory, 'sealed.backup'), join(directory, 'saved.keys')];
   const key = { namespace: 'default', name: 'db' };
   await line.cluster.client.create(Secret, {
@@ -81,7 +81,7 @@ it('a backup has Secrets encrypted, and goes back into another cluster with thei
   }
 });
 
-it('says what is wrong with a file, or a place, and leaves nothing behind', async () => {
+it('backup and restore report a bad file or destination and leave no partial files', async () => {
   const file = join(directory, 'cut.backup');
   await line.gantry(['backup', file]);
   await writeFile(file, (await readFile(file)).subarray(0, -100));

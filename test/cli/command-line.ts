@@ -1,4 +1,4 @@
-/** The whole CLI against a real API server in this process: words in, text and exit code out. */
+/** Runs the whole CLI against a real, in-process API server, and captures its output and exit code. */
 
 import { PassThrough, Readable } from 'node:stream';
 import { commandTable } from '../../cli/command-table.ts';
@@ -20,24 +20,24 @@ export interface Ran {
 }
 
 export interface RunOptions {
-  /** Default: an administrator. */
+  /** The user who runs the command. Defaults to an administrator. */
   user?: Parameters<TestCluster['clientAs']>[0];
   stdin?: string;
-  /** Ctrl-C. */
+  /** Aborting this signal simulates Ctrl-C. */
   signal?: AbortSignal;
-  /** Sees what is written to standard output so far. */
+  /** Called on each write to standard output, with all output so far. */
   onOut?: (soFar: string) => void;
-  /** The same for standard error. */
+  /** Called on each write to standard error, with all error output so far. */
   onErr?: (soFar: string) => void;
 }
 
-/** What containers wrote, by `task/container`; there is no node agent here to ask. */
+/** Fake container logs, keyed by `task/container`. These tests have no node agent to serve logs. */
 export type Logs = Map<string, string>;
 
 export interface CommandLine {
   cluster: TestCluster;
   logs: Logs;
-  /** `gantry('get', 'jobs')`, moving virtual time until it ends. */
+  /** Runs a command, such as `gantry('get jobs')`, and advances virtual time until it exits. */
   gantry(words: string | readonly string[], options?: RunOptions): Promise<Ran>;
   stop(): Promise<void>;
 }
@@ -93,7 +93,7 @@ export async function commandLine(options: TestClusterOptions = {}): Promise<Com
   };
 }
 
-/** The client, but for paths of logs. */
+/** Wraps the client so that log requests are served from `logs`. */
 function withLogs(client: Client, logs: Logs): Client {
   const stream = (path: string, ...rest: [AbortSignal?, string?]): AsyncIterable<Buffer> => {
     const [, task, container] = /tasks\/([^/]+)\/log\?container=(\w+)/.exec(path) ?? [];
@@ -110,7 +110,9 @@ async function* oneChunk(text: string): AsyncGenerator<Buffer> {
   yield Buffer.from(text);
 }
 
-/** What is loaded on demand takes real time, in which virtual time would run away. */
+/**
+ * Preloads lazily imported modules. An import takes real time, during which virtual time would race ahead.
+ */
 async function loadEverything(): Promise<void> {
   await Promise.all([
     ...commandTable.map((row) => row.load()),

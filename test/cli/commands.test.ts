@@ -30,13 +30,13 @@ spec:
 
 const apply = (stdin: string, ...flags: string[]) => line.gantry(['apply', '-f', '-', ...flags], { stdin });
 
-it('help says of every command what it does', async () => {
+it('help describes every command', async () => {
   const { out } = await line.gantry('--help');
   expect(out.split('\n').filter((text) => /^ {2}[a-z-]+ *$/.test(text))).toEqual([]);
 });
 
 describe('apply', () => {
-  it('creates, then says unchanged, then configured; twice in a row nothing changes', async () => {
+  it('reports created, configured or unchanged, and is idempotent', async () => {
     expect(await apply(job('web'))).toMatchObject({ code: 0, out: 'job/web created\n', err: '' });
     expect((await apply(job('web'))).out).toBe('job/web unchanged\n');
     expect((await apply(job('web', 'replicas: 3'))).out).toBe('job/web configured\n');
@@ -44,7 +44,7 @@ describe('apply', () => {
     expect((await line.cluster.client.get(Job, { namespace: 'default', name: 'web' })).spec.replicas).toBe(3);
   });
 
-  it('removes what the manifest drops and keeps what others set', async () => {
+  it('removes fields dropped from the manifest and keeps fields set by other clients', async () => {
     const map = (data: string) =>
       `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a, labels: {x: y}}\ndata: {${data}}\n`;
     await apply(map('one: "1", two: "2"'));
@@ -55,7 +55,7 @@ describe('apply', () => {
     );
   });
 
-  it('takes words without quotes for what the field is: no in a text, yes for a truth, 0400 for a mode', async () => {
+  it('parses unquoted YAML scalars by field type: no as a string, yes as a boolean, 0400 as a mode', async () => {
     const text = `apiVersion: v1
 kind: ConfigMap
 metadata: {name: a}
@@ -75,7 +75,7 @@ ${job('web').replace('command: [sleep, "1"]', 'command: [sleep, on]\n          t
     });
   });
 
-  it('takes an object that is too large for the annotation, and still removes what is dropped', async () => {
+  it('accepts an object too large for the last-applied annotation, and still removes dropped fields', async () => {
     const map = (data: string) => `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: {${data}}\n`;
     const large = `board: ${'x'.repeat(300_000)}`;
     await apply(map('one: a, two: b'));
@@ -85,7 +85,7 @@ ${job('web').replace('command: [sleep, "1"]', 'command: [sleep, on]\n          t
     expect((await line.gantry(['get', 'cm', 'a', '-o', 'jsonpath={.data}'])).out).toBe('{"one":"a"}');
   });
 
-  it('with --server-side takes over what others have set only when told to', async () => {
+  it('with --server-side takes over fields of other managers only with --force-conflicts', async () => {
     const map = 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: {one: a}\n';
     expect((await apply(map, '--server-side')).out).toBe('configmap/a created\n');
     await line.gantry(['patch', 'cm', 'a', '-p', '{"data":{"one":"b"}}']);
@@ -97,7 +97,7 @@ ${job('web').replace('command: [sleep, "1"]', 'command: [sleep, on]\n          t
     expect((await apply(map, '--server-side', '--force-conflicts')).out).toBe('configmap/a configured\n');
   });
 
-  it('writes many objects at once, and tells of them in their order', async () => {
+  it('writes many objects concurrently and reports them in manifest order', async () => {
     const names = Array.from({ length: 50 }, (_, at) => `m${at}`);
     const maps = names.map((name) => `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ${name}}\n`);
     const { out } = await apply([...maps, maps[3]].join('---\n'));
@@ -124,7 +124,7 @@ ${job('web').replace('command: [sleep, "1"]', 'command: [sleep, on]\n          t
     );
   });
 
-  it('shows unknown fields and broken values where the file has them', async () => {
+  it('reports unknown fields and invalid values with their position in the file', async () => {
     const { code, err } = await apply(job('web', 'replics: 3'));
     expect(code).toBe(1);
     expect(err).toBe(
@@ -135,7 +135,7 @@ ${job('web').replace('command: [sleep, "1"]', 'command: [sleep, on]\n          t
     );
   });
 
-  it('a refusal that names fields says what it is, not that the object were not valid', async () => {
+  it('reports a forbidden object as forbidden, not as invalid', async () => {
     const privileged = job('web').replace(
       '[sleep, "1"]',
       '[sleep, "1"]\n          securityContext: {privileged: true}',
@@ -145,7 +145,7 @@ ${job('web').replace('command: [sleep, "1"]', 'command: [sleep, on]\n          t
     expect(err).not.toContain('is not valid');
   });
 
-  it('a kind that does not exist stops everything before the first write', async () => {
+  it('writes nothing if a manifest has an unknown kind', async () => {
     const { code, err } = await apply(`${job('web')}---\n${job('b').replace('kind: Job', 'kind: Jobb')}`);
     expect({ code, err }).toMatchObject({
       code: 1,
@@ -154,23 +154,23 @@ ${job('web').replace('command: [sleep, "1"]', 'command: [sleep, on]\n          t
     expect((await line.gantry('get jobs -o name')).out).toBe('');
   });
 
-  it('what one object fails at does not keep the others away', async () => {
+  it('applies the remaining objects when one fails', async () => {
     const { code, out } = await apply(`${job('bad', 'replicas: -1')}---\n${job('good')}`);
     expect({ code, out }).toEqual({ code: 1, out: 'job/good created\n' });
   });
 
-  it('a dry run stores nothing', async () => {
+  it('stores nothing in a dry run', async () => {
     expect((await apply(job('web'), '--dry-run=server')).out).toBe('job/web created (server dry run)\n');
     expect((await apply(job('web'), '--dry-run=client')).out).toBe('job/web created (dry run)\n');
     expect((await line.gantry('get job web')).err).toContain('not found');
   });
 
-  it('a namespace on the command line must not contradict the manifest', async () => {
+  it('rejects a namespace flag that contradicts the manifest', async () => {
     const inOther = job('web').replace('name: web', 'name: web\n  namespace: other');
     expect((await apply(inOther, '-n', 'default')).err).toMatch(/stdin:5:3: the namespace is "other" here/);
   });
 
-  it('create refuses what exists', async () => {
+  it('create rejects an object that already exists', async () => {
     await apply(job('web'));
     const { code, err } = await line.gantry('create -f -', { stdin: job('web') });
     expect({ code, err }).toMatchObject({ code: 1, err: expect.stringContaining('already exists') });
@@ -178,14 +178,14 @@ ${job('web').replace('command: [sleep, "1"]', 'command: [sleep, on]\n          t
 });
 
 describe('get', () => {
-  it('several types come as one table each, names with their type', async () => {
+  it('prints one table per resource type and prefixes names with their type', async () => {
     await apply(job('web'));
     const { out } = await line.gantry('get jobs,cm,ns');
     expect(out).toMatch(/^NAME +TYPE +READY +STATUS +AGE\njob\/web +Service +0\/2 +Pending +\d+m?s?\n\nNAME/);
     expect(out).toContain('namespace/default');
   });
 
-  it('names are taken as TYPE NAME and TYPE/NAME; the missing are told after the found', async () => {
+  it('accepts TYPE NAME and TYPE/NAME, and reports missing objects after the others', async () => {
     await apply(job('web'));
     const { code, out, err } = await line.gantry('get job nope web -o name');
     expect({ code, out }).toEqual({ code: 1, out: 'job.gantry.dev/web\n' });
@@ -212,7 +212,7 @@ describe('get', () => {
     expect((await line.gantry('get cm --chunk-size=2 -o name')).out.split('\n')).toHaveLength(8);
   });
 
-  it('one object is printed bare, several in a list', async () => {
+  it('prints a single object directly and several objects as a List', async () => {
     await apply(job('web'));
     expect(JSON.parse((await line.gantry('get job web -o json')).out).kind).toBe('Job');
     expect(JSON.parse((await line.gantry('get jobs -o json')).out)).toMatchObject({
@@ -227,7 +227,7 @@ describe('get', () => {
     );
   });
 
-  it('-w shows what is there, then every change, and deletions', async () => {
+  it('-w prints existing objects, then every change and deletion', async () => {
     await apply(job('web'));
     const interrupt = new AbortController();
     const { client } = line.cluster;
@@ -276,7 +276,7 @@ describe('get', () => {
     ['apply', 2, /-f FILE/],
     ['apply -f /nowhere.yaml', 1, /no such file/],
     ['wait job/web --for=never', 2, /--for/],
-  ])('%s ends with %i and one clear line', async (words, code, message) => {
+  ])('%s exits with code %i and a short error', async (words, code, message) => {
     const ran = await line.gantry(words.trim());
     expect(ran).toMatchObject({ code, err: expect.stringMatching(message) });
     expect(ran.err.trimEnd().split('\n').length).toBeLessThanOrEqual(2);
@@ -284,7 +284,7 @@ describe('get', () => {
 });
 
 describe('trigger', () => {
-  it('starts a job of a cron job now, which is its own and says when', async () => {
+  it('creates a job that the cron job owns, annotated with the scheduled time', async () => {
     const template = { spec: { containers: [{ name: 'main', command: ['true'] }] } };
     await line.cluster.client.create(CronJob, {
       metadata: { namespace: 'default', name: 'report' },
@@ -309,7 +309,7 @@ describe('trigger', () => {
 });
 
 describe('scale, label, patch, cordon', () => {
-  it('scale writes through the scale subresource, and only from the given number', async () => {
+  it('scale uses the scale subresource and honours --current-replicas', async () => {
     await apply(job('web'));
     expect((await line.gantry('scale job web --replicas 5')).out).toBe('job/web scaled\n');
     expect((await line.gantry('scale jobs/web --replicas=4 --current-replicas=2')).err).toContain(
@@ -330,7 +330,7 @@ describe('scale, label, patch, cordon', () => {
     expect((await line.gantry('get jobs -l a -o name')).out).toBe('');
   });
 
-  it('cordon and uncordon say what they did', async () => {
+  it('cordon and uncordon report their result', async () => {
     await line.cluster.client.create(Node, { metadata: { name: 'n1' } });
     expect((await line.gantry('cordon n1')).out).toBe('node/n1 cordoned\n');
     expect((await line.gantry('cordon node/n1')).out).toBe('node/n1 already cordoned\n');
@@ -340,14 +340,14 @@ describe('scale, label, patch, cordon', () => {
 });
 
 describe('wait and delete', () => {
-  it('wait ends when the condition comes true', async () => {
+  it('wait exits when the condition is met', async () => {
     await apply(job('web'));
     const ended = line.gantry('wait job/web --for=jsonpath={.spec.replicas}=7 --timeout=60s');
     await line.gantry('scale job web --replicas 7');
     expect(await ended).toMatchObject({ code: 0, out: 'job/web condition met\n' });
   });
 
-  it('wait gives up after its time, and at once for what does not exist', async () => {
+  it('wait fails after its timeout, or immediately if the object does not exist', async () => {
     await apply(job('web'));
     expect(await line.gantry('wait job/web --for=condition=Ready --timeout=5s')).toMatchObject({
       code: 1,
@@ -357,7 +357,7 @@ describe('wait and delete', () => {
     expect((await line.gantry('wait job/nope --for=delete')).code).toBe(0);
   });
 
-  it('wait ends when its object is deleted', async () => {
+  it('wait fails when its object is deleted', async () => {
     await apply(job('web'));
     const ended = line.gantry('wait job/web --for=condition=Ready --timeout=60s');
     await line.gantry('wait job/web --for=create');
@@ -365,7 +365,7 @@ describe('wait and delete', () => {
     expect(await ended).toMatchObject({ code: 1, err: expect.stringContaining('was deleted while waiting') });
   });
 
-  it('patch without --type warns where replacing a list would have given another result', async () => {
+  it('patch without --type warns when replacing a list would give a different result', async () => {
     await apply(job('web'));
     const patch = (env: object[], ...flags: string[]) => {
       const containers = [{ name: 'main', command: ['sleep', '1'], env }];
@@ -389,7 +389,7 @@ describe('wait and delete', () => {
     expect(await env()).toEqual(['A', 'B', 'C']);
   });
 
-  it('delete waits until a finalizer lets go', async () => {
+  it('delete waits until finalizers are removed', async () => {
     const map = 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: held, finalizers: [example.com/hold]}\n';
     await apply(map);
     const ended = line.gantry('delete cm held');
@@ -398,18 +398,18 @@ describe('wait and delete', () => {
     expect(await ended).toMatchObject({ code: 0, out: 'configmap/held deleted\n' });
   });
 
-  it('delete of a job waits until its tasks are gone, too', async () => {
+  it('delete of a job also waits for its tasks to be deleted', async () => {
     await apply(job('web'));
     const ended = line.gantry('delete job web');
     const finalizers = 'jsonpath={.metadata.finalizers}';
     await line.gantry(['wait', 'job/web', '--for=jsonpath={.metadata.deletionTimestamp}']);
-    // The garbage collector takes it away when there are no tasks any more.
+    // The garbage collector removes this finalizer once the job has no tasks.
     expect((await line.gantry(['get', 'job', 'web', '-o', finalizers])).out).toBe('["foregroundDeletion"]');
     await line.gantry(['patch', 'job', 'web', '-p', '{"metadata":{"finalizers":null}}']);
     expect((await ended).code).toBe(0);
   });
 
-  it('delete takes manifests, selectors and names, and can overlook what is gone', async () => {
+  it('delete accepts manifests, selectors, names and --ignore-not-found', async () => {
     await apply(`${job('a')}---\n${job('b')}`);
     expect((await line.gantry('delete --cascade=background -f -', { stdin: job('a') })).out).toBe(
       'job/a deleted\n',
@@ -420,7 +420,7 @@ describe('wait and delete', () => {
   });
 });
 
-describe('the task a word means', () => {
+describe('resolving a task argument', () => {
   const key = { namespace: 'default', name: 'web-0-0' };
   beforeEach(async () => {
     await line.cluster.client.create(Node, { metadata: { name: 'n1' } });
@@ -434,14 +434,14 @@ describe('the task a word means', () => {
     expect((await line.gantry(`why ${words}`)).out).toContain('task default/web-0-0 is pending');
   });
 
-  it('why of a job without tasks says that it has none, and exec that none runs', async () => {
+  it('why and exec report that a job has no matching task', async () => {
     expect((await line.gantry('why job/nope')).err).toBe(
       'error: job/nope has no task in namespace default\n',
     );
     expect((await line.gantry('exec job/nope -- ls')).err).toContain('has no task that is Running');
   });
 
-  it('why of a task that its node cannot start begins with what it waits for', async () => {
+  it('why starts with the waiting message of a task that its node cannot start', async () => {
     const { client } = line.cluster;
     const allocatable = {
       type: 'merge',
@@ -459,7 +459,7 @@ describe('the task a word means', () => {
     expect((await line.gantry('get task web-0-0 -o wide')).out).toContain('nobody has the image nope');
   });
 
-  it('a task that is told to end is neither the one of its job nor the one behind a service', async () => {
+  it('a job or service never resolves to a terminating task', async () => {
     const { client } = line.cluster;
     await client.patch(Task, key, { type: 'merge', body: { metadata: { finalizers: ['test.dev/held'] } } });
     const ready = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] };
@@ -473,14 +473,14 @@ describe('the task a word means', () => {
     expect(answers[1]?.err).toContain('svc/web has no task that is Running');
   });
 
-  it('port-forward opens no port for a task that is missing or does not run', async () => {
+  it('port-forward opens no port for a task that is missing or not running', async () => {
     expect((await line.gantry('port-forward nope :80')).err).toContain('"nope" not found');
     expect((await line.gantry('port-forward pod/web-0-0 :80')).err).toContain('not running: it is Pending');
   });
 });
 
 describe('unknown commands', () => {
-  it('kubectl does what its users miss here', async () => {
+  it('suggests kubectl for commands that only kubectl has', async () => {
     const ran = await line.gantry('run web --image=busybox --help');
     expect(ran).toMatchObject({ code: 2, out: '' });
     expect(ran.err).toContain("use 'kubectl run'");
@@ -490,13 +490,13 @@ describe('unknown commands', () => {
   it.each([
     ['-n default create configmap a --from-literal=a=b', "use 'kubectl create configmap'"],
     ['apply -k overlay', "use 'kubectl kustomize DIRECTORY | gantry apply -f -'"],
-  ])('%s says what does it', async (words, hint) => {
+  ])('%s suggests the equivalent kubectl command', async (words, hint) => {
     expect(await line.gantry(words)).toMatchObject({ code: 2, err: expect.stringContaining(hint) });
   });
 });
 
 describe('describe', () => {
-  it('a pending task says why, and its events come last, oldest first', async () => {
+  it('shows why a task is pending, followed by its events, oldest first', async () => {
     const { client, clock } = line.cluster;
     const task = await client.create(Task, {
       metadata: { name: 'web-0-0', namespace: 'default' },
@@ -542,7 +542,7 @@ describe('describe', () => {
     expect(out.indexOf('the First')).toBeLessThan(out.indexOf('the Second'));
   });
 
-  it('a node shows what its tasks have asked for', async () => {
+  it('shows the resource requests of the tasks on a node', async () => {
     const { client } = line.cluster;
     await client.create(Node, { metadata: { name: 'n1' } });
     await client.patch(
@@ -575,7 +575,7 @@ describe('describe', () => {
     expect(out).toMatch(/tasks +1 \(10%\)/);
   });
 
-  it('a job lists its template and tasks, any other kind its fields, a secret only sizes', async () => {
+  it('shows the replicas of a job, and only the value sizes of a Secret', async () => {
     await apply(job('web'));
     expect((await line.gantry('describe job web')).out).toMatch(/Replicas: +2 desired, 0 current/);
     await line.gantry('create -f -', {
@@ -587,8 +587,8 @@ describe('describe', () => {
   });
 });
 
-describe('the server described', () => {
-  it('explain documents types and fields, and guesses at typos', async () => {
+describe('API discovery', () => {
+  it('explain documents types and fields, and suggests corrections for typos', async () => {
     expect((await line.gantry('explain job.spec.update')).out).toMatch(
       /FIELD: update <Object>[\s\S]*maxSurge/,
     );

@@ -10,7 +10,7 @@ beforeAll(async () => {
 });
 afterAll(() => line.stop());
 
-/** What Tab offers after these words, of which the last is being typed. */
+/** Returns the tab completions for a command line whose last word is incomplete. */
 async function offered(...words: string[]): Promise<string[]> {
   const { code, out, err } = await line.gantry(['__complete', ...words]);
   expect({ code, err }).toEqual({ code: 0, err: '' });
@@ -40,7 +40,7 @@ describe('completion', () => {
     expect(await offered(...words)).toEqual(expected);
   });
 
-  it('has a script for each shell, and says so for others', async () => {
+  it('has a script for bash, zsh and fish, and rejects other shells', async () => {
     for (const shell of ['bash', 'zsh', 'fish'])
       expect((await line.gantry(['completion', shell])).out).toContain('__complete');
     expect(await line.gantry(['completion', 'csh'])).toMatchObject({

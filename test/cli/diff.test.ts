@@ -20,7 +20,7 @@ metadata: {name: web}
 spec: {type: Service, replicas: 2, template: {spec: {containers: [{name: main, command: [sleep, "1"]}]}}}
 `;
 
-test('diff of manifests says what the server would change, and changes nothing', async () => {
+test('diff -f shows what the server would change, and changes nothing', async () => {
   expect(await line.gantry('diff -f -', { stdin: manifest })).toEqual({
     code: 1,
     out: 'job/web created\n',
@@ -36,7 +36,7 @@ test('diff of manifests says what the server would change, and changes nothing',
   expect((await line.gantry('diff -f -', { stdin: manifest.replace('replicas', 'replcas') })).code).toBe(2);
 });
 
-test('diff of the past finds the moment by the leases that are renewed all the time', async () => {
+test('diff --from maps a time to a revision by using node lease renewals', async () => {
   const { client, clock } = line.cluster;
   const lease = { namespace: 'kube-node-lease', name: 'n1' };
   const renew = (): Promise<unknown> => {
@@ -62,13 +62,13 @@ test('diff of the past finds the moment by the leases that are renewed all the t
   expect((await line.gantry('get job/web --at 1h')).err).toContain('not found');
   const { store } = line.cluster;
   await store.compact((await store.status()).revision);
-  // Longer ago than the store remembers, the versions on record tell.
+  // After compaction, the recorded object history supplies the old versions.
   expect((await line.gantry('get job/web --at 1h')).err).toContain('not found');
   expect((await line.gantry('get job/web --at 150s -o jsonpath={.spec.replicas}')).out).toBe('11');
 });
 
 test.each(readdirSync('manifests'))(
-  'diff of %s, with what it brings for its own objects, says that all of it is created',
+  'diff of %s reports every object as created, including those that depend on the same manifest',
   async (file) => {
     const { code, out, err } = await line.gantry(`diff -f manifests/${file}`);
     expect({ code, err }).toEqual({ code: 1, err: '' });
@@ -76,7 +76,7 @@ test.each(readdirSync('manifests'))(
   },
 );
 
-test('diff compares texts line by line, and tells Secrets by size', async () => {
+test('diff compares text line by line, and shows only the sizes of Secret values', async () => {
   const config = (colour: string, password: string): string => `apiVersion: v1
 kind: ConfigMap
 metadata: {name: settings}
@@ -107,7 +107,7 @@ secret/settings
   expect((await line.gantry(`diff cm,secrets --from ${revision}`)).out).toBe(changes);
 });
 
-test('diff names the namespace of what is in another one', async () => {
+test('diff shows the namespace of objects in other namespaces', async () => {
   const { client } = line.cluster;
   await client.create(Namespace, { metadata: { name: 'team-a' } });
   const { metadata } = await client.list(ConfigMap);
@@ -118,7 +118,7 @@ test('diff names the namespace of what is in another one', async () => {
   );
 });
 
-test('diff says what it cannot compare', async () => {
+test('diff reports arguments that it cannot compare', async () => {
   const { metadata } = await line.cluster.client.list(Job);
   const past = `--from ${metadata.resourceVersion}`;
   const refusals = {
@@ -135,14 +135,14 @@ test('diff says what it cannot compare', async () => {
     });
 });
 
-test('who may not read the leases learns that a revision does as well as a time', async () => {
+test('a user who cannot read leases is advised to give a revision instead of a time', async () => {
   const { clock, clientAs } = line.cluster;
   const client = clientAs({ name: 'ann', groups: ['system:authenticated'] });
   await expect(pastRevision('5m', '--at', { client, clock })).rejects.toThrow('specify a revision from');
   expect(await pastRevision('1234', '--at', { client, clock })).toBe('1234');
 });
 
-test('diff of the past without a type has what people changed, of all kinds', async () => {
+test('diff --from without a resource type shows user changes to all kinds', async () => {
   const { client, clock } = line.cluster;
   const body = { data: { colour: 'green' } };
   const metadata = { namespace: 'default', name: 'before' };
@@ -162,7 +162,7 @@ test('diff of the past without a type has what people changed, of all kinds', as
   expect((await line.gantry('diff --from 12')).err).toContain('specify the resources to compare');
 });
 
-test('a moment that is in the future is none of the past', async () => {
+test('get --at rejects a time in the future', async () => {
   const { code, err } = await line.gantry(['get', 'jobs', '--at', '2199-01-01']);
   expect({ code, err }).toMatchObject({ code: 2, err: expect.stringContaining('is in the future') });
 });

@@ -15,7 +15,7 @@ afterEach(async () => {
 
 const container = { name: 'main', command: ['sleep', '1'] };
 
-/** A job of one running task on n1, which nobody makes anew. */
+/** Creates a job with one running task on n1. No controller runs, so the task is never recreated. */
 async function runs(
   name: string,
   priorityClassName: string,
@@ -53,7 +53,9 @@ async function addNode(name = 'n1'): Promise<void> {
   await client.updateStatus(Node, { ...node, status: { capacity: allocatable, allocatable, conditions } });
 }
 
-/** `gantry drain`, beside a node that lets go of a task as soon as it is told to, but of those in `stuck`. */
+/**
+ * Runs `gantry drain` with a fake node that terminates evicted tasks immediately, except those in `stuck`.
+ */
 function drain(flags: string, stuck: readonly string[] = []): Promise<Ran> {
   const gone = new Set(stuck);
   return line.gantry(`drain n1 ${flags}`.trim(), {
@@ -73,7 +75,7 @@ const gapOf = (job: string): string =>
   `job default/${job} runs on no other node, and will be unavailable while it moves: spec.update.maxSurge is 0\n`;
 
 describe('drain', () => {
-  it('cordons, and evicts band after band, the lowest first', async () => {
+  it('cordons the node and evicts tasks by priority band, lowest first', async () => {
     await addNode();
     await addNode('n2');
     await runs('web', 'production');
@@ -92,7 +94,7 @@ describe('drain', () => {
     expect((await line.gantry('get node n1')).out).toContain('SchedulingDisabled');
   });
 
-  it('leaves what every node has, and says so', async () => {
+  it('leaves the tasks of PerNode jobs and reports them', async () => {
     await addNode();
     await runs('eyes', 'best-effort', 1, { type: 'PerNode' });
     await runs('web', 'production');
@@ -101,7 +103,7 @@ describe('drain', () => {
     );
   });
 
-  it('asks again while a budget forbids, and gives up after its time, saying why', async () => {
+  it('retries while a disruption budget blocks eviction, and reports the reason on timeout', async () => {
     await addNode();
     await addNode('n2');
     await runs('web', 'production', 0);
@@ -114,7 +116,7 @@ describe('drain', () => {
     expect((await line.gantry('get tasks -o name')).out).toBe('task.gantry.dev/web-0-0\n');
   });
 
-  it('deletes whoever is left when the share of his band ends, whatever his budget says', async () => {
+  it('deletes the remaining tasks of a band when its share of the deadline ends, ignoring budgets', async () => {
     await addNode();
     await runs('web', 'production', 0);
     await runs('sums', 'batch', 0);
@@ -123,12 +125,12 @@ describe('drain', () => {
     expect(out).toMatch(
       /^node\/n1 cordoned\ndefault\/sums-0-0 deleted to meet the deadline \(batch\)\ndefault\/web-0-0 deleted to meet the deadline \(production\)\n/,
     );
-    // A task that does not let go keeps nobody from his turn, but the node is not drained.
+    // A stuck task does not delay later bands, but the drain still fails.
     expect(code).toBe(1);
     expect(line.cluster.clock.monotonicMs() - startMs).toBeLessThan(45_000);
   });
 
-  it('is planned with the services that would be away, and with the units of reservations', async () => {
+  it('plan lists reservation units and the services that would become unavailable', async () => {
     await addNode();
     await addNode('n2');
     await runs('web', 'production');
@@ -148,13 +150,13 @@ describe('drain', () => {
     );
   });
 
-  it('says first who fits on no other node', async () => {
+  it('warns first about tasks that fit on no other node', async () => {
     await addNode();
     await runs('web', 'production');
     expect((await drain('')).err).toBe('default/web-0-0 fits on no other node: the cluster has no nodes\n');
   });
 
-  it('waits for the stand-in of a service that may surge, and says what keeps it', async () => {
+  it('waits for the replacement task of a service with maxSurge, and reports why it is not ready', async () => {
     await addNode();
     await addNode('n2');
     await runs('web', 'production', 0, { type: 'Service', replicas: 1, update: { maxSurge: 1 } });
@@ -172,7 +174,7 @@ describe('drain', () => {
     const task = { namespace: 'default', name: 'web-0-0' };
     const { code, out, err } = await line.gantry('drain n1', {
       onErr: (soFar) => {
-        // The job controller, once the stand-in is ready.
+        // Simulate what the job controller does once the replacement is ready.
         if (soFar.includes('waits'))
           void client.delete(Task, task).then(
             () => line.cluster.endTasks('web-0-0'),
@@ -189,7 +191,7 @@ describe('drain', () => {
     );
   });
 
-  it('has no time for stand-ins at the deadline', async () => {
+  it('stops waiting for replacements at the deadline', async () => {
     await addNode();
     await addNode('n2');
     await runs('web', 'production', 0, { type: 'Service', replicas: 1, update: { maxSurge: 1 } });
@@ -198,7 +200,7 @@ describe('drain', () => {
     );
   });
 
-  it('leaves tasks alone that nothing would make anew, unless forced', async () => {
+  it('refuses to evict tasks without a controller unless forced', async () => {
     await addNode();
     await runTask('bare', { containers: [container] });
     const refused = await drain('');
@@ -210,7 +212,7 @@ describe('drain', () => {
     expect((await drain('--force')).out).toContain('default/bare evicted (batch)\nnode/n1 drained\n');
   });
 
-  it('says which nodes it does not know, and wants one', async () => {
+  it('requires the name of an existing node', async () => {
     expect((await drain('')).err).toContain('"n1" not found');
     expect(await line.gantry('drain')).toMatchObject({ code: 2 });
   });

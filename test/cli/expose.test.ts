@@ -19,7 +19,7 @@ const pathsOf = async () =>
     http?.paths.map(({ path, backend }) => [path, backend.service?.name, backend.service?.port?.number]),
   ]);
 
-it('expose makes the Service that is missing, and the Ingress', async () => {
+it('expose creates the Ingress and a missing Service', async () => {
   await createJob();
   expect(await line.gantry('expose job/web --host shop.example')).toMatchObject({
     code: 0,
@@ -32,7 +32,7 @@ it('expose makes the Service that is missing, and the Ingress', async () => {
   expect(await pathsOf()).toEqual([['shop.example', [['/', 'web', 80]]]]);
 });
 
-it('expose adds to the Ingress there is, and finds the Service that leads to the tasks', async () => {
+it('expose extends an existing Ingress and finds the Service that selects the tasks', async () => {
   const [labels, name] = [{ app: 'web' }, 'front'];
   await line.cluster.client.create(Deployment, {
     metadata: key,
@@ -62,7 +62,7 @@ it('expose adds to the Ingress there is, and finds the Service that leads to the
   expect(spec?.tls).toEqual([{ hosts: ['a.example'], secretName: 'cert' }]);
 });
 
-it('expose has a certificate come by itself, unless somebody has a Secret of that name', async () => {
+it('expose --tls auto requests a certificate, unless a Secret named auto exists', async () => {
   await createJob();
   expect((await line.gantry('certificate root')).err).toContain('no ingress CA yet');
   const { out } = await line.gantry('expose job/web --host *.shop.example --tls auto');
@@ -84,14 +84,14 @@ it.each([
   ['job/web', '--host is required, for example --host shop.example'],
   ['job/web --host a.example --port 1x', '--port 1x: no such port; the containers declare http'],
   ['job/web --host a_b', 'spec.rules[0].host'],
-])('expose %s says what is missing or wrong', async (words, message) => {
+])('expose %s reports the missing or invalid argument', async (words, message) => {
   await createJob();
   const { code, err } = await line.gantry(`expose ${words}`);
   expect(code).not.toBe(0);
   expect(err).toContain(message);
 });
 
-it('expose says that a port has to be named where the containers name none', async () => {
+it('expose requires --port if the containers declare no ports', async () => {
   await createJob({ containers: [{ name: 'main', command: ['serve'] }] });
   expect((await line.gantry('expose job/web --host a.example')).err).toContain(
     'the containers declare no ports',
@@ -102,7 +102,7 @@ it('expose says that a port has to be named where the containers name none', asy
   ]);
 });
 
-it('expose finds the port of the Service there is by what the containers call it, and takes no other for it', async () => {
+it('expose matches an existing Service port by container port name, and rejects other ports', async () => {
   await createJob();
   const ports = [
     { name: 'metrics', port: 9000 },
@@ -119,7 +119,7 @@ it('expose finds the port of the Service there is by what the containers call it
   expect(code).not.toBe(0);
 });
 
-it('expose gives a host another certificate', async () => {
+it('expose replaces the certificate of a host', async () => {
   await createJob();
   for (const secret of ['old', 'new', 'new'])
     await line.gantry(`expose job/web --host a.example --tls ${secret}`);

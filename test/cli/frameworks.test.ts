@@ -30,7 +30,7 @@ beforeAll(async () => {
 });
 afterAll(() => line.stop());
 
-test('a framework is described with its roles, its offers and its tasks', async () => {
+test('describe shows the roles, offers and tasks of a framework', async () => {
   const { out } = await line.gantry('describe framework/crawler');
   expect(out).toMatch(/Scheduler: +connected, on desk/);
   expect(out).toMatch(/Roles: +research, ops \(offers suppressed\)/);
@@ -39,11 +39,11 @@ test('a framework is described with its roles, its offers and its tasks', async 
   expect(out).not.toContain('other-');
 });
 
-test('the logs of a framework are those of its tasks', async () => {
+test('logs of a framework prints the logs of its tasks', async () => {
   expect((await line.gantry('logs framework/crawler')).out).toBe('[crawler-17] hello from crawler\n');
 });
 
-test('frameworks and offers are listed by these names', async () => {
+test('get lists frameworks and offers', async () => {
   const { out } = await line.gantry('get frameworks,offers');
   expect(out).toContain('framework/crawler');
   expect(out).toContain('offer/crawler-offer');
