@@ -1,6 +1,6 @@
 /**
- * The process that schedulers of Mesos speak to: serves their API, and makes the offers. Several may run; one leads, and the
- * others show the way to it.
+ * The Mesos master process: serves the Mesos API to framework schedulers and makes resource offers. Several
+ * replicas may run; standbys redirect requests to the leader.
  */
 import { Command } from 'commander';
 import { defaultNamespace } from '../api/kinds/names.ts';
@@ -18,25 +18,31 @@ interface Flags extends MesosFlags {
 }
 
 const flags = new Command(component)
-  .description("Serves Mesos' API to schedulers that were written for it.")
-  .requiredOption('--kubeconfig <file>', 'where the API server is, and the identity to use (required)')
-  .option('--listen <ip:port>', 'where schedulers reach it', '127.0.0.1:5050')
+  .description('Serves the Mesos API, so that existing Mesos frameworks can run on this cluster.')
+  .requiredOption(
+    '--kubeconfig <file>',
+    'kubeconfig file with the API server address and credentials (required)',
+  )
+  .option('--listen <ip:port>', 'address to listen on for schedulers', '127.0.0.1:5050')
   .option(
     '--advertise <host>',
-    'by which schedulers and other masters know it; default: the address it listens on',
+    'host name or IP address to advertise to schedulers and other masters (default: the --listen address)',
   )
-  .option('--tls-cert <file>', 'its certificate; needed for any address but those of this machine alone')
-  .option('--tls-key <file>', 'the key of the certificate')
-  .option('--credentials <file>', "principals and secrets of schedulers, in Mesos' format")
+  .option('--tls-cert <file>', 'TLS certificate file; required unless --listen is a loopback address')
+  .option('--tls-key <file>', 'private key file for --tls-cert')
+  .option('--credentials <file>', 'Mesos credentials file with the principals and secrets of schedulers')
   .option('--trust-loopback', 'without credentials, also serve tasks and other users on this machine')
-  .option('--acls <file>', "which principals may use which roles, in Mesos' format")
+  .option('--acls <file>', 'Mesos ACL file that specifies which principals may use which roles')
   .option(
     '--operators <principals>',
     'principals that may see all frameworks and change agents (comma-separated)',
   )
-  .option('--namespace <name>', 'where frameworks and their tasks are made', defaultNamespace)
-  .option('--region <name>', 'where it is: nodes elsewhere are offered to frameworks that ask for them')
-  .option('--identity <id>', 'as a candidate for the Lease; default: a new one')
+  .option('--namespace <name>', 'namespace in which to create frameworks and their tasks', defaultNamespace)
+  .option(
+    '--region <name>',
+    "the master's region; nodes in other regions are offered only to REGION_AWARE frameworks",
+  )
+  .option('--identity <id>', 'identity for leader election (default: a generated ID)')
   .parse()
   .opts<Flags>();
 

@@ -1,4 +1,6 @@
-/** The maintenance that is planned for a node, in Mesos' terms. It stands on the node, so every master knows it. Pure. */
+/**
+ * A node's Mesos maintenance schedule. It is stored as a node annotation, so that every master can read it.
+ */
 import type { Node } from '../api/kinds/resources.ts';
 import type { Unavailability } from '../client/mesos/messages.ts';
 
@@ -10,14 +12,14 @@ export interface MachineId {
 }
 
 export interface Maintenance {
-  /** As the operator has named it. */
+  /** The machine ID as the operator specified it. */
   id: MachineId;
   unavailability: Unavailability;
-  /** It has begun. */
+  /** Whether maintenance has started (Mesos' DOWN mode). */
   isDown?: boolean;
 }
 
-/** Undefined also for what somebody has written there that is none. */
+/** Returns the node's planned maintenance, or undefined if the annotation is missing or malformed. */
 export function maintenanceOf({ metadata }: Node): Maintenance | undefined {
   const text = metadata.annotations?.[maintenanceAnnotation];
   if (text === undefined) return undefined;

@@ -1,6 +1,6 @@
 /**
- * One of perhaps several masters: takes part in the election, and answers Mesos' API while it leads. The others show the way
- * to the one that does.
+ * One Mesos master replica. It takes part in leader election and serves the Mesos API while it is the leader.
+ * Standbys redirect requests to the leader.
  */
 
 import type { Client } from '../client/client.ts';
@@ -26,28 +26,34 @@ export interface MesosServiceOptions {
   clock: Clock;
   random: Random;
   logger: Logger;
-  /** As a candidate for the Lease. */
+  /** This replica's identity for leader election. */
   identity: string;
-  /** Nodes of others are offered only to frameworks that are REGION_AWARE; default: all nodes are of one. */
+  /**
+   * The master's region. Nodes in other regions are offered only to REGION_AWARE frameworks. If unset,
+   * regions are ignored.
+   */
   region?: string;
-  /** Default: everybody may use any. */
+  /** Decides which roles a principal may use. If unset, all roles are allowed. */
   mayUseRole?: RoleAccess;
   /** Principals that may see all frameworks and change agents. Default: none. */
   operators?: readonly string[];
   /** The master ignores frameworks in other namespaces. */
   namespace: string;
-  /** Where schedulers reach this one: host and port. */
+  /** The host and port that this replica advertises to schedulers. */
   address: { hostname: string; port: number };
 }
 
-/** Twice as long as for others: with the lease, a master that is only busy would lose every scheduler that listens. */
+/**
+ * Twice as long as for other components, because a busy master that loses its lease disconnects every
+ * scheduler.
+ */
 const leaseTimes = { leaseDurationMs: 30_000, renewDeadlineMs: 20_000 };
 
 const schedulerPath = '/api/v1/scheduler';
 
 type Endpoint = (request: MesosRequest, master: MasterView) => Promise<MesosAnswer> | MesosAnswer;
 
-/** By path. Each is also there below /master, as with Mesos. */
+/** The operator API handlers, by path. As in Mesos, each is also served under /master. */
 const operatorEndpoints: Readonly<Record<string, Endpoint | undefined>> = {
   '/api/v1': answerOperator,
   '/api/v1/': answerOperator,
@@ -88,15 +94,15 @@ export class MesosService {
     await this.#cell.stop();
   }
 
-  /** Never rejects: what is wrong with a request is its answer. */
+  /** Handles a request. Never rejects: errors become HTTP error responses. */
   async answer(request: MesosRequest): Promise<MesosAnswer> {
     try {
       return await this.#answer(request);
     } catch (error) {
       if (error instanceof Refusal)
         return { status: error.status, headers: error.headers, body: error.message };
-      this.#options.logger.error({ err: error, path: request.path }, 'a request to Mesos failed');
-      return { status: 500, body: 'the request could not be answered; the log of the master says why' };
+      this.#options.logger.error({ err: error, path: request.path }, 'failed to handle a Mesos API request');
+      return { status: 500, body: "internal error; see the master's log for details" };
     }
   }
 
@@ -105,7 +111,7 @@ export class MesosService {
     if (path === '/redirect') return this.#showLeader('');
     if (path === '/health') return { status: this.#leaderAddress ? 200 : 503 };
     const endpoint = Object.hasOwn(operatorEndpoints, path) ? operatorEndpoints[path] : undefined;
-    if (!endpoint && path !== schedulerPath) throw new Refusal(404, `there is nothing at ${request.path}`);
+    if (!endpoint && path !== schedulerPath) throw new Refusal(404, `no endpoint at ${request.path}`);
     if (this.#master && this.#election.isLeader) {
       if (!endpoint) return answerScheduler(request, this.#master);
       const { operators = [] } = this.#options;
@@ -115,7 +121,7 @@ export class MesosService {
     return this.#showLeader(request.path);
   }
 
-  /** For the lease: read anew each time it is written. */
+  /** Returns the Lease annotations. A getter re-evaluates the delivered resourceVersion on every renewal. */
   #said(address: string): Record<string, string> {
     const toldUntil = (): string =>
       this.#master?.toldUntil ?? this.#election.leaderAnnotations[toldUntilAnnotation] ?? '';
@@ -133,7 +139,10 @@ export class MesosService {
     return { status: 307, headers: { location: `//${address}${path}` } };
   }
 
-  /** Of a master that answers. One that holds the lease for this address is either not ready yet, or dead and was here before. */
+  /**
+   * The address of a leader that can serve requests. If the Lease has this replica's address but no master
+   * runs here, the holder is either still starting or a dead predecessor.
+   */
   get #leaderAddress(): string | undefined {
     const { hostname, port } = this.#options.address;
     const own = hostAndPort(hostname, port);

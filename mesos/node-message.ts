@@ -1,8 +1,8 @@
-/** What Mesos' messages say of a node beside its resources: where it is, and what it is chosen by. Pure. */
+/** Pure functions that return a node's address and attributes for Mesos messages. */
 import type { Node } from '../api/kinds/resources.ts';
 import type { Attribute } from '../client/mesos/messages.ts';
 
-/** Where Mesos' agents listen, unless the node says otherwise. */
+/** The default Mesos agent port, used if the node does not report a port. */
 const defaultAgentPort = 5051;
 
 export function addressOf({ metadata, status }: Node): { hostname: string; ip: string; port: number } {
@@ -13,7 +13,7 @@ export function addressOf({ metadata, status }: Node): { hostname: string; ip: s
   return { hostname, ip: find('InternalIP') ?? hostname, port };
 }
 
-/** The node's labels. */
+/** Returns the node's labels as Mesos attributes. */
 export function attributesOf({ metadata }: Node): Attribute[] {
   const labels = Object.entries(metadata.labels ?? {});
   return labels.map(([name, value]) => ({ name, type: 'TEXT', text: { value } }));

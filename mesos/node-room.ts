@@ -1,4 +1,7 @@
-/** What of a node can be offered: what the tasks on it leave. Pure. */
+/**
+ * Computes the resources of a node that can be offered: its allocatable resources minus the requests of its
+ * tasks.
+ */
 
 import { takenBesideUnit, takenBeyond, type UnitRoom } from '../api/kinds/reservations/reservation-units.ts';
 import type { Node, Task } from '../api/kinds/resources.ts';
@@ -12,20 +15,26 @@ import { addAmounts, type ResourceAmounts } from '../api/meta/quantity.ts';
 import type { Range } from '../client/mesos/messages.ts';
 import { withoutPorts } from './port-ranges.ts';
 
-/** Ports that frameworks choose from: those of Mesos' agents. Others are allotted by this cluster (allottedPorts). */
+/**
+ * The host ports offered to frameworks, which is Mesos' default agent range. Gantry allocates its own ports
+ * from a separate range.
+ */
 export const offeredPorts: Range = { begin: 31_000, end: 32_000 };
 
 export interface NodeRoom {
   total: ResourceAmounts;
-  /** At least nothing of each. */
+  /** The free amount of each resource. Never negative. */
   free: ResourceAmounts;
-  /** Of `offeredPorts`, those that nobody has. */
+  /** The ports in `offeredPorts` that are not in use. */
   ports: Range[];
-  /** Some of what is free is for one role alone (reservations/reserved-room.ts). */
+  /** Whether some of the free resources are reserved for a role (see `reservations/`). */
   hasReserved?: boolean;
 }
 
-/** `tasks`: those bound to it; who has ended counts no more. `reserved`: what of them keeps room for roles. */
+/**
+ * Returns a node's total and free resources. `tasks` are the tasks bound to it; terminated ones are ignored.
+ * `reserved` is the unused capacity that is reserved for roles.
+ */
 export function roomOf(node: Node, tasks: readonly Task[], reserved: ResourceAmounts = {}): NodeRoom {
   const total = allocatableOf(node.status);
   const free = { ...total };
@@ -53,20 +62,20 @@ interface Need {
   ports: readonly number[];
 }
 
-/** Worked out once: the room of a node is asked for anew with each task that is launched there. */
+/** Caches each task's requests, because a node's free resources are recomputed on every launch there. */
 const needs = new WeakMap<Task['spec'], Need>();
 
 function needOf(task: Task): Need {
   let need = needs.get(task.spec);
   if (!need) {
-    // Which addresses of the node have a port is nothing that Mesos could say.
+    // Drop the host IP, because Mesos port resources cannot express one.
     const ports = taskHostPorts(task.spec).map((key) => Number(withoutAddress(key).split('/')[1]));
     needs.set(task.spec, (need = { room: requestedRoom(task), ports }));
   }
   return need;
 }
 
-/** By key: those that keep room there. */
+/** Returns the reservation units (placeholder tasks that hold capacity) among these tasks, by key. */
 function unitsOf(tasks: readonly Task[]): Map<string, UnitRoom> {
   const units = new Map<string, UnitRoom>();
   for (const task of tasks)
@@ -75,12 +84,15 @@ function unitsOf(tasks: readonly Task[]): Map<string, UnitRoom> {
   return units;
 }
 
-/** Of the unit that the task is in. */
+/** Returns the key of the reservation unit that the task runs in. */
 function unitKey({ metadata, spec }: Task): string {
   return `${metadata.namespace}/${spec.unit}`;
 }
 
-/** Whether it may be offered at all: it is heard of, and open for any task. */
+/**
+ * Returns whether the node can be offered: it is Ready, schedulable, not being deleted and has no blocking
+ * taint.
+ */
 export function isOffered({ metadata, spec, status }: Node): boolean {
   return (
     metadata.deletionTimestamp === undefined &&

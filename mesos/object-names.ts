@@ -1,7 +1,10 @@
-/** What frameworks and their tasks are called here: as they call themselves, as far as a name allows. Pure. */
+/**
+ * Pure functions that derive valid object names from Mesos framework names and task IDs, changing them as
+ * little as possible.
+ */
 import { createHash } from 'node:crypto';
 
-/** So that names of tasks, which begin with it, can be host names. */
+/** Short enough that task names, which start with the framework name, are valid host names. */
 const maxFrameworkLength = 30;
 const maxTaskLength = 63;
 
@@ -9,19 +12,22 @@ export function frameworkName(given: string): string {
   return plain(given).slice(0, maxFrameworkLength).replace(/-+$/, '') || 'framework';
 }
 
-/** Two ids of a framework never have one name: what is changed or cut ends with a digest of the id. */
+/**
+ * Returns the object name for a task ID. An ID that has to be altered or truncated gets a hash suffix, so
+ * that names stay unique within a framework.
+ */
 export function taskName(framework: string, taskId: string): string {
   const name = `${framework}-${taskId}`;
   if (name.length <= maxTaskLength && plain(taskId) === taskId) return name;
   const digest = createHash('sha256').update(taskId).digest('hex').slice(0, 8);
   const room = maxTaskLength - framework.length - digest.length - 2;
-  // Many begin with the framework themselves.
+  // Many task IDs already start with the framework name. Do not repeat it.
   const own = plain(taskId).replace(new RegExp(`^${framework}-`), '');
   const start = own.slice(0, room).replace(/-+$/, '');
   return [framework, ...(start === '' ? [] : [start]), digest].join('-');
 }
 
-/** What a name may have, of any words. */
+/** Converts arbitrary text to lowercase letters, digits and hyphens. */
 export function plain(text: string): string {
   return text
     .toLowerCase()

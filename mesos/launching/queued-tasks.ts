@@ -1,6 +1,7 @@
 /**
- * Makes tasks of frameworks. Whose role is a queue, or a part of one, is counted there: a task is made in one transaction
- * with what its queue says is used. So neither this nor the queue controller gives what the other has given (guarantee R7).
+ * Creates the tasks of frameworks. If a task's role is a queue or one of its subroles, the task is created in
+ * the same transaction that updates the queue's usage. This keeps the master and the queue controller from
+ * granting the same quota twice (guarantee R7).
  */
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Queue, type Resource, Task } from '../../api/kinds/resources.ts';
@@ -14,9 +15,9 @@ import type { Cell } from '../master/cell.ts';
 import { originOf } from '../tasks/origin.ts';
 import { createTasks } from './task-writes.ts';
 
-/** A transaction takes a hundred writes, and one is the queue's. */
+/** A transaction allows 100 writes, and one of them updates the queue. */
 const tasksPerWrite = 99;
-/** Somebody else changes the queue only when it gives or gets something back. */
+/** Conflicts are rare: other writers update the queue only when they grant or release quota. */
 const maxTries = 10;
 
 interface Wish {
@@ -28,7 +29,7 @@ interface Wish {
 export class QueuedTasks {
   readonly #client: Client;
   readonly #cell: Cell;
-  /** By queue: those that wait for the transaction under way. */
+  /** By queue: the create requests that wait for the in-flight transaction to finish. */
   readonly #waiting = new Map<string, Wish[]>();
 
   constructor({ client, cell }: { client: Client; cell: Cell }) {
@@ -36,7 +37,10 @@ export class QueuedTasks {
     this.#cell = cell;
   }
 
-  /** In as few calls as may be. Gives what became of each. */
+  /**
+   * Creates the tasks with as few API calls as possible. Returns the created task or the error for each
+   * draft.
+   */
   async createAll(drafts: readonly Draft<Task>[]): Promise<(Task | ApiError)[]> {
     const queues = drafts.map((draft) => queueOf(originOf(draft)?.role ?? ''));
     const isCounted = queues.map((queue) => this.#cell.queues.cache.get(queue) !== undefined);
@@ -48,7 +52,9 @@ export class QueuedTasks {
     return Promise.all(counted.map((task) => task ?? made.next().value!));
   }
 
-  /** Rejects with Conflict when the queue has no room for it. */
+  /**
+   * Creates a task that counts against a queue. Rejects with Conflict if it would exceed the queue's limit.
+   */
   #create(draft: Draft<Task>, queue: string): Promise<Task> {
     const labels = { ...draft.metadata.labels, [queueLabel]: queue };
     const counted = { ...draft, metadata: { ...draft.metadata, labels } };
@@ -72,7 +78,10 @@ export class QueuedTasks {
     this.#waiting.delete(queue);
   }
 
-  /** What one of them is refused for is no reason to refuse the others. */
+  /**
+   * Creates the tasks in one transaction. If that is rejected, retries each separately, so that one bad task
+   * does not fail the rest.
+   */
   async #createTogether(queue: string, wishes: readonly Wish[]): Promise<void> {
     try {
       const tasks = await this.#write(
@@ -103,7 +112,9 @@ export class QueuedTasks {
   }
 }
 
-/** The queue, with these tasks among what it has. Throws Conflict when that is more than its limit. */
+/**
+ * Returns the queue with these tasks added to its usage. Throws Conflict if the usage would exceed its limit.
+ */
 function withUse(queue: Queue, drafts: readonly Draft<Task>[]): Queue {
   const { metadata, spec, status } = queue;
   const used = resourceAmounts(status.used);
@@ -112,9 +123,7 @@ function withUse(queue: Queue, drafts: readonly Draft<Task>[]): Queue {
   const short = Object.keys(limit).find((resource) => (used[resource] ?? 0) > limit[resource]!);
   if (short !== undefined || metadata.deletionTimestamp !== undefined) {
     const why =
-      short === undefined
-        ? 'is being deleted'
-        : `has a limit of ${short} ${spec.limit[short]}, which is used up`;
+      short === undefined ? 'is being deleted' : `would exceed its ${short} limit of ${spec.limit[short]}`;
     throw new ApiError('Conflict', `queue ${metadata.name} ${why}`);
   }
   return { ...queue, status: { ...status, used: resourceList(used), turn: (status.turn ?? 0) + 1 } };

@@ -1,4 +1,4 @@
-/** What is left of the offers that a scheduler has accepted, operation by operation. Pure. */
+/** Tracks the resources that remain in a scheduler's accepted offers as each operation is applied. */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import { portsOf, scalarsOf } from '../../client/mesos/amounts.ts';
 import type { Range, Resource } from '../../client/mesos/messages.ts';
@@ -20,7 +20,10 @@ export class RemainingRoom {
     this.#ports = rooms.flatMap(({ ports }) => ports);
   }
 
-  /** Sets aside what a task asks for; gives Mesos' words when that is more than there is, and then takes nothing. */
+  /**
+   * Deducts the resources that a task requests. If they are invalid or unavailable, deducts nothing and
+   * returns the Mesos error message.
+   */
   take(resources: readonly Resource[]): string | undefined {
     const invalid = invalidResource(resources);
     if (invalid !== undefined) return invalid;
@@ -35,13 +38,16 @@ export class RemainingRoom {
     return undefined;
   }
 
-  /** What an operation has made of something that was taken. */
+  /** Adds the resources that an operation produced, such as the reserved resources from a RESERVE. */
   give(resources: readonly Resource[]): void {
     addAmounts(this.#amounts, roomOfResources(resources));
   }
 }
 
-/** `cpus:0.5; disk(reservations: [(DYNAMIC,web)])[data:/data]:64; ports:[31000-31001]` */
+/**
+ * Formats resources as Mesos does: `cpus:0.5; disk(reservations: [(DYNAMIC,web)])[data:/data]:64;
+ * ports:[31000-31001]`
+ */
 function describe(amounts: ResourceAmounts, ports: readonly Range[]): string {
   const resources = [...scalarsOf(amounts), ...reservedResources(amounts, { isRefined: true })];
   return [...resources.map(wordsOf), ...(ports.length > 0 ? [`ports:[${textOf(ports)}]`] : [])].join('; ');

@@ -1,4 +1,4 @@
-/** Calls that make tasks and bind them, with what became of each. */
+/** API calls that create and bind tasks and return a result for each task. */
 
 import type { Resource } from '../../api/kinds/resources.ts';
 import { Task } from '../../api/kinds/resources.ts';
@@ -7,7 +7,7 @@ import { type KubeObject, keyOf, splitKey } from '../../api/meta/object-meta.ts'
 import type { BindResult, Client, Draft, ObjectKey } from '../../client/client.ts';
 import { originOf } from '../tasks/origin.ts';
 
-/** In one call. When one of them is refused, none is made so, and each is tried by itself. */
+/** Creates the tasks in one transaction. If the transaction is rejected, retries each task separately. */
 export async function createTasks(
   client: Client,
   drafts: readonly Draft<Task>[],
@@ -27,7 +27,7 @@ export async function createTasks(
   return Promise.all(drafts.map((draft) => client.create(Task, draft).catch(asApiError)));
 }
 
-/** Each to the node whose offer was accepted for it. */
+/** Binds each task to the node of its accepted offer. */
 export async function bindTasks(client: Client, tasks: readonly Task[]): Promise<BindResult[]> {
   const binds = tasks.map((task) => ({
     ...objectKey(keyOf(task)),
@@ -51,7 +51,10 @@ export async function findTask(client: Client, key: string): Promise<Task | unde
   }
 }
 
-/** Whether nothing was done, for good: what may have happened, or may still, is no answer. */
+/**
+ * Returns whether the error proves that the write did not happen. After other errors, it may have happened or
+ * may still happen.
+ */
 export function isCertain({ reason }: ApiError): boolean {
   return reason === 'Conflict' || !reasons[reason].retryable;
 }

@@ -1,4 +1,7 @@
-/** Of which of Mesos' tasks in a task it is acknowledged that they have ended: the only thing that does not follow from its state. */
+/**
+ * Lists the Mesos task IDs whose terminal status update the scheduler has acknowledged. This is the only
+ * update state that cannot be derived from the task's status.
+ */
 import { type Resource, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
@@ -14,7 +17,10 @@ export function acknowledgedIn({ metadata }: Task): ReadonlySet<string> {
   return new Set(text === undefined ? [] : (JSON.parse(text) as string[]));
 }
 
-/** Whether nobody waits to hear of it: its ids may be used again. */
+/**
+ * Returns whether the task has terminated and all its terminal updates are acknowledged, so that its IDs can
+ * be reused.
+ */
 export function isSettled(task: Task): boolean {
   const known = acknowledgedIn(task);
   return isTerminal(task.status.phase) && (originOf(task)?.tasks ?? []).every(({ id }) => known.has(id));
@@ -25,11 +31,13 @@ interface Note {
   taskId: string;
 }
 
-/** Writes them down. One that is lost is asked for again by the next master. */
+/**
+ * Records acknowledgements as task annotations. If a write is lost, the next master sends the update again.
+ */
 export class Acknowledgements {
   readonly #client: Client;
   readonly #logger: Logger;
-  /** By the uid of the task: what may not have been seen yet. */
+  /** The acknowledged IDs by task UID, including writes that the cache may not show yet. */
   readonly #written = new Map<string, Set<string>>();
   readonly #batches = new Batches<Note>({ run: (notes) => this.#write(notes), inFlight: 2, size: 50 });
 
@@ -53,10 +61,13 @@ export class Acknowledgements {
     try {
       await this.#client.transact(writes);
     } catch {
-      // One of them is gone, perhaps; the others count all the same.
+      // One of the tasks may have been deleted. Write each separately, so that the others are still recorded.
       const alone = await Promise.allSettled(writes.map((write) => this.#client.transact([write])));
       const failed = alone.filter(({ status }) => status === 'rejected').length;
-      this.#logger.info({ failed, of: writes.length }, 'acknowledgements not written');
+      this.#logger.info(
+        { failed, of: writes.length },
+        'failed to record some status update acknowledgements',
+      );
     }
   }
 

@@ -1,11 +1,11 @@
-/** Work that is cheaper together: what comes while others are under way waits, and goes as one. */
+/** Batches work: items that arrive while other batches are in flight wait and then run together. */
 
 export interface BatchesOptions<Item> {
-  /** Never rejects. */
+  /** Processes one batch. Must never reject. */
   run: (items: readonly Item[]) => Promise<void>;
-  /** Batches under way at once. */
+  /** The maximum number of concurrent batches. */
   inFlight: number;
-  /** Items in one. */
+  /** The maximum number of items in a batch. */
   size: number;
 }
 
@@ -18,7 +18,7 @@ export class Batches<Item> {
     this.#options = options;
   }
 
-  /** Resolves when all are done. They are in one batch, unless they are more than that may have. */
+  /** Resolves when all the items are processed. They stay in one batch unless they exceed the batch size. */
   async add(...items: readonly Item[]): Promise<void> {
     const { size } = this.#options;
     const parts: Promise<void>[] = [];
@@ -28,7 +28,7 @@ export class Batches<Item> {
           this.#waiting.push({ items: items.slice(at, at + size), done });
         }),
       );
-    // Those that are added in the same breath go together.
+    // Start in a microtask, so that items added in the same tick share a batch.
     queueMicrotask(() => this.#start());
     await Promise.all(parts);
   }

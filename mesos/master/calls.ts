@@ -1,4 +1,7 @@
-/** What each call of a scheduler does. Session says which may run beside each other; their answers are out already. */
+/**
+ * The handlers for scheduler calls. They run after the HTTP response has been sent, and `Session` decides
+ * which may run concurrently.
+ */
 import { Task } from '../../api/kinds/resources.ts';
 import { type ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
@@ -80,7 +83,10 @@ export const handlers: Readonly<Record<string, Handler>> = {
   },
 };
 
-/** They are about tasks that calls before them may have launched, or about their operations. */
+/**
+ * The call types that must wait for earlier calls, because they refer to tasks or operations that those calls
+ * may create.
+ */
 export const aboutTasks: ReadonlySet<string> = new Set([
   'KILL',
   'MESSAGE',
@@ -90,7 +96,9 @@ export const aboutTasks: ReadonlySet<string> = new Set([
   'TEARDOWN',
 ]);
 
-/** As long as an offer that was answered is not made again, unless its scheduler says otherwise. */
+/**
+ * How long declined resources are withheld from a framework if its scheduler does not set `refuse_seconds`.
+ */
 const defaultRefuseSeconds = 5;
 const longestRefuseSeconds = 365 * 24 * 3600;
 
@@ -109,7 +117,7 @@ async function accept(
   const { rooms, problem } = acceptOffers(offers, session, offer_ids);
   const [first] = rooms;
   const node = first && cell.nodes.cache.get(first.node);
-  const isUseless = problem ?? (node ? undefined : 'the agent is gone');
+  const isUseless = problem ?? (node ? undefined : 'the agent has been removed');
   if (isUseless !== undefined || !first || !node) {
     const why = { state: dropped(session), reason: 'REASON_INVALID_OFFERS' };
     const message = `Task launched with invalid offers: ${isUseless}`;
@@ -152,14 +160,17 @@ async function accept(
 }
 
 interface Outcome {
-  /** Why an operation was not tried. */
+  /** Returns why an operation was invalid and not attempted, or undefined if it was valid. */
   wrong: (operation: Operation) => string | undefined;
-  /** Why those that were tried could not be done. */
+  /** The reason why the attempted operations failed. */
   failure?: string | undefined;
   agent?: string;
 }
 
-/** Of those on resources that have an id; of launches, their tasks tell. */
+/**
+ * Sends status updates for resource operations that have an ID. Launches are reported through task status
+ * updates instead.
+ */
 function tellOperations(
   context: CallContext,
   { id }: Session,
@@ -184,7 +195,7 @@ function tellOperations(
   }
 }
 
-/** Gives why it could not be done. */
+/** Applies a change to an agent's reservations. Returns the error message if it fails. */
 async function changeReserved(
   { reservations, logger }: CallContext,
   agent: string,
@@ -195,19 +206,19 @@ async function changeReserved(
     await reservations.change(agent, change);
     return undefined;
   } catch (error) {
-    logger.warn({ err: error, agent }, 'what is reserved was not changed');
+    logger.warn({ err: error, agent }, "failed to update the agent's reservations");
     return messageOf(error);
   }
 }
 
-/** An id may be used again once its task has ended. */
+/** Returns whether a task ID is in use. An ID can be reused once its task has terminated. */
 function isTaken({ cell, launcher }: CallContext, { id }: Session, taskId: string): boolean {
   const task = cell.task(id, taskId);
   if (!task) return launcher.isOpen(id, taskId);
   return !reportsOf(task).some((status) => status.task_id.value === taskId && hasEnded(status));
 }
 
-/** Nothing was made of it. */
+/** Sends the scheduler a status update for a launch whose task was not created. */
 export function tellRefused(
   context: Pick<CallContext, 'clock'>,
   session: Session,
@@ -221,7 +232,7 @@ export function tellRefused(
     error.reason === 'Timeout'
       ? ({ state: dropped(session), reason: 'REASON_MASTER_DISCONNECTED' } as const)
       : error.reason === 'Conflict'
-        ? // Its queue has no room.
+        ? // The task would exceed its queue's limit.
           ({ state: dropped(session), reason: 'REASON_INVALID_OFFERS' } as const)
         : ({ state: 'TASK_ERROR', reason: 'REASON_TASK_INVALID' } as const);
   tell(context, session, { infos, ...why, message });
@@ -255,7 +266,10 @@ function reconciling(context: CallContext) {
   };
 }
 
-/** A task that is not known, or has ended, is what reconciliation says of it. */
+/**
+ * Handles KILL. If the task is unknown or has already terminated, responds with a reconciliation update
+ * instead.
+ */
 async function kill(context: CallContext, session: Session, { kill: call }: SchedulerCall): Promise<void> {
   if (!call) return;
   const task = context.cell.task(session.id, call.task_id.value);

@@ -1,6 +1,6 @@
 /**
- * What the master sees of the cluster: live copies of its objects, and what it has written itself and not seen yet.
- * Watched by stand-bys too, so that one takes over at once.
+ * The master's view of the cluster: informer caches, overlaid with the master's own writes that the watch has
+ * not delivered yet. Standby masters also run the informers, so that failover is immediate.
  */
 import { Framework, Node, Queue, Reservation, Task } from '../../api/kinds/resources.ts';
 import { nodesOf } from '../../api/kinds/tasks/tasks-by-node.ts';
@@ -21,7 +21,7 @@ export interface CellOptions {
   clock: Clock;
   random: Random;
   logger: Logger;
-  /** Of the master's frameworks, their tasks and their Reservations. */
+  /** The namespace of the master's frameworks, their tasks and their Reservations. */
   namespace: string;
 }
 
@@ -35,7 +35,7 @@ const indexes: Readonly<Record<string, IndexFunction<Task>>> = {
   [byExecutorOf]: (task) =>
     task.spec.executorOf && originOf(task) ? [everyone, controllerOf(task)?.uid ?? ''] : [],
 };
-/** In place of a framework: all of them. */
+/** The index key that matches all frameworks. */
 const everyone = '*';
 
 export class Cell {
@@ -45,7 +45,7 @@ export class Cell {
   readonly nodes: Informer<Node>;
   readonly queues: Informer<Queue>;
   readonly reservations: Informer<Reservation>;
-  /** Tasks as they were written, until the watch tells of them. */
+  /** Tasks that this master has written and that the watch has not delivered yet. */
   readonly #written = new ObjectCache<Task>();
 
   constructor({ namespace, ...options }: CellOptions) {
@@ -87,7 +87,7 @@ export class Cell {
     await Promise.all(this.#informers.map((informer) => informer.stop()));
   }
 
-  /** The task as it was just written: whoever asks sees it so from now on. */
+  /** Records a task that was just written, so that reads return it before the watch delivers it. */
   wrote(task: Task): void {
     const seen = this.tasks.cache.get(keyOf(task));
     if (!seen || !isAsNew(seen, task)) this.#written.set(task);
@@ -101,13 +101,13 @@ export class Cell {
     return this.#find((tasks) => tasks.by(byNode, node));
   }
 
-  /** By role: what is reserved there, used or not. */
+  /** Returns the reserved resources on a node by role, whether or not they are in use. */
   reservedOn(node: string): ReadonlyMap<string, ResourceAmounts> {
     const kept = this.reservations.cache.by(byNode, node).flatMap((one) => keptIn(one) ?? []);
     return new Map(kept.map(({ role, room }) => [role, room]));
   }
 
-  /** What is reserved there and used by nobody. */
+  /** Returns the reserved resources on a node that no task uses. */
   unusedRoomOn(node: string): ResourceAmounts {
     const reservations = this.reservations.cache.by(byNode, node);
     return reservations.length === 0 ? {} : unusedRoom(reservations, this.tasksOn(node));
@@ -117,24 +117,27 @@ export class Cell {
     return this.#find((tasks) => tasks.ownedBy(framework));
   }
 
-  /** The tasks that are executors; default: of all frameworks. */
+  /** Returns the tasks that run custom executors, for one framework or by default for all. */
   executorsOf(framework?: Framework): Task[] {
     return this.#find((tasks) => tasks.by(byExecutorOf, framework?.metadata.uid ?? everyone));
   }
 
-  /** By the id that the framework gave it. */
+  /** Looks up a task by its framework ID and Mesos task ID. */
   task(framework: string, taskId: string): Task | undefined {
     return this.#find((tasks) => tasks.by(byMesosId, mesosId(framework, taskId)))[0];
   }
 
-  /** Names of tasks are not unique across frameworks: `a` with ID `b-c` has the name of `a-b` with ID `c`. */
+  /**
+   * Returns whether a task outside this framework has the name. Names can collide: framework `a` with ID
+   * `b-c` gets the same name as framework `a-b` with ID `c`.
+   */
   isNameOfAnother(framework: Framework, name: string): boolean {
     const key = `${this.namespace}/${name}`;
     const task = this.#written.get(key) ?? this.tasks.cache.get(key);
     return task !== undefined && controllerOf(task)?.uid !== framework.metadata.uid;
   }
 
-  /** What was written goes before what was seen. */
+  /** Searches both caches. The master's own recent writes take precedence over the informer cache. */
   #find(search: (tasks: ObjectReader<Task>) => Task[]): Task[] {
     const seen = search(this.tasks.cache);
     if (this.#written.size === 0) return seen;
@@ -146,7 +149,10 @@ export class Cell {
   }
 }
 
-/** Whether what was seen is no older than what was written: a task is made, and bound, once. */
+/**
+ * Returns whether the watched task is at least as recent as the written one. A task is created once and bound
+ * once, so the UID and node name are enough to tell.
+ */
 function isAsNew(seen: Task, written: Task): boolean {
   return (
     seen.metadata.uid !== written.metadata.uid ||

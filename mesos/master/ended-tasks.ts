@@ -1,6 +1,7 @@
 /**
- * Clears up after the tasks of frameworks: ends those of which their scheduler has heard the end already, and removes all but
- * the latest of those that everybody knows to be over. Until then there are logs to read.
+ * Garbage-collects framework tasks. Deletes tasks that were already reported to their scheduler as
+ * terminated, and all but the most recent of the terminated and acknowledged tasks. Those are retained so
+ * that their logs stay readable.
  */
 import { Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -13,15 +14,15 @@ import { isSettled } from './acknowledged.ts';
 
 export interface EndedTasksOptions {
   client: Client;
-  /** For each framework. */
+  /** The number of terminated tasks to retain per framework. Defaults to 100. */
   kept?: number;
 }
 
 export class EndedTasks {
   readonly #options: EndedTasksOptions;
-  /** With their uids, by key. */
+  /** The tasks to delete, as a map from key to UID. */
   readonly #toDelete = new Map<string, string>();
-  /** By framework: keys and uids, in the order in which they were settled. */
+  /** By framework: the keys and UIDs of terminated and acknowledged tasks, oldest first. */
   readonly #settled = new Map<string, Map<string, string>>();
 
   constructor(options: EndedTasksOptions) {

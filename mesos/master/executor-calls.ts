@@ -1,4 +1,6 @@
-/** What a scheduler says to its executors, and hears of them. */
+/**
+ * Handles scheduler calls that target executors (SHUTDOWN, MESSAGE), and builds FAILURE events for executors.
+ */
 import { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -21,7 +23,7 @@ interface Address {
   agent_id: Value;
 }
 
-/** Its node asks it to end its tasks and itself. */
+/** Deletes the executor's task. The node agent then asks the executor to stop its tasks and exit. */
 export async function shutDownExecutor(
   { cell, client }: Context,
   { framework }: Session,
@@ -37,7 +39,7 @@ export async function shutDownExecutor(
   }
 }
 
-/** Nobody promises that it arrives. */
+/** Forwards a scheduler's message to its executor. Delivery is best effort. */
 export async function sendToExecutor(
   { cell, client }: Context,
   { framework }: Session,
@@ -52,7 +54,10 @@ export function messagesPath({ namespace = '', name }: { namespace?: string; nam
   return objectPath(Task, { namespace, name }, 'messages');
 }
 
-/** A task of another framework can have the name that follows from the address. */
+/**
+ * Finds the executor among this framework's tasks only, because a task of another framework can have the same
+ * name.
+ */
 function ownExecutor(
   cell: Cell,
   framework: Session['framework'],
@@ -62,7 +67,10 @@ function ownExecutor(
   return cell.executorsOf(framework).find(({ metadata }) => metadata.name === name);
 }
 
-/** Told once, of an executor that has ended. */
+/**
+ * Returns a FAILURE event if this change is the termination of an executor. Each termination yields one
+ * event.
+ */
 export function failureIn(change: Change<Task>): Extract<SchedulerEvent, { type: 'FAILURE' }> | undefined {
   const { object } = change;
   const origin = originOf(object);
@@ -80,7 +88,10 @@ export function failureIn(change: Change<Task>): Extract<SchedulerEvent, { type:
   };
 }
 
-/** As wait(2) gives it: shells, and this cluster, add 128 to the number of a signal. */
+/**
+ * Converts an exit code to a wait(2) status. Like shells, Gantry reports death by signal as 128 plus the
+ * signal number.
+ */
 function waitStatus(exitCode: number): number {
   return exitCode > 128 ? exitCode - 128 : exitCode * 256;
 }

@@ -1,4 +1,6 @@
-/** Hears what executors have to say to their schedulers, as long as these listen: a stream from the node of each. */
+/**
+ * Relays messages from executors to their connected schedulers, with one stream from each executor's node.
+ */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
 import { linesOf } from '../../client/transport/watch-stream.ts';
@@ -17,14 +19,14 @@ export interface ExecutorMessagesOptions {
 
 export class ExecutorMessages {
   readonly #options: ExecutorMessagesOptions;
-  /** By the uid of the executor's task: ends its stream. */
+  /** The abort controllers of the open streams, by the UID of the executor's task. */
   readonly #heard = new Map<string, AbortController>();
 
   constructor(options: ExecutorMessagesOptions) {
     this.#options = options;
   }
 
-  /** Listens to those that run now, and to no others. */
+  /** Opens a stream to each running executor whose scheduler is connected, and closes all other streams. */
   keep(): void {
     const wanted = new Map(this.#executors().map((task) => [task.metadata.uid ?? '', task]));
     for (const [uid, end] of this.#heard) if (!wanted.has(uid)) end.abort();
@@ -54,7 +56,7 @@ export class ExecutorMessages {
         sessionOf(framework)?.send({ type: 'MESSAGE', message });
       }
     } catch (error) {
-      logger.debug({ err: error, executor }, 'an executor is not heard, trying again');
+      logger.debug({ err: error, executor }, "failed to read an executor's messages; retrying");
     } finally {
       this.#heard.delete(uid);
     }

@@ -1,4 +1,7 @@
-/** The executors of one framework, as its scheduler launches tasks through them: made with the first task of each. Pure. */
+/**
+ * Builds task drafts for launches that use one framework's custom executors. An executor is created with its
+ * first task.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
@@ -12,7 +15,7 @@ import { type Launch, LaunchError } from '../tasks/launch.ts';
 
 interface Terms extends Launch {
   room: RemainingRoom;
-  /** The tasks are launched together or not at all. */
+  /** Whether the tasks form a task group, which is launched atomically. */
   isGroup?: boolean;
 }
 
@@ -22,11 +25,11 @@ export interface Part {
 }
 
 export class Executors {
-  /** By the names of their tasks: their ExecutorInfos. */
+  /** The ExecutorInfo of each running executor, by the name of its task. */
   readonly #known: Map<string, ExecutorInfo>;
   readonly #isNameOfAnother: (name: string) => boolean;
 
-  /** `tasks`: those of the framework that are executors. */
+  /** `tasks` are the framework's executor tasks. */
   constructor(tasks: readonly Task[], isNameOfAnother: (name: string) => boolean) {
     this.#isNameOfAnother = isNameOfAnother;
     const live = tasks.filter(({ status }) => !isTerminal(status.phase));
@@ -35,7 +38,10 @@ export class Executors {
     );
   }
 
-  /** Tasks, and before them their executor if it is not there. Throws LaunchError. */
+  /**
+   * Returns drafts for the tasks, preceded by a draft for their executor if it is not running yet. Throws
+   * LaunchError.
+   */
   launch(executor: ExecutorInfo, infos: readonly TaskInfo[], terms: Terms): Part[] {
     const { framework, node, room, isGroup = false } = terms;
     const reason = isGroup ? 'REASON_TASK_GROUP_INVALID' : 'REASON_TASK_INVALID';
@@ -74,7 +80,7 @@ export class Executors {
   }
 }
 
-/** Its framework's id is filled in. */
+/** Compares two ExecutorInfos, ignoring `framework_id`, which is filled in automatically. */
 function isSame(
   { framework_id: _id, ...known }: ExecutorInfo,
   { framework_id: _own, ...given }: ExecutorInfo,

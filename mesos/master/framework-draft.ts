@@ -1,9 +1,9 @@
-/** What a scheduler says of its framework, as its object here. Pure. */
+/** Pure functions that validate a scheduler's FrameworkInfo and convert it to a Framework spec. */
 import { everybodysRole } from '../../api/kinds/jobs/job-labels.ts';
 import type { Framework } from '../../api/kinds/resources.ts';
 import type { FrameworkInfo } from '../../client/mesos/messages.ts';
 
-/** A year of failover is as good as any number beyond it. */
+/** Failover timeouts are capped at one year, which is effectively unlimited. */
 const longestFailoverSeconds = 366 * 24 * 3600;
 
 export function frameworkSpec(info: FrameworkInfo, principal: string | undefined): Framework['spec'] {
@@ -26,7 +26,10 @@ function rolesOf({ role, roles = [] }: FrameworkInfo, capabilities: readonly str
   return [role || everybodysRole];
 }
 
-/** Undefined when it may subscribe so; otherwise Mesos' words for why not. */
+/**
+ * Returns the Mesos error message if the FrameworkInfo is invalid, or undefined if the framework may
+ * subscribe.
+ */
 export function frameworkProblem(info: FrameworkInfo): string | undefined {
   const isMultiRole = (info.capabilities ?? []).some(({ type }) => type === 'MULTI_ROLE');
   if (isMultiRole && info.role !== undefined && info.role !== everybodysRole)

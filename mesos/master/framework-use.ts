@@ -1,4 +1,7 @@
-/** What the tasks of frameworks have, by role: kept up with each task that changes, as there may be many. */
+/**
+ * Tracks each framework's resource usage by role. It is updated incrementally on each task change, because
+ * there may be many tasks.
+ */
 import type { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
@@ -14,7 +17,7 @@ interface Use {
 }
 
 export class FrameworkUse {
-  /** Of each task that has room on a node, by key. */
+  /** The usage of each bound, non-terminated task, by key. */
   readonly #tasks = new Map<string, Use>();
   readonly #frameworks = new Map<string, Map<string, ResourceAmounts>>();
   readonly #changed = new Set<string>();
@@ -28,12 +31,12 @@ export class FrameworkUse {
     this.#count(now, 1);
   }
 
-  /** By role. */
+  /** Returns the framework's usage by role. */
   of(framework: string): ReadonlyMap<string, ResourceAmounts> {
     return this.#frameworks.get(framework) ?? new Map();
   }
 
-  /** Those whose use is another since this was asked last. */
+  /** Returns the frameworks whose usage may have changed since the last call. */
   takeChanged(): string[] {
     const changed = [...this.#changed];
     this.#changed.clear();

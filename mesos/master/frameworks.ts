@@ -1,6 +1,6 @@
 /**
- * The objects of frameworks: made when a scheduler first subscribes, kept in step with who listens, and deleted when
- * nobody has spoken for one within its failover timeout. Its tasks end with it.
+ * Manages Framework objects. Creates one when a scheduler first subscribes, keeps its connection status
+ * current, and deletes it, along with its tasks, if no scheduler reconnects within the failover timeout.
  */
 import { Framework } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
@@ -20,20 +20,23 @@ export interface FrameworksOptions {
   clock: Clock;
   namespace: string;
   isListening: (framework: string) => boolean;
-  /** Default: everybody may use any. */
+  /** Decides which roles a principal may use. If unset, all roles are allowed. */
   mayUseRole?: RoleAccess;
 }
 
 /**
- * For how long a new master deletes none: so long may a scheduler take to notice that the one before is gone (five
- * heartbeats), whatever its failover timeout is.
+ * How long a new master waits before it deletes any framework, regardless of failover timeouts. A scheduler
+ * can take five heartbeats to notice that the previous master has stopped.
  */
 const graceMs = 75_000;
 
 export class Frameworks {
   readonly #options: FrameworksOptions;
   readonly #startedMs: number;
-  /** By uid, of those that nobody speaks for: since when, as their status says it and on the clock that never jumps. */
+  /**
+   * The disconnection time of each disconnected framework, by UID: the timestamp from its status and the
+   * equivalent monotonic time.
+   */
   readonly #absences = new Map<string, { since: string; monotonicMs: number }>();
 
   constructor(options: FrameworksOptions) {
@@ -41,7 +44,10 @@ export class Frameworks {
     this.#startedMs = options.clock.monotonicMs();
   }
 
-  /** The object of who subscribes: a new one, or with an id the one there is. Throws ApiError with words for its scheduler. */
+  /**
+   * Creates the Framework for a subscribing scheduler, or updates the existing one if `info` has an ID.
+   * Throws ApiError with a message for the scheduler.
+   */
   async register(info: FrameworkInfo, principal: string | undefined): Promise<Framework> {
     const problem = frameworkProblem(info);
     if (problem !== undefined) throw new ApiError('BadRequest', problem);
@@ -73,7 +79,7 @@ export class Frameworks {
     }
   }
 
-  /** Brings all in step with who listens now. */
+  /** Updates the status of every framework, and deletes those whose failover timeout has expired. */
   async keep(): Promise<void> {
     const { cell } = this.#options;
     for (const uid of this.#absences.keys()) if (!cell.framework(uid)) this.#absences.delete(uid);
@@ -96,7 +102,10 @@ export class Frameworks {
     }
   }
 
-  /** One that was made a moment ago may not have been seen yet. */
+  /**
+   * Finds a framework by UID. Falls back to the API server, because a new framework may not be in the cache
+   * yet.
+   */
   async #find(uid: string): Promise<Framework | undefined> {
     const known = this.#options.cell.framework(uid);
     if (known) return known;
@@ -113,7 +122,10 @@ export class Frameworks {
     return clock.monotonicMs() >= endMs;
   }
 
-  /** The clock on the wall is asked once: no jump of it ends tasks, or keeps them. */
+  /**
+   * Returns the disconnection time on the monotonic clock. The wall clock is read only once, so that a clock
+   * jump cannot shorten or extend the failover timeout.
+   */
   #absentSinceMs(uid: string, since: string): number {
     const { clock } = this.#options;
     const known = this.#absences.get(uid);
@@ -143,5 +155,5 @@ export class Frameworks {
   }
 }
 
-/** What a merge takes away unless it is said again. */
+/** Nulls for the merge patch, so that optional fields are removed unless the scheduler sends them again. */
 const absent = { user: null, principal: null, hostname: null, webUrl: null };

@@ -1,6 +1,7 @@
 /**
- * Asks frameworks to leave nodes that are to be emptied, or whose maintenance is planned. Nothing hangs on what they answer,
- * which operators can read: whoever drains a node ends what is left there, within the disruption budgets.
+ * Sends inverse offers, which ask frameworks to vacate nodes that are cordoned or scheduled for maintenance.
+ * Responses are only informational for operators: a drain evicts the remaining tasks regardless, subject to
+ * disruption budgets.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Node } from '../../api/kinds/resources.ts';
@@ -19,15 +20,15 @@ export interface InverseOffersOptions {
   sessionOf: (framework: string) => Session | undefined;
 }
 
-/** To one framework, of one node. */
+/** An inverse offer to one framework for one node. */
 interface Asked {
   framework: string;
   node: string;
   unavailability: Unavailability;
   id: string;
-  /** What it said last, and when (on the wall). */
+  /** The framework's latest response and its wall-clock time. */
   answer: { status: 'UNKNOWN' | 'ACCEPT' | 'DECLINE'; atMs: number };
-  /** After it was answered: when it is asked again (monotonic). */
+  /** The monotonic time at which to send the inverse offer again. Set once the framework has responded. */
   againMs?: number;
 }
 
@@ -35,9 +36,9 @@ type Wanted = Pick<Asked, 'framework' | 'node' | 'unavailability'>;
 
 export class InverseOffers {
   readonly #options: InverseOffersOptions;
-  /** By framework and node. */
+  /** The inverse offers that were sent, keyed by `framework/node`. */
   readonly #asked = new Map<string, Asked>();
-  /** Since when each node is to be emptied, as far as this master has seen. */
+  /** The time at which this master first saw each node cordoned or being deleted. */
   readonly #sinceMs = new Map<string, number>();
   #count = 0;
 
@@ -68,7 +69,9 @@ export class InverseOffers {
     }
   }
 
-  /** Nobody listens for it: who does next is asked anew. */
+  /**
+   * Forgets the inverse offers of a disconnected framework, so that they are sent again when it reconnects.
+   */
   leave(framework: string): void {
     for (const [key, asked] of this.#asked) if (asked.framework === framework) this.#asked.delete(key);
   }
@@ -87,7 +90,7 @@ export class InverseOffers {
     }
   }
 
-  /** Of the frameworks that are asked to leave the node, as operators are told them. */
+  /** Returns the frameworks' responses to the inverse offers for a node, in the operator API's format. */
   answersOn(node: string): object[] {
     return [...this.#asked.values()]
       .filter((asked) => asked.node === node)
@@ -110,7 +113,10 @@ export class InverseOffers {
     return wanted;
   }
 
-  /** By node. What is being emptied is so now, whatever is planned. */
+  /**
+   * Returns each node's unavailability. A cordoned node is unavailable immediately, regardless of its
+   * maintenance schedule.
+   */
   #unavailable(): Map<string, Unavailability> {
     const { cell, clock } = this.#options;
     const nodes = cell.nodes.cache.list();
@@ -131,7 +137,7 @@ function offerOf({ framework, node, unavailability }: Wanted, id: string): Inver
   return { id: { value: id }, framework_id: { value: framework }, agent_id: { value: node }, unavailability };
 }
 
-/** Cordoned, which is also how every drain begins. */
+/** Returns whether the node is being deleted or is cordoned, which is the first step of every drain. */
 function isToBeEmptied({ metadata, spec }: Node): boolean {
   return spec.unschedulable === true || metadata.deletionTimestamp !== undefined;
 }

@@ -1,6 +1,7 @@
 /**
- * What Mesos calls the leading master: makes the offers, takes the calls of schedulers, and tells them what becomes of their
- * tasks. One for each term of leadership. All it remembers is who listens; the rest is in the store.
+ * The leading Mesos master: makes offers, handles scheduler calls and sends task status updates. A new
+ * instance is created for each leadership term. It keeps only the scheduler connections in memory; all other
+ * state is in the API server.
  */
 import { randomUUID } from 'node:crypto';
 import type { Framework, Task } from '../../api/kinds/resources.ts';
@@ -30,23 +31,29 @@ import { Updates } from './updates.ts';
 
 export interface MasterOptions {
   cell: Cell;
-  /** Writes only while this master leads. */
+  /** A fenced client, whose writes succeed only while this master is the leader. */
   client: Client;
   clock: Clock;
   random: Random;
   logger: Logger;
-  /** Where new frameworks are. */
+  /** The namespace in which to create frameworks. */
   namespace: string;
   region?: string;
   mayUseRole?: RoleAccess;
-  /** How schedulers reach it. */
+  /** The address that the master advertises to schedulers. */
   info: Omit<MasterInfo, 'id'>;
 }
 
 const heartbeatSeconds = 15;
-/** There are clients that take a master for dead when they hear nothing for ten seconds. */
+/**
+ * The maximum idle time before a heartbeat. Some clients consider a master dead after ten seconds without an
+ * event.
+ */
 const longestSilenceMs = 5_000;
-/** Changes that come close together are answered with one round of offers, which take a tenth of the time at most. */
+/**
+ * The minimum delay for coalescing changes into one offer cycle. `roundsPart` limits offer cycles to a tenth
+ * of the master's time.
+ */
 const gatherMs = 50;
 const roundsPart = 0.1;
 
@@ -64,9 +71,9 @@ export class Master {
   readonly #whenStopped = new Set<() => void>();
   readonly #startedMs: number;
   #toldUntil = '';
-  /** What the last round of offers took. */
+  /** The duration of the last offer cycle. */
   #roundMs = 0;
-  /** Until it is over, no other round of offers is asked for. */
+  /** The debounce timer. While it is pending, further changes do not schedule another offer cycle. */
   #gathering: Timer | undefined;
 
   constructor(options: MasterOptions) {
@@ -101,17 +108,17 @@ export class Master {
     };
     const loop = (name: string, step: () => Promise<void>): Loop =>
       new Loop({ name, step, intervalMs: 1000, clock, random, logger });
-    this.#offering = loop('offers to frameworks', async () => this.#offer());
-    this.#upkeep = loop('frameworks that listen', () => this.#context.frameworks.keep());
-    const settling = loop('launches without an answer', () => this.#context.launcher.settle());
-    const showing = loop('offers that wait', () => objects.keep());
+    this.#offering = loop('resource offers', async () => this.#offer());
+    this.#upkeep = loop('framework status', () => this.#context.frameworks.keep());
+    const settling = loop('unconfirmed launches', () => this.#context.launcher.settle());
+    const showing = loop('pending Offer objects', () => objects.keep());
     this.#messages = new ExecutorMessages(shared);
-    const hearing = loop('messages of executors', async () => this.#messages.keep());
-    const clearing = loop('tasks that are over', () => this.#ended.clear());
+    const hearing = loop('executor messages', async () => this.#messages.keep());
+    const clearing = loop('terminated task cleanup', () => this.#ended.clear());
     this.#loops = [this.#offering, this.#upkeep, settling, showing, hearing, clearing];
   }
 
-  /** What operators ask about, and act on. */
+  /** The state and components that the operator API reads and modifies. */
   get facts() {
     const { cell, client, clock, info } = this.#options;
     return {
@@ -124,7 +131,7 @@ export class Master {
       reservations: this.#context.reservations,
       startedMs: this.#startedMs,
       uptimeSeconds: (clock.now() - this.#startedMs) / 1000,
-      /** Gives the way to take it back. */
+      /** Registers a callback for when the master stops. Returns a function that unregisters it. */
       onStop: (act: () => void): (() => void) => {
         this.#whenStopped.add(act);
         return () => void this.#whenStopped.delete(act);
@@ -132,14 +139,19 @@ export class Master {
     };
   }
 
-  /** The version of tasks up to which all that has ended was told and acknowledged, as far as its object is gone. */
+  /**
+   * The Task resourceVersion up to which the terminal updates of all deleted tasks have been acknowledged.
+   */
   get toldUntil(): string {
     const { cell } = this.#options;
     if (!this.#context.updates.hasUntoldEnds) this.#toldUntil = cell.tasks.resourceVersion ?? '';
     return this.#toldUntil;
   }
 
-  /** The cell must have synced. `missed`: tasks that were removed since `toldUntil`, while nobody led. */
+  /**
+   * Starts the master. The caches must have synced. `missed` lists the tasks that were deleted after
+   * `toldUntil`, while there was no leader.
+   */
   start({ missed, toldUntil = '' }: { missed: readonly Task[]; toldUntil: string | undefined }): void {
     this.#toldUntil = toldUntil;
     const { cell } = this.#options;
@@ -174,7 +186,7 @@ export class Master {
     for (const loop of this.#loops) loop.start();
   }
 
-  /** Every scheduler has to look for the next master. */
+  /** Stops the master and closes all event streams, so that schedulers reconnect to the next leader. */
   async stop(): Promise<void> {
     for (const leave of this.#waysOut.splice(0)) leave();
     for (const act of [...this.#whenStopped]) act();
@@ -186,13 +198,13 @@ export class Master {
     this.#gathering?.cancel();
   }
 
-  /** What is known of a framework, and who speaks for it. */
+  /** Returns a framework's object and, if its scheduler is connected, its session. */
   speakerOf(id: string): { framework?: Framework | undefined; session?: Session | undefined } {
     const session = this.#sessions.get(id);
     return { session, framework: session?.framework ?? this.#options.cell.framework(id) };
   }
 
-  /** What comes of it is told on the stream. */
+  /** Handles SUBSCRIBE. The result, including any error, is sent on the event stream. */
   subscribe(
     call: NonNullable<SchedulerCall['subscribe']>,
     { stream, principal }: { stream: EventStream; principal: string | undefined },
@@ -203,7 +215,7 @@ export class Master {
     });
   }
 
-  /** What a scheduler says of itself from now on. Throws ApiError with words for it. */
+  /** Handles UPDATE_FRAMEWORK. Throws ApiError with a message for the scheduler. */
   async update(
     session: Session,
     { framework_info, suppressed_roles = [] }: NonNullable<SchedulerCall['update_framework']>,

@@ -1,6 +1,7 @@
 /**
- * Tasks that were removed while no master led: their schedulers are to hear what became of them. Each master notes on its
- * lease up to where it has told all, and the next one asks the API server's history for what was deleted since.
+ * Finds tasks that were deleted while there was no leader, so that their schedulers still get a terminal
+ * update. Each master records on its Lease the resourceVersion up to which updates were delivered. The next
+ * master watches from that version for deletions.
  */
 import { Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -10,13 +11,16 @@ import { originOf } from '../tasks/origin.ts';
 import type { Cell } from './cell.ts';
 import { trustedTask } from './trusted-objects.ts';
 
-/** On the lease: a version of tasks. */
+/** The Lease annotation that holds the Task resourceVersion up to which updates were delivered. */
 export const toldUntilAnnotation = 'gantry.dev/mesos-told-until';
 
-/** The history itself comes at once; this is how long it is listened for more. */
+/** The watch timeout. Past events arrive immediately, so a short watch is enough. */
 const timeoutSeconds = 1;
 
-/** As they were last. None when that version is too old, or nobody noted one. */
+/**
+ * Returns the last state of the framework tasks deleted after `resourceVersion`. Returns none if that version
+ * is unset or has expired.
+ */
 export async function missedEnds(
   { client, cell }: { client: Client; cell: Cell },
   resourceVersion: string | undefined,

@@ -1,4 +1,4 @@
-/** Room as Mesos' offer: what its scheduler is told of a node. Pure. */
+/** Builds the Mesos Offer message for resources on a node. */
 import { everybodysRole } from '../../api/kinds/jobs/job-labels.ts';
 import { regionLabel, zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
 import type { Framework, Node } from '../../api/kinds/resources.ts';
@@ -14,7 +14,7 @@ interface Offered {
   room: OfferedRoom;
   node: Node;
   framework: Framework;
-  /** Ids of the framework's executors there. */
+  /** The IDs of the framework's executors on the node. */
   executors: readonly string[];
 }
 
@@ -45,12 +45,18 @@ export function offerMessage({ id, room, node, framework, executors }: Offered):
   };
 }
 
-/** Others hear nothing of roles: theirs is the only one. */
+/**
+ * Returns whether the framework is MULTI_ROLE. Other frameworks have a single role and receive no
+ * `allocation_info`.
+ */
 function isMultiRole({ spec }: Framework): boolean {
   return spec.capabilities.includes('MULTI_ROLE');
 }
 
-/** It reads the newer form of reservations, which may lie in one another. */
+/**
+ * Returns whether the framework understands the newer reservation format, in which reservations can be
+ * nested.
+ */
 function isRefined({ spec }: Framework): boolean {
   return spec.capabilities.includes('RESERVATION_REFINEMENT');
 }

@@ -1,6 +1,7 @@
 /**
- * Shows who sits on offers: one that has waited for a second, in which its framework has answered no other, has an object
- * until it is answered (docs/design/0014). Most are answered before, and cost no write.
+ * Creates Offer objects to show which frameworks are holding on to offers (docs/design/0014). An offer gets
+ * an object after one second in which its framework has responded to no offer. The object is deleted when the
+ * offer is answered. Most offers are answered sooner and cost no write.
  */
 import { Offer } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -16,25 +17,28 @@ import type { Session } from './session.ts';
 export interface OfferObjectsOptions {
   client: Client;
   clock: Clock;
-  /** Those that wait to be answered. */
+  /** Returns the outstanding offers. */
   openOffers: () => ReadonlyMap<string, OpenOffer>;
   sessionOf: (framework: string) => Session | undefined;
 }
 
 const shownAfterMs = 1000;
-/** Who works through hundreds of offers sits on none of them, unless one is left out for so long. */
+/** The age at which an offer gets an object even if its framework is busy responding to other offers. */
 const leftOutMs = 30_000;
 
 export class OfferObjects {
   readonly #options: OfferObjectsOptions;
-  /** By the id of the offer; undefined until what the master before has left is known. */
+  /**
+   * The existing Offer objects, by name. Undefined until the objects left by the previous master have been
+   * listed.
+   */
   #shown: Map<string, ObjectMeta> | undefined;
 
   constructor(options: OfferObjectsOptions) {
     this.#options = options;
   }
 
-  /** Brings the objects in step with the offers. */
+  /** Creates and deletes Offer objects to match the outstanding offers. */
   async keep(): Promise<void> {
     const { clock, client, openOffers, sessionOf } = this.#options;
     this.#shown ??= await this.#left();
@@ -44,7 +48,7 @@ export class OfferObjects {
     for (const [name, offer] of waiting) {
       const session = sessionOf(offer.room.framework);
       if (!session || !isSatOn(offer, session, nowMs) || this.#shown.has(name)) continue;
-      // It may have been answered while the others were written.
+      // The framework may have responded to this offer while earlier objects were being written.
       if (!openOffers().has(offer.id)) continue;
       const { metadata } = await client.create(Offer, draftOf(offer, session));
       this.#shown.set(name, metadata);

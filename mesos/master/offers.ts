@@ -1,6 +1,6 @@
 /**
- * The offers that are out: who was offered what, under which id. Tells the allocator what the cluster looks like, and the
- * schedulers what comes of it. Nothing of it is stored: a new master makes new offers (docs/design/0014).
+ * Tracks the outstanding offers and their IDs. Feeds cluster state to the allocator and sends the resulting
+ * offers to schedulers. Nothing is persisted: a new master makes new offers (docs/design/0014).
  */
 import { regionLabel } from '../../api/kinds/nodes/node-labels.ts';
 import type { Node, Reservation, Task } from '../../api/kinds/resources.ts';
@@ -25,7 +25,7 @@ export interface OffersOptions {
   cell: Cell;
   clock: Clock;
   random: Random;
-  /** Begins every id: no two masters have the same. */
+  /** The prefix of every offer ID, which makes IDs unique across masters. */
   masterId: string;
   region?: string;
   sessionOf: (framework: string) => Session | undefined;
@@ -34,7 +34,7 @@ export interface OffersOptions {
 export interface OpenOffer {
   id: string;
   room: OfferedRoom;
-  /** When it was made (monotonic). */
+  /** The offer's creation time on the monotonic clock. */
   madeMs: number;
 }
 
@@ -44,7 +44,7 @@ export class Offers {
   readonly #open = new Map<string, OpenOffer>();
   readonly #ids = new Map<OfferedRoom, string>();
   #count = 0;
-  /** Whose room may be another since it was last told. */
+  /** The nodes whose resources may have changed since they were last reported to the allocator. */
   readonly #changedNodes = new Set<string>();
   readonly #use = new FrameworkUse();
   #hasNewQueues = true;
@@ -59,7 +59,7 @@ export class Offers {
     const { name } = change.object.metadata;
     this.#changedNodes.add(name);
     const planned = ({ metadata }: Node): string | undefined => metadata.annotations?.[maintenanceAnnotation];
-    // What was offered, or refused, was so with another unavailability.
+    // The maintenance window changed, so the node's existing offers and decline filters no longer apply.
     if (change.type === 'updated' && planned(change.old) !== planned(change.object))
       this.#allocator.removeNode(name);
   }
@@ -79,19 +79,19 @@ export class Offers {
     this.#hasNewQueues = true;
   }
 
-  /** A framework that listens from now on, or is another now. */
+  /** Registers a framework that has subscribed or was updated. */
   join({ id, framework }: Session, suppressedRoles: readonly string[]): void {
     const { roles, capabilities } = framework.spec;
     this.#allocator.setFramework(id, { roles, capabilities, suppressedRoles });
     this.#tellUse(id);
   }
 
-  /** Nobody listens for it any more. */
+  /** Removes a framework whose scheduler has disconnected. */
   leave(framework: string): void {
     this.#allocator.removeFramework(framework);
   }
 
-  /** Takes back what is void, and offers what is free. */
+  /** Rescinds offers that are no longer valid, then offers the free resources. */
   makeOffers(): void {
     this.#tellAllocator();
     for (const room of this.#allocator.takeVoid()) this.#rescind(room);
@@ -107,7 +107,10 @@ export class Offers {
       this.#options.sessionOf(framework)?.send({ type: 'OFFERS', offers: { offers } });
   }
 
-  /** The room of an offer that its framework answers; undefined when it has none of this id. It can be taken once. */
+  /**
+   * Closes an offer that its framework is responding to and returns its resources. Returns undefined if the
+   * framework has no outstanding offer with this ID.
+   */
   take(id: string, framework: string): OfferedRoom | undefined {
     const room = this.#open.get(id)?.room;
     if (room?.framework !== framework) return undefined;
@@ -117,12 +120,12 @@ export class Offers {
     return room;
   }
 
-  /** Those that nobody has answered yet, by id. */
+  /** The outstanding offers, by ID. */
   get open(): ReadonlyMap<string, OpenOffer> {
     return this.#open;
   }
 
-  /** What the framework left of it. */
+  /** Returns the unused part of an offer to the allocator. */
   giveBack(room: OfferedRoom, refuseSeconds: number): void {
     this.#tellAllocator();
     this.#allocator.giveBack(room, { refuseSeconds });
@@ -159,7 +162,7 @@ export class Offers {
 
   #rescind(room: OfferedRoom): void {
     const id = this.#ids.get(room);
-    // It is being answered already.
+    // The framework's response to this offer is already being processed.
     if (id === undefined) return;
     this.#close(id, room);
     this.#options.sessionOf(room.framework)?.send({ type: 'RESCIND', rescind: { offer_id: { value: id } } });

@@ -1,6 +1,7 @@
 /**
- * Tells schedulers what became of operations on resources that have an id: what was done or has failed, again and again until
- * it is acknowledged; what was wrong, once. The next master knows none of them: what they did stands in its offers.
+ * Sends status updates for resource operations that have an ID. FINISHED and FAILED updates are retried until
+ * acknowledged; ERROR updates are sent once. Updates are not persisted: after a failover, the effects of an
+ * operation are visible only in offers.
  */
 import { randomUUID } from 'node:crypto';
 import type { OperationStatus, Value } from '../../client/mesos/messages.ts';
@@ -15,17 +16,17 @@ export interface OperationUpdatesOptions {
 
 interface Waiting {
   status: OperationStatus;
-  /** When it is sent again (monotonic), and the pause after that. */
+  /** The monotonic time of the next retry. `pauseMs` is the backoff that follows it. */
   dueMs: number;
   pauseMs: number;
 }
 
-/** Of one framework: who never acknowledges any loses the oldest. */
+/** The maximum number of unacknowledged updates per framework. Beyond it, the oldest is discarded. */
 const mostWaiting = 10_000;
 
 export class OperationUpdates {
   readonly #options: OperationUpdatesOptions;
-  /** By framework, then by the id that it gave the operation. */
+  /** The unacknowledged updates, by framework ID and then by operation ID. */
   readonly #waiting = new Map<string, Map<string, Waiting>>();
 
   constructor(options: OperationUpdatesOptions) {
@@ -51,7 +52,10 @@ export class OperationUpdates {
     if (own?.get(operation)?.status.uuid?.value === uuid) own.delete(operation);
   }
 
-  /** Of those that are named, or of all that are not acknowledged. What it tells need not be acknowledged. */
+  /**
+   * Sends the status of the listed operations, or of all unacknowledged ones if the list is empty. These
+   * updates need no acknowledgement.
+   */
   reconcile(framework: string, named: readonly { operation_id: Value }[]): void {
     const own = this.#waiting.get(framework);
     const ids = named.length > 0 ? named.map(({ operation_id }) => operation_id.value) : (own?.keys() ?? []);
@@ -62,7 +66,7 @@ export class OperationUpdates {
     }
   }
 
-  /** A scheduler that listens hears at once what it has not acknowledged. */
+  /** Immediately resends all unacknowledged updates to a scheduler that has subscribed. */
   join(framework: string): void {
     for (const waiting of this.#waiting.get(framework)?.values() ?? []) {
       waiting.pauseMs = retry.baseMs;
@@ -70,14 +74,14 @@ export class OperationUpdates {
     }
   }
 
-  /** Sends again what is due. */
+  /** Resends the updates whose retry time has passed. */
   repeat(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [framework, own] of this.#waiting)
       for (const waiting of own.values()) if (waiting.dueMs <= nowMs) this.#tell(framework, waiting);
   }
 
-  /** The framework is gone for good. */
+  /** Discards the updates of a framework that was deleted. */
   forget(framework: string): void {
     this.#waiting.delete(framework);
   }

@@ -1,4 +1,7 @@
-/** What a scheduler hears when it asks how its tasks are. None of it has to be acknowledged. */
+/**
+ * Task reconciliation: reports the current status of tasks when a scheduler requests it. These updates need
+ * no acknowledgement.
+ */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { TaskReference, TaskState, TaskStatus } from '../../client/mesos/messages.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -9,13 +12,13 @@ import { hasEnded, masterStatus, reportsOf } from './task-reports.ts';
 export interface ReconciliationOptions {
   cell: Cell;
   clock: Clock;
-  /** Whether the task is on its way to being made. */
+  /** Returns whether the task's launch is still in progress. */
   isLaunching: (framework: string, taskId: string) => boolean;
-  /** Of a task that is gone: how it has ended, until that is acknowledged. */
+  /** Returns the terminal status of a deleted task, if it has not been acknowledged yet. */
   endOf: (framework: string, taskId: string) => TaskStatus | undefined;
 }
 
-/** Without `tasks`: of all that have not ended. */
+/** Sends the status of the listed tasks, or of all non-terminal tasks if `tasks` is empty. */
 export function reconcile(
   session: Session,
   tasks: readonly TaskReference[],
@@ -31,7 +34,7 @@ export function reconcile(
   for (const status of statuses) session.send({ type: 'UPDATE', update: { status: asAnswer(status) } });
 }
 
-/** Nothing while it cannot be said: schedulers ask again. */
+/** Returns a task's status, or nothing while its launch is in progress. Schedulers retry reconciliation. */
 function statusOf(session: Session, wanted: TaskReference, options: ReconciliationOptions): TaskStatus[] {
   const { cell, clock, isLaunching, endOf } = options;
   const { task_id } = wanted;

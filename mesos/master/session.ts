@@ -1,32 +1,37 @@
-/** A scheduler that listens, and the calls it makes: each sees what those before it did, as far as it matters to it. */
+/**
+ * A connected scheduler. The session orders its calls so that each sees the effects of the earlier calls that
+ * it depends on.
+ */
 import type { Framework } from '../../api/kinds/resources.ts';
 import type { SchedulerEvent } from '../../client/mesos/messages.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 
-/** Events for one scheduler. What is sent after its end is dropped. */
+/** The event stream to one scheduler. Events sent after it is closed are dropped. */
 export interface EventStream {
-  /** Mesos-Stream-Id: who calls has to know it. */
+  /** The Mesos-Stream-Id, which the scheduler must send with every call. */
   readonly id: string;
   send(event: SchedulerEvent): void;
   end(): void;
-  /** Calls back once, when the connection is over for whatever reason; at once if it is already. */
+  /**
+   * Calls `closed` once when the connection closes for any reason, or immediately if it is already closed.
+   */
   onClose(closed: () => void): void;
 }
 
 export class Session {
-  /** Its object, as last written or seen. */
+  /** The Framework object as last written or read. */
   framework: Framework;
   readonly stream: EventStream;
-  /** When it was last told anything (monotonic). */
+  /** The monotonic time of the last event sent to the scheduler. */
   toldMs = 0;
-  /** When it last answered an offer (monotonic). */
+  /** The monotonic time of the scheduler's last response to an offer. */
   answeredMs = Number.NEGATIVE_INFINITY;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  /** Ends when all calls so far have. */
+  /** Resolves when all calls so far have finished. */
   #calls: Promise<unknown> = Promise.resolve();
-  /** Ends when the last call has that others may not overtake. */
+  /** Resolves when the latest call that later calls must wait for has finished. */
   #barrier: Promise<void> = Promise.resolve();
 
   constructor(framework: Framework, stream: EventStream, clock: Clock, logger: Logger) {
@@ -36,7 +41,7 @@ export class Session {
     this.#logger = logger;
   }
 
-  /** What Mesos calls the id of the framework. */
+  /** The Mesos framework ID, which is the UID of the Framework object. */
   get id(): string {
     return this.framework.metadata.uid ?? '';
   }
@@ -51,12 +56,16 @@ export class Session {
   }
 
   /**
-   * Runs a call beside others. One that is about tasks waits for those before it, and they for it: what is killed was
-   * launched. A call that fails says so in the log: its answer is out already.
+   * Runs a call concurrently with others. A call about tasks waits for all earlier calls and blocks later
+   * ones, so that a KILL never overtakes its launch. Failures are only logged, because the HTTP response has
+   * already been sent.
    */
   do(what: string, work: () => Promise<void> | void, { isAboutTasks = false } = {}): void {
     const call = (isAboutTasks ? this.#calls : this.#barrier).then(work).catch((error: unknown) => {
-      this.#logger.error({ err: error, framework: this.framework.metadata.name, call: what }, 'call failed');
+      this.#logger.error(
+        { err: error, framework: this.framework.metadata.name, call: what },
+        'failed to process a scheduler call',
+      );
     });
     this.#calls = Promise.all([this.#calls, call]);
     if (isAboutTasks) this.#barrier = call;

@@ -1,4 +1,7 @@
-/** What a scheduler is told of its tasks beside what their agents say: of those that were dropped, or never were. Pure. */
+/**
+ * Pure functions that build task statuses, including those that no agent reports: for tasks that were dropped
+ * or never created.
+ */
 import { createHash } from 'node:crypto';
 import type { Task } from '../../api/kinds/resources.ts';
 import { isFinal } from '../../client/mesos/final-states.ts';
@@ -13,17 +16,20 @@ export function hasEnded({ state }: TaskStatus): boolean {
   return isFinal(state);
 }
 
-/** Of a task as it is now. */
+/** Returns the Mesos statuses for a task's current state. */
 export function reportsOf(task: Task): TaskStatus[] {
   return isDropped(task) ? droppedReports(task) : statusesOf(task);
 }
 
-/** Of a task whose object is gone; `isNodeGone`: with that of its node. */
+/** Returns the final Mesos statuses of a deleted task. `isNodeGone` is whether its Node was deleted too. */
 export function lastReportsOf(task: Task, isNodeGone: boolean): TaskStatus[] {
   return isDropped(task) ? droppedReports(task) : lastStatusesOf(task, { isNodeGone });
 }
 
-/** Of a task that never was: told once, by the master itself. */
+/**
+ * Builds a status that originates from the master, for a task that has no object. It is sent once and not
+ * acknowledged.
+ */
 export function masterStatus(
   { task_id, agent_id }: Pick<TaskInfo, 'task_id'> & Partial<Pick<TaskInfo, 'agent_id'>>,
   { state, reason, message, nowMs }: { state: TaskState; reason: string; message: string; nowMs: number },
@@ -43,7 +49,7 @@ function isDropped({ spec, status }: Task): boolean {
   return status.reason === droppedReason && spec.nodeName === undefined;
 }
 
-/** Who does not know of partitions is told TASK_LOST. */
+/** Returns TASK_DROPPED statuses, or TASK_LOST if the framework is not PARTITION_AWARE. */
 function droppedReports(task: Task): TaskStatus[] {
   const { agent = '', capabilities = [], tasks = [] } = originOf(task) ?? {};
   const state = capabilities.includes('PARTITION_AWARE') ? 'TASK_DROPPED' : 'TASK_LOST';
@@ -52,14 +58,14 @@ function droppedReports(task: Task): TaskStatus[] {
     state,
     source: 'SOURCE_MASTER',
     reason: 'REASON_INVALID_OFFERS',
-    message: task.status.message ?? 'the room was taken by others',
+    message: task.status.message ?? 'the offered resources were taken by other tasks',
     agent_id: { value: agent },
     executor_id: { value: id },
     uuid: uuidOf(`${task.metadata.uid} ${id} ${state}`),
   }));
 }
 
-/** Follows from the words, so that every master gives the same one. */
+/** Derives a UUID from a string, so that every master generates the same UUID for the same update. */
 function uuidOf(words: string): string {
   return createHash('sha256').update(words).digest().subarray(0, 16).toString('base64');
 }

@@ -1,6 +1,7 @@
 /**
- * Tells schedulers what becomes of their tasks: in order, one at a time for each task, again and again until it is
- * acknowledged. What has ended and is acknowledged is noted on the task; everything else follows from its state.
+ * Delivers task status updates to schedulers: in order, one at a time per task, with retries until each is
+ * acknowledged. Acknowledged terminal updates are recorded on the task. All other state is derived from the
+ * task's status.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
@@ -22,22 +23,24 @@ export interface UpdatesOptions {
   sessionOf: (framework: string) => Session | undefined;
 }
 
-/** Pause before an update is sent again: doubles up to ten minutes, as with Mesos. */
+/** The backoff for resending an update. It doubles up to ten minutes, as in Mesos. */
 export const retry = { baseMs: 10_000, maxMs: 600_000 };
 
-/** What one task has to tell. */
+/** The unacknowledged status updates of one task. */
 interface Story {
   waiting: TaskStatus[];
-  /** Of what was acknowledged last. */
+  /** The UUID of the last acknowledged update. */
   told?: string | undefined;
-  /** When the first that waits is sent again (monotonic), and the pause after that. */
+  /**
+   * The monotonic time at which the first pending update is resent. `pauseMs` is the backoff that follows it.
+   */
   dueMs: number;
   pauseMs: number;
 }
 
 export class Updates {
   readonly #options: UpdatesOptions;
-  /** By framework, then by the id that it gave the task. */
+  /** The update streams, by framework ID and then by Mesos task ID. */
   readonly #stories = new Map<string, Map<string, Story>>();
 
   readonly #notes: Acknowledgements;
@@ -52,7 +55,7 @@ export class Updates {
     if (framework === undefined) return;
     const known = acknowledgedIn(object);
     const reports = type === 'deleted' ? lastReportsOf(object, this.#isNodeGone(object)) : reportsOf(object);
-    // What has no uuid is no news.
+    // A status without a UUID is not a state change, so no update is sent for it.
     for (const status of reports)
       if (status.uuid !== undefined && !known.has(status.task_id.value)) this.#add(framework, status);
     if (type !== 'deleted') return;
@@ -60,7 +63,7 @@ export class Updates {
     this.#notes.forget(object);
   }
 
-  /** A scheduler that listens hears at once what it has not acknowledged. */
+  /** Immediately resends the unacknowledged updates to a scheduler that has subscribed. */
   join(session: Session): void {
     for (const task of this.#options.cell.tasksOf(session.framework))
       this.taskChanged({ type: 'added', object: task });
@@ -70,12 +73,12 @@ export class Updates {
     }
   }
 
-  /** Of a task whose object is gone: what its scheduler has not acknowledged yet. */
+  /** Returns the latest unacknowledged status of a task. Used for tasks whose object was deleted. */
   untold(framework: string, taskId: string): TaskStatus | undefined {
     return this.#stories.get(framework)?.get(taskId)?.waiting.at(-1);
   }
 
-  /** Whether there are such tasks: nothing else remembers them. */
+  /** Whether any deleted task has unacknowledged updates. Such updates exist only in this master's memory. */
   get hasUntoldEnds(): boolean {
     const { cell } = this.#options;
     for (const [framework, stories] of this.#stories)
@@ -84,12 +87,12 @@ export class Updates {
     return false;
   }
 
-  /** The framework is gone for good. */
+  /** Discards the updates of a framework that was deleted. */
   forget(framework: string): void {
     this.#stories.delete(framework);
   }
 
-  /** Sends again what is due. */
+  /** Resends the updates whose retry time has passed. */
   repeat(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [framework, stories] of this.#stories) {
@@ -100,7 +103,10 @@ export class Updates {
     }
   }
 
-  /** What is not waiting to be acknowledged is passed over: it was already, or a newer master has never sent it. */
+  /**
+   * Handles ACKNOWLEDGE. Ignores a UUID that is not pending: it was already acknowledged, or a previous
+   * master sent it.
+   */
   async acknowledge(session: Session, taskId: string, uuid: string): Promise<void> {
     const story = this.#stories.get(session.id)?.get(taskId);
     const [status] = story?.waiting ?? [];
@@ -142,7 +148,7 @@ export class Updates {
     story.pauseMs = Math.min(retry.maxMs, story.pauseMs * 2);
   }
 
-  /** So that no master tells of it again. */
+  /** Records the acknowledgement on the task, so that no later master resends the update. */
   async #note(session: Session, taskId: string): Promise<void> {
     const task = this.#options.cell.task(session.id, taskId);
     if (task) await this.#notes.add({ task, taskId });

@@ -1,4 +1,4 @@
-/** The calls of Mesos' v1 API for operators that are answered at once. */
+/** The non-streaming calls of the Mesos v1 operator API. */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { Refusal } from '../http/answer.ts';
 import type { MachineId } from '../maintenance.ts';
@@ -46,7 +46,10 @@ export interface OperatorCall {
 
 type Answer = (master: MasterView, call: OperatorCall) => object | undefined | Promise<object | undefined>;
 
-/** By type. What they give is the part of the response that has the name of the call; undefined: there is none. */
+/**
+ * The handlers by call type. Each returns the response field that is named after the call, or undefined if
+ * the response has no body.
+ */
 const answers: Readonly<Record<string, Answer | undefined>> = {
   GET_HEALTH: () => ({ healthy: true }),
   GET_VERSION: (master) => ({ version_info: versionInfo(master) }),
@@ -90,12 +93,16 @@ const answers: Readonly<Record<string, Answer | undefined>> = {
 
 /** Calls that every principal may make. Their handlers leave out the frameworks of other principals. */
 function isForAllPrincipals(type: string): boolean {
-  // It lists the responses of all frameworks to inverse offers.
+  // GET_MAINTENANCE_STATUS exposes every framework's responses to inverse offers, so it is for operators
+  // only.
   if (type === 'GET_MAINTENANCE_STATUS') return false;
   return type.startsWith('GET_') || ['LIST_FILES', 'READ_FILE', 'TEARDOWN'].includes(type);
 }
 
-/** The response, or undefined when there is nothing to say but that it was done. */
+/**
+ * Handles an operator call. Returns the response, or undefined if the call succeeded and has no response
+ * body.
+ */
 export async function answerCall(master: MasterView, call: OperatorCall): Promise<object | undefined> {
   const { type = '' } = call;
   const answer = Object.hasOwn(answers, type) ? answers[type] : undefined;

@@ -1,6 +1,6 @@
 /**
- * What operators of Mesos, their dashboards and tools see: frameworks, agents, tasks and offers as they are now, from the
- * objects of this cluster. Both of Mesos' APIs for operators are told from it.
+ * A snapshot of frameworks, agents, tasks and offers, built from the cluster's objects. Both the v1 operator
+ * API and the legacy endpoints are served from it.
  */
 import { everybodysRole } from '../../api/kinds/jobs/job-labels.ts';
 import type { Framework, Node, Queue, Task } from '../../api/kinds/resources.ts';
@@ -20,7 +20,7 @@ export interface TaskState {
   agent: string;
   executor: string;
   role: string;
-  /** The last that was told. */
+  /** The task's latest status. */
   status: TaskStatus;
   amounts: ResourceAmounts;
   ports: Range[];
@@ -32,11 +32,11 @@ export interface AgentState {
   node: Node;
   room: NodeRoom;
   offered: ResourceAmounts;
-  /** By role: what is kept for it there, used or not. */
+  /** The reserved resources on the agent by role, whether or not they are in use. */
   reserved: ReadonlyMap<string, ResourceAmounts>;
-  /** What tasks have there, of frameworks and others. */
+  /** The resources used by all tasks on the agent, including tasks that do not belong to a framework. */
   used: ResourceAmounts;
-  /** Whether anything of it is offered. */
+  /** Whether the agent's resources can be offered. */
   isActive: boolean;
 }
 
@@ -60,7 +60,7 @@ export interface CellState {
   frameworks: FrameworkState[];
   agents: AgentState[];
   tasks: TaskState[];
-  /** That frameworks brought, and that run. */
+  /** The running custom executors. */
   executors: Task[];
   roles: RoleState[];
 }
@@ -109,7 +109,7 @@ export function stateOf(master: MasterView): CellState {
   return { frameworks, agents, tasks, executors, roles: rolesOf(frameworks, cell.queues.cache.list()) };
 }
 
-/** Of one object: several, when they are a group. */
+/** Returns the Mesos tasks of a Task object. A task group has several. */
 export function tasksOf(object: Task): TaskState[] {
   const origin = originOf(object);
   if (!origin) return [];
@@ -129,7 +129,7 @@ export function tasksOf(object: Task): TaskState[] {
   });
 }
 
-/** Those of queues, and those that frameworks have beside them. */
+/** Returns all roles: the default role, one per queue, and any others that frameworks use. */
 function rolesOf(frameworks: readonly FrameworkState[], queues: readonly Queue[]): RoleState[] {
   const roles = new Map<string, RoleState>();
   const roleOf = (name: string): RoleState => {

@@ -1,4 +1,4 @@
-/** What operators of Mesos change: frameworks end, and agents are emptied. */
+/** The operator calls that tear down frameworks and that cordon or drain agents. */
 import { Framework, Node } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -6,7 +6,7 @@ import { evictTask } from '../../client/evict-task.ts';
 import { originOf } from '../tasks/origin.ts';
 import type { MasterView } from './master-view.ts';
 
-/** The framework and its tasks end. */
+/** Deletes a framework, which also terminates its tasks. */
 export async function teardown(master: MasterView, id: string): Promise<undefined> {
   const { cell, client } = master.facts;
   const framework = cell.framework(id);
@@ -17,8 +17,8 @@ export async function teardown(master: MasterView, id: string): Promise<undefine
 }
 
 /**
- * Nothing new comes to the agent, and its frameworks' tasks are evicted. Throws ApiError when disruption budgets hold some of
- * them back, after all others.
+ * Cordons an agent and evicts its framework tasks. If a disruption budget blocks an eviction, throws ApiError
+ * after trying all the other tasks.
  */
 export async function drain(master: MasterView, agent: string): Promise<undefined> {
   await cordon(master, agent, true);
@@ -28,7 +28,7 @@ export async function drain(master: MasterView, agent: string): Promise<undefine
   for (const task of tasks) {
     const preconditions = { uid: task.metadata.uid };
     try {
-      await evictTask(client, task, { reason: `node ${agent} is drained`, preconditions });
+      await evictTask(client, task, { reason: `node ${agent} is being drained`, preconditions });
     } catch (error) {
       if (!hasReason(error, 'NotFound', 'Conflict')) refusal ??= error;
     }
@@ -38,7 +38,7 @@ export async function drain(master: MasterView, agent: string): Promise<undefine
 
 export async function cordon(master: MasterView, agent: string, unschedulable: boolean): Promise<undefined> {
   const { cell, client } = master.facts;
-  // The ID becomes part of an API path.
+  // Check that the node exists first, because the ID becomes part of an API path.
   if (!cell.nodes.cache.get(agent))
     throw new ApiError('NotFound', `No agent found with ID ${JSON.stringify(agent)}`);
   await client.patch(Node, { name: agent }, { type: 'merge', body: { spec: { unschedulable } } });

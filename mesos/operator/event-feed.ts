@@ -1,4 +1,7 @@
-/** The answer to an operator's SUBSCRIBE: the state of the cell, then what changes in it, as records. */
+/**
+ * The response to an operator's SUBSCRIBE call: a RecordIO stream with the cluster's state, followed by
+ * change events.
+ */
 import type { Framework } from '../../api/kinds/resources.ts';
 import { encodeRecord } from '../../client/mesos/record-io.ts';
 import { type Coding, encodeMessage } from '../../client/mesos/wire.ts';
@@ -16,10 +19,10 @@ export class EventFeed implements AnswerStream {
   readonly #clock: Clock;
   readonly #coding: Coding;
   #heartbeat: Timer | undefined;
-  /** By framework and task: the last state that was told. */
+  /** The last state sent for each task, keyed by framework and task. */
   readonly #told = new Map<string, string>();
   readonly #agents = new Set<string>();
-  /** By id: what was told of it last. */
+  /** A fingerprint of the last state sent for each framework, by framework ID. */
   readonly #frameworks = new Map<string, string>();
 
   constructor(master: MasterView, coding: Coding) {
@@ -56,7 +59,10 @@ export class EventFeed implements AnswerStream {
     });
   }
 
-  /** The tasks of a framework end after it was removed. */
+  /**
+   * Returns whether the subscriber may see the task. The framework may no longer exist, because its tasks
+   * terminate after it is deleted.
+   */
   #canSee(task: TaskState): boolean {
     const { framework } = this.#master.speakerOf(task.framework);
     return framework
@@ -107,7 +113,10 @@ export class EventFeed implements AnswerStream {
   }
 }
 
-/** What is worth an event: how many tasks it has is told of the tasks. */
+/**
+ * Returns a fingerprint of the framework fields whose change triggers an event. It omits the task count,
+ * which task events cover.
+ */
 function wordsOf({ metadata, status }: Framework): string {
   return `${metadata.generation} ${status.connected}`;
 }

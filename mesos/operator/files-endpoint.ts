@@ -1,4 +1,6 @@
-/** `/files/browse`, `/files/read` and `/files/download`, by which dashboards show what a task has printed. */
+/**
+ * Serves `/files/browse`, `/files/read` and `/files/download`, which Mesos dashboards use to show task logs.
+ */
 import { asApiError } from '../../api/meta/api-error.ts';
 import { mesosJson } from '../../client/mesos/json.ts';
 import { type MesosAnswer, type MesosRequest, Refusal } from '../http/answer.ts';
@@ -24,7 +26,7 @@ const endpoints: Readonly<Record<string, Answering>> = {
   }),
 };
 
-/** With `.json` at the end as well: so older tools ask. */
+/** The file endpoint paths, each also with the `.json` suffix that older tools use. */
 export const filePaths: readonly string[] = Object.keys(endpoints).flatMap((path) => [path, `${path}.json`]);
 
 export async function answerFiles(request: MesosRequest, master: MasterView): Promise<MesosAnswer> {
@@ -40,7 +42,9 @@ export async function answerFiles(request: MesosRequest, master: MasterView): Pr
   }
 }
 
-/** Without an offset it is told where the end is: from there on a dashboard follows. */
+/**
+ * Serves `/files/read`. Without an offset it returns the file size, from which a dashboard starts tailing.
+ */
 async function read(master: MasterView, path: string, query: URLSearchParams): Promise<MesosAnswer> {
   const offset = numberOf(query, 'offset') ?? -1;
   const length = numberOf(query, 'length');
@@ -53,10 +57,10 @@ function numberOf(query: URLSearchParams, name: string): number | undefined {
   const text = query.get(name);
   if (text === null || text === '') return undefined;
   if (/^-?\d{1,15}$/.test(text)) return Number(text);
-  throw new Refusal(400, `Failed to parse ${name}: ${JSON.stringify(text)} is no number`);
+  throw new Refusal(400, `Failed to parse ${name}: ${JSON.stringify(text)} is not a valid integer`);
 }
 
-/** With its mode in letters. */
+/** Converts a FileInfo to the `/files/browse` format, which has a symbolic file mode. */
 function browsed({ mode, ...info }: FileInfo): object {
   return { ...info, mode: mode === 0o040755 ? 'drwxr-xr-x' : '-rw-r--r--', mtime: 0 };
 }

@@ -1,6 +1,6 @@
 /**
- * What tasks have printed, as the files that Mesos' agents keep of it: `/<framework id>/<task id>/stdout`, and `stderr`. It is
- * read through the API server, so that it is there when the task is over.
+ * Exposes task logs as Mesos sandbox files: `/<framework id>/<task id>/stdout` and `stderr`. Logs are read
+ * through the API server, so they remain available after the task terminates.
  */
 import { Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -10,9 +10,9 @@ import type { Cell } from '../master/cell.ts';
 import { stateOf, type TaskState } from './cell-state.ts';
 import type { MasterView } from './master-view.ts';
 
-/** By name: what the API server calls it. */
+/** Maps each file name to the log stream name in the API. */
 const streams: Readonly<Record<string, string>> = { stdout: 'Stdout', stderr: 'Stderr' };
-/** As much as an answer has at most. */
+/** The maximum number of bytes in one response. */
 const maxLength = 4 * 1024 ** 2;
 
 export interface FileInfo {
@@ -37,7 +37,7 @@ export function listFiles(master: MasterView, path: string): { file_infos: FileI
   return { file_infos: files.map((file) => ({ ...file, nlink: 1, mode: 0o100644 })) };
 }
 
-/** `size`: of all there is. */
+/** Reads part of a file. The returned `size` is that of the whole file. */
 export async function readFile(
   master: MasterView,
   { path = '', offset = 0, length = maxLength }: { path?: string; offset?: number; length?: number },
@@ -57,7 +57,7 @@ export async function partOfFile(
 ): Promise<Buffer> {
   const file = fileAt(master, path);
   const limitBytes = Math.min(Math.max(0, length), maxLength);
-  // None would be no limit.
+  // The log API treats a limit of 0 as unlimited.
   if (limitBytes === 0) return Buffer.alloc(0);
   return readAll(textOf(master, file, { offsetBytes: Math.max(0, offset), limitBytes }));
 }
@@ -66,7 +66,10 @@ export async function wholeFile(master: MasterView, path: string): Promise<Buffe
   return readAll(textOf(master, fileAt(master, path), {}));
 }
 
-/** What was printed before is counted once: whoever follows a file asks again and again. */
+/**
+ * Returns the size of a log. Sizes are cached and only new output is counted, because clients that tail a
+ * file poll repeatedly.
+ */
 export async function sizeOfFile(master: MasterView, path: string): Promise<number> {
   const file = fileAt(master, path);
   const known = sizes.get(master.facts.cell) ?? new Map<string, number>();
@@ -86,7 +89,7 @@ const mostSizes = 1000;
 
 interface PrintedFile {
   task: TaskState;
-  /** As the API server calls it. */
+  /** The log stream name in the API: `Stdout` or `Stderr`. */
   stream: string;
 }
 
@@ -118,5 +121,5 @@ function folder(path: string): FileInfo {
 }
 
 function notFound(path: string): ApiError {
-  return new ApiError('NotFound', `there is no file ${JSON.stringify(path)}`);
+  return new ApiError('NotFound', `file ${JSON.stringify(path)} not found`);
 }

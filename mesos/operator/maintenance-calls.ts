@@ -1,6 +1,7 @@
 /**
- * Mesos' maintenance: a schedule says when machines will be away, frameworks hear it in offers and inverse offers, and the
- * operator takes them down and brings them up. A call that was cut off is brought to its end by the same call.
+ * The Mesos maintenance calls. A schedule specifies when machines will be unavailable, and frameworks learn
+ * of it through offers and inverse offers. The operator then starts and stops the maintenance. Repeating an
+ * interrupted call completes it.
  *
  *   up ──schedule──▶ draining ──start──▶ down ──stop──▶ up
  */
@@ -34,7 +35,7 @@ export async function maintenanceStatus(master: MasterView): Promise<object> {
   return { status: { draining_machines, down_machines } };
 }
 
-/** It takes the place of the one before. Nothing is written unless all of it is right. */
+/** Replaces the maintenance schedule. Writes nothing unless the whole schedule is valid. */
 export async function updateSchedule(master: MasterView, schedule: Schedule | undefined): Promise<undefined> {
   if (!schedule) throw new ApiError('BadRequest', "Expecting 'update_maintenance_schedule' to be present");
   const nodes = await nodesOf(master);
@@ -46,7 +47,7 @@ export async function updateSchedule(master: MasterView, schedule: Schedule | un
   for (const [node, planned] of wanted) await note(master, node, { ...before.get(node), ...planned });
 }
 
-/** Nothing is offered of the machines any more, and the tasks of frameworks there end. */
+/** Marks the machines as down, cordons them and evicts their framework tasks. */
 export async function startMaintenance(
   master: MasterView,
   machines: readonly MachineId[] = [],
@@ -59,7 +60,7 @@ export async function startMaintenance(
   for (const node of named.keys()) await drain(master, node);
 }
 
-/** The machines are open again, and out of the schedule. */
+/** Uncordons the machines and removes them from the schedule. */
 export async function stopMaintenance(
   master: MasterView,
   machines: readonly MachineId[] = [],
@@ -103,7 +104,7 @@ async function scheduled(
   return new Map(named.map((node) => [node, planned.get(node)!]));
 }
 
-/** Of the nodes that are this machine. Throws ApiError BadRequest when there is none. */
+/** Returns the names of the nodes that match a machine ID. Throws ApiError BadRequest if none match. */
 function namesOf({ hostname, ip }: MachineId, nodes: readonly Node[]): string[] {
   if (!hostname && !ip) throw new ApiError('BadRequest', "Both 'hostname' and 'ip' for a machine are empty");
   const names = nodes.flatMap((node) => {
@@ -114,10 +115,12 @@ function namesOf({ hostname, ip }: MachineId, nodes: readonly Node[]): string[] 
     return (!hostname || isCalled) && (!ip || ip === address.ip) ? [node.metadata.name] : [];
   });
   if (names.length > 0) return names;
-  throw new ApiError('BadRequest', `No agent is the machine ${JSON.stringify({ hostname, ip })}`);
+  throw new ApiError('BadRequest', `No agent matches the machine ${JSON.stringify({ hostname, ip })}`);
 }
 
-/** From the store: a call sees what the one before it has written. */
+/**
+ * Lists nodes from the API server instead of the cache, so that each call sees the previous call's writes.
+ */
 async function nodesOf({ facts }: MasterView): Promise<Node[]> {
   return (await facts.client.list(Node)).items;
 }

@@ -1,8 +1,8 @@
-/** What the master says of itself: the same in both APIs. */
+/** The master's identity, version and flags, shared by the v1 operator API and the legacy endpoints. */
 import type { MasterInfo } from '../../client/mesos/messages.ts';
 import type { MasterView } from './master-view.ts';
 
-/** Whose API this is. */
+/** The Mesos version whose API this master implements. */
 export const mesosVersion = '1.11.0';
 
 export function masterInfo({ id, facts: { info } }: MasterView): MasterInfo {
@@ -30,7 +30,7 @@ export function versionInfo({ facts }: MasterView): {
   };
 }
 
-/** What its flags would be, if it were Mesos' own. */
+/** Returns the Mesos master flags that correspond to this master's behavior. */
 export function flagsOf({ facts: { info } }: MasterView): Record<string, string> {
   return {
     allocation_interval: '1secs',

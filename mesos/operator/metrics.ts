@@ -1,4 +1,4 @@
-/** Mesos' metrics, as far as they can be told from the state of the cell. Pure. */
+/** Computes the Mesos metrics that can be derived from the cluster's state. */
 import { scalarsOf } from '../../client/mesos/amounts.ts';
 import { type CellState, sumOf } from './cell-state.ts';
 import { taskCounts } from './older-state.ts';

@@ -25,7 +25,7 @@ describe('a master without credentials', () => {
     ['without a name', {}],
     ['from a page', { host: 'localhost:5050', origin: 'http://localhost:3000' }],
   ])('refuses who comes %s', (_how, headers) => {
-    expect(() => admit(headers)).toThrow(/only programs on this machine/);
+    expect(() => admit(headers)).toThrow(/accepts only requests to a loopback address/);
   });
 
   it.each(['0.0.0.0:0', '10.0.0.7:5050', '[::]:5050'])('does not listen on %s', async (listen) => {

@@ -26,10 +26,10 @@ describe('ACLs', () => {
 
   it.each([
     ['register_frameworks', /--acls: .*JSON/],
-    ['[]', /want an object/],
+    ['[]', /expected a JSON object/],
     ['{"run_tasks": []}', /run_tasks: is not supported/],
-    ['{"permissive": "no"}', /permissive: want true or false/],
-    ['{"register_frameworks": {}}', /register_frameworks: want a list/],
+    ['{"permissive": "no"}', /permissive: must be true or false/],
+    ['{"register_frameworks": {}}', /register_frameworks: must be a list/],
     ['{"register_frameworks": [{"principals": "foo"}]}', /register_frameworks\[0\]\.principals: want/],
     [JSON.stringify(acls(rule({ type: 'ANY' }, values()), { principals: { type: 'ANY' } })), /\[1\]\.roles/],
   ])('says what is wrong with %s', (text, message) => {

@@ -93,7 +93,7 @@ describe('the sockets of a master', () => {
       admit: () => undefined,
       answer: async () => ({ status: 200 }),
     });
-    await expect(again).rejects.toThrow(/cannot be listened on/);
+    await expect(again).rejects.toThrow(/cannot listen on/);
   });
 });
 

@@ -46,7 +46,7 @@ describe('a framework whose role is part of a queue', () => {
     expect(await scheduler.update()).toMatchObject({
       task_id: { value: 'late' },
       state: 'TASK_LOST',
-      message: 'queue research has a limit of cpu 3, which is used up',
+      message: 'queue research would exceed its cpu limit of 3',
     });
     expect((await queue()).status.used).toEqual({ cpu: '2500m' });
   });
