@@ -1,4 +1,6 @@
-/** Binding (guarantee R6): the sum of bound requests never exceeds what a node has, at any revision. */
+/**
+ * Binding (guarantee R6): at every revision, the requests of a node's bound tasks fit within its capacity.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { registryPrefix } from '../../../api/server/objects/keys.ts';
@@ -37,7 +39,7 @@ describe('binding a task', () => {
   });
   afterAll(() => server.close());
 
-  it('sets the node and the condition, clears what was pending, sets resources aside', async () => {
+  it('sets the node and the Scheduled condition, clears status.pending and allocates the resources', async () => {
     const { body: task } = await server.post(
       tasks,
       taskDraft('first', { cpu: '300m', memory: '64Mi' }, 8080),
@@ -59,7 +61,7 @@ describe('binding a task', () => {
     });
   });
 
-  it('may be asked of the collection of all, as schedulers in Python do', async () => {
+  it('also works through the bindings collection, which Python schedulers use', async () => {
     const { body: pod } = await server.post('/api/v1/namespaces/default/pods', {
       metadata: { name: 'py' },
       spec: { containers: [{ name: 'main', image: 'busybox' }] },
@@ -73,7 +75,7 @@ describe('binding a task', () => {
     await server.delete(`${tasks}/py`, { gracePeriodSeconds: 0 }, { user: nodeUser('n1') });
   });
 
-  it('is refused with the numbers when it does not fit', async () => {
+  it('is rejected with the requested and free amounts if the task does not fit', async () => {
     await server.post(tasks, taskDraft('big', { cpu: '800m' }));
     const { status, body } = await bind(server, 'big', 'n1');
     expect({ status, reason: body.reason }).toEqual({ status: 409, reason: 'Conflict' });
@@ -122,7 +124,7 @@ describe('binding a task', () => {
     expect(body.message).toContain(message);
   });
 
-  it('may give one port to several tasks, each on an address of its own', async () => {
+  it('allows several tasks the same host port on different host IPs', async () => {
     await addNode(server, 'n-ports', { cpu: '1', memory: '1Gi', pods: '9' });
     const bound = async (name: string, hostIP: string) => {
       const ports = [{ containerPort: 80, hostPort: 8080, hostIP }];
@@ -154,7 +156,7 @@ describe('binding a task', () => {
     ]);
   });
 
-  it('frees what it took when the task is over, in the same revision', async () => {
+  it('releases its resources in the revision in which the task finishes', async () => {
     await server.mergePatch(
       `${tasks}/bulk-a/status`,
       { status: { phase: 'Running' } },
@@ -171,7 +173,7 @@ describe('binding a task', () => {
     expect(String(kv?.modRevision)).toBe(body.metadata.resourceVersion);
   });
 
-  it('is held by a task being deleted until the agent says it is gone', async () => {
+  it('holds the resources of a terminating task until the agent confirms the deletion', async () => {
     const { body } = await server.delete(`${tasks}/bulk-b`);
     expect(body.metadata).toMatchObject({ name: 'bulk-b', deletionGracePeriodSeconds: 30 });
     expect(Object.keys((await allocationOf(server, 'n1')).tasks)).toContain('default/bulk-b');
@@ -184,7 +186,7 @@ describe('binding a task', () => {
     expect(Object.keys((await allocationOf(server, 'n1')).tasks)).not.toContain('default/bulk-b');
   });
 
-  it('is given back by many tasks that end at the same moment', async () => {
+  it('releases the resources of many tasks that finish concurrently', async () => {
     await addNode(server, 'n2', { cpu: '10', pods: '100' });
     const names = Array.from({ length: 40 }, (_, n) => `many-${n}`);
     for (const name of names) await server.post(tasks, taskDraft(name));
@@ -197,7 +199,7 @@ describe('binding a task', () => {
     expect((await allocationOf(server, 'n2')).tasks).toEqual({});
   });
 
-  it('is not waited for by a task that nobody runs', async () => {
+  it('does not delay the deletion of a task that is unbound or finished', async () => {
     expect((await server.delete(`${tasks}/big`)).body.status).toBe('Success');
     expect((await server.delete(`${tasks}/bulk-a`)).body.status).toBe('Success');
   });
@@ -239,7 +241,7 @@ describe('racing schedulers', () => {
           first.mergePatch(`${tasks}/t${n}/status`, { status: { phase: 'Failed' } }),
         ),
       );
-      // One by one, or by a plan.
+      // A single bind reports success with 201, and a plan with an item that has no error status.
       const isBound = ({ status, body }: (typeof results)[number]) =>
         status === 201 || body.binds?.some((bind: { status?: object }) => bind.status === undefined);
       expect(results.some(isBound)).toBe(true);
@@ -254,7 +256,10 @@ describe('racing schedulers', () => {
   );
 });
 
-/** Replays every revision: what is bound to a node must be its allocation record and fit into the node. */
+/**
+ * Replays every revision and checks that each node's bound tasks match its allocation record and fit on the
+ * node.
+ */
 async function foldHistory(store: Store, start: number): Promise<{ revisions: number; broken: string[] }> {
   const { revision: end } = await store.get(registryPrefix);
   const broken: string[] = [];
@@ -300,7 +305,7 @@ describe('binding a task that shares GPUs', () => {
     return bind(server, name, 'g1');
   };
 
-  it('says which, on the task and in the record, and never gives more of one than there is', async () => {
+  it('records the device on the task and in the allocation, and never overcommits a device', async () => {
     expect((await share('a', 600)).status).toBe(201);
     expect((await share('b', 600)).status).toBe(201);
     const refused = await share('c', 600);
@@ -319,21 +324,21 @@ describe('binding a task that shares GPUs', () => {
     expect((await share('whole', 1000)).status).toBe(409);
   });
 
-  it('that chose its devices itself is refused', async () => {
+  it('is rejected if the task sets spec.devices itself', async () => {
     const draft = structuredClone(taskDraft('chooser', { 'gantry.dev/gpu-milli': '100' }));
     Object.assign((draft as { spec: object }).spec, { devices: { gpu0: 100 } });
     const { status } = await server.post(tasks, draft);
     expect(status).toBe(422);
   });
 
-  it('one and a half devices are refused', async () => {
+  it('is rejected for one and a half devices', async () => {
     const { status, body } = await server.post(tasks, taskDraft('odd', { 'gantry.dev/gpu-milli': '1500' }));
     expect(status).toBe(422);
     expect(body.message).toContain('must be a multiple');
   });
 });
 
-it('many binds on one node, and writes of one object, are answered within seconds while the store is silent', async () => {
+it('queued binds on one node and writes to one object fail within seconds while the store is unresponsive', async () => {
   const clock = new VirtualClock();
   const memory = openMemoryStore({ clock });
   const silent = () =>

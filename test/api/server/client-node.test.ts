@@ -1,4 +1,4 @@
-/** The JavaScript client of Kubernetes, as it is published, on the real server over TLS. */
+/** The unmodified Kubernetes JavaScript client against the real server over TLS. */
 import { join } from 'node:path';
 import {
   ApiException,
@@ -45,7 +45,7 @@ const custom = (): CustomObjectsApi => config.makeApiClient(CustomObjectsApi);
 const createJob = (name: string): Promise<Job> =>
   custom().createNamespacedCustomObject({ ...coordinates, body: job(name) });
 
-/** Resolves with the HTTP code and the reason a call was refused with. */
+/** Resolves with the HTTP status code and the reason of a call that must fail. */
 async function refusal(call: Promise<unknown>): Promise<[number, string]> {
   const error = await call.then(
     () => undefined,
@@ -88,7 +88,7 @@ describe('KubernetesObjectApi', () => {
     expect(await refusal(api.read(job('objects')))).toEqual([404, 'NotFound']);
   });
 
-  test('patches core kinds in its default way, strategically', async () => {
+  test('patches core kinds with its default, the strategic merge patch', async () => {
     const api = KubernetesObjectApi.makeApiClient(config);
     const metadata = { name: 'strategic', namespace: 'default' };
     await api.create({
@@ -139,7 +139,7 @@ describe('CustomObjectsApi', () => {
     expect(await refusal(api.getNamespacedCustomObject({ ...coordinates, name }))).toEqual([404, 'NotFound']);
   });
 
-  test('is told what is wrong with an object', async () => {
+  test('gets a validation error for an invalid object', async () => {
     const wrong = { ...job('wrong'), spec: { ...job('wrong').spec, replicas: -1 } };
     const call = custom().createNamespacedCustomObject({ ...coordinates, body: wrong });
     expect(await refusal(call)).toEqual([422, 'Invalid']);
@@ -167,7 +167,7 @@ describe('the typed APIs', () => {
     expect(metadata?.creationTimestamp).toBeInstanceOf(Date);
   });
 
-  test('ask what the user may do and who that is', async () => {
+  test('review the permissions and the identity of the user', async () => {
     const authorization = config.makeApiClient(AuthorizationV1Api);
     const resourceAttributes = {
       group: 'gantry.dev',
@@ -193,7 +193,7 @@ describe('the typed APIs', () => {
 });
 
 describe('Watch', () => {
-  test('shows every change, and ends when it is told to', async () => {
+  test('delivers every change and stops when it is aborted', async () => {
     const { metadata } = await createJob('watched');
     const seen: string[] = [];
     let ended = false;
@@ -216,7 +216,7 @@ describe('Watch', () => {
 });
 
 describe('makeInformer', () => {
-  test('keeps a cache and tells of every change', async () => {
+  test('maintains a cache and reports every change', async () => {
     await createJob('known');
     const list = (): Promise<KubernetesListObject<Job>> => custom().listNamespacedCustomObject(coordinates);
     const informer = makeInformer<Job>(config, jobsPath, list);

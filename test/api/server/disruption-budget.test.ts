@@ -1,4 +1,4 @@
-/** Voluntary disruption keeps to the budgets of jobs, through however many servers it comes. */
+/** Voluntary evictions respect the disruption budgets of jobs, even across several API servers. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
 import type { Store } from '../../../api/store/store.ts';
@@ -35,7 +35,7 @@ describe('one server', () => {
   });
   afterAll(() => server.close());
 
-  it('grants as many of many evictions at once as the job can spare', async () => {
+  it('grants only as many concurrent evictions as the budget allows', async () => {
     const answers = await Promise.all(members.map((name) => evict(server, name)));
     expect(statusesOf(answers)).toEqual([201, 429, 429, 429]);
     const refused = answers.find(({ status }) => status === 429);
@@ -48,20 +48,20 @@ describe('one server', () => {
     });
   });
 
-  it('lets the next go when the one that was evicted is replaced', async () => {
+  it('allows the next eviction once the evicted task is replaced', async () => {
     await serve(server, 'web-9-0', 'web');
     const answers = await Promise.all(members.map((name) => evict(server, name)));
     expect(answers.filter(({ status }) => status === 201).length).toBe(2);
   });
 
-  it('lets a task of no budget, or that does not serve, go at any time', async () => {
+  it('always allows evicting a task that has no budget or is not serving', async () => {
     await server.post(tasks, taskDraft('alone'));
     expect((await evict(server, 'alone')).status).toBe(201);
     await server.post(tasks, { ...(taskDraft('web-7-0') as object) });
     expect((await evict(server, 'web-7-0')).status).toBe(201);
   });
 
-  it('evicts nobody when it is only asked whether it would', async () => {
+  it('evicts nothing in a dry run', async () => {
     const [first = ''] = await serveJob(server, 'dry', 2);
     const url = `${tasks}/${first}/eviction`;
     const body = { metadata: { name: first }, deleteOptions: { dryRun: ['All'] } };
@@ -87,7 +87,7 @@ describe('a plan with evictions', () => {
     return body.binds[0].status?.reason;
   }
 
-  it('evicts whom the budget can spare, and all of them or none', async () => {
+  it('evicts all victims if the budget allows it, and otherwise none', async () => {
     const [first = '', second = '', third = ''] = await serveJob(server, 'web', 4);
     expect(await preempt([first, second])).toBe('TooManyRequests');
     expect((await server.get(`${tasks}/${first}`)).body.metadata.deletionTimestamp).toBeUndefined();
@@ -95,14 +95,14 @@ describe('a plan with evictions', () => {
     expect(await preempt([third])).toBe('TooManyRequests');
   });
 
-  it('overrides the budget when it says so, and counts against it', async () => {
+  it('ignores the budget with overridesBudget, but still counts against it', async () => {
     const [first = '', second = '', third = ''] = await serveJob(server, 'db', 3);
     expect(await preempt([first, second], true)).toBeUndefined();
     expect((await evict(server, third)).status).toBe(429);
   });
 });
 
-/** Whoever watches it hears of everything late. */
+/** Wraps a store so that its watch events arrive late. */
 function late(store: Store): Store {
   const watch: Store['watch'] = (prefix, fromRevision, handler) =>
     store.watch(prefix, fromRevision, {
@@ -114,7 +114,7 @@ function late(store: Store): Store {
   });
 }
 
-it('a plan keeps a budget that its server has not heard of yet', async () => {
+it("a plan respects a budget that its server's cache has not observed yet", async () => {
   const store = openMemoryStore();
   const [left, right] = [store, late(store)].map((each) => new TestServer({ store: each })) as [
     TestServer,
@@ -131,7 +131,9 @@ it('a plan keeps a budget that its server has not heard of yet', async () => {
   await store.close();
 });
 
-/** Its evictions are written late, so that those of other servers are decided meanwhile. */
+/**
+ * Wraps a store so that eviction writes are delayed, which lets other servers decide on evictions meanwhile.
+ */
 function hesitant(store: Store): Store {
   const transact: Store['transact'] = async (transaction) => {
     const isEviction = transaction.operations.some(({ key }) => key.startsWith('/registry/disruptions/'));
@@ -144,7 +146,7 @@ function hesitant(store: Store): Store {
 }
 
 describe.each(stores)('two servers over one store (%s)', (_name, open) => {
-  it('never evict more than the budget can spare, together', async () => {
+  it('together never evict more than the budget allows', async () => {
     const { store, stop } = await open();
     const servers = [hesitant(store), hesitant(store)].map((each) => new TestServer({ store: each }));
     const [left, right] = servers as [TestServer, TestServer];

@@ -1,4 +1,4 @@
-/** What becomes of a request beside its answer: its line in the audit log, and the lane it waits in. */
+/** Request handling apart from the response: audit records, dry runs and the lane that limits a request. */
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { AuditRecord } from '../../../api/server/access/audit.ts';
 import { addNode, configMapDraft, configMaps, TestServer, taskDraft, tasks } from './test-server.ts';
@@ -24,14 +24,14 @@ test.each<[string, string, object | undefined, boolean]>([
   ['DELETE', `${configMaps}/kept`, dryBody, true],
   ['DELETE', configMaps, dryBody, true],
   ['DELETE', `${configMaps}/made?dryRun=`, undefined, false],
-])('%s %s %j is logged as the dry run that it is, or is not', async (method, url, body, dryRun) => {
+])('the audit log records whether %s %s %j is a dry run', async (method, url, body, dryRun) => {
   const { status } = await server.raw(method, url, body);
   expect(audit).toMatchObject([{ code: status, dryRun }]);
   expect(status).toBeLessThan(300);
   expect((await server.get(`${configMaps}/kept`)).status).toBe(200);
 });
 
-test('what cannot be tried out is refused, not done', async () => {
+test('bindings and transactions reject dryRun and change nothing', async () => {
   await addNode(server, 'n1', { cpu: '1', pods: '10' });
   await server.post(tasks, taskDraft('waiting'));
   const bind = { target: { name: 'n1' } };
@@ -45,7 +45,7 @@ test('what cannot be tried out is refused, not done', async () => {
   expect((await server.get(`${configMaps}/dry`)).status).toBe(404);
 });
 
-test('the log names who acts as another, also in a transaction', async () => {
+test('the audit log records the impersonator, also within a transaction', async () => {
   const operations = [{ method: 'POST', path: configMaps, body: configMapDraft('joint') }];
   const { status } = await server.server.handle({
     method: 'POST',
@@ -67,7 +67,7 @@ test.each([
   ['kube-system', 0],
   ['kube-node-lease', 0],
   ['default', 50],
-])('of 150 writes of leases in %s at once, %i are refused to one user', async (namespace, refused) => {
+])("of one user's 150 concurrent lease writes in %s, the server rejects %i", async (namespace, refused) => {
   const url = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/none`;
   const answers = await Promise.all(Array.from({ length: 150 }, () => server.mergePatch(url, {})));
   expect(answers.filter(({ status }) => status === 429)).toHaveLength(refused);

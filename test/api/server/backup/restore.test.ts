@@ -1,4 +1,4 @@
-/** A backup is made and put back while the cluster runs, in the same cluster and in a new one. */
+/** Backup and restore of a running cluster, into the same cluster and into a new one. */
 import { afterEach, expect, it } from 'vitest';
 import { names } from '../../../../api/kinds/names.ts';
 import { storeKey } from '../../../../api/server/objects/keys.ts';
@@ -15,7 +15,7 @@ const core = '/api/v1/namespaces/default';
 const gantry = '/apis/gantry.dev/v1/namespaces/default';
 const servers: TestServer[] = [];
 
-/** `seed` decides its uids. */
+/** Starts a server. `seed` determines the uids that it generates. */
 async function start(seed = 7, store?: Store): Promise<TestServer> {
   const server = await TestServer.start({ random: seededRandom(seed), ...(store ? { store } : {}) });
   servers.push(server);
@@ -47,7 +47,7 @@ const job = (name: string) => ({
   spec: { type: 'Service', template: { spec: { containers: [{ name: 'main', command: ['ls'] }] } } },
 });
 
-/** A running task, as controller, scheduler and agent would make it. */
+/** Creates a task and binds it to node n1, as a controller and the scheduler would. */
 async function runTask(server: TestServer, name: string, of?: { name: string; uid: string }): Promise<void> {
   const ownerReferences = of && [{ apiVersion: 'gantry.dev/v1', kind: 'Job', controller: true, ...of }];
   const spec = { containers: [{ name: 'main', command: ['ls'] }] };
@@ -67,7 +67,7 @@ async function addNode(server: TestServer): Promise<void> {
   expect(patched.status).toBe(200);
 }
 
-it('brings back what was deleted and changed since, and removes what came', async () => {
+it('a restore recreates deleted objects, reverts changed ones and deletes newer ones', async () => {
   const server = await start();
   await server.post(`${core}/configmaps`, settings('kept', 'old'));
   await server.post(`${core}/configmaps`, settings('deleted', 'old'));
@@ -90,7 +90,7 @@ it('brings back what was deleted and changed since, and removes what came', asyn
   expect((await server.post('/restore', backup)).body.changes).toEqual([]);
 });
 
-it('leaves tasks running whose job stays, and ends those of a job that goes', async () => {
+it('a restore keeps the tasks of a restored job and terminates those of a deleted job', async () => {
   const server = await start();
   await addNode(server);
   const { body: web } = await server.post(`${gantry}/jobs`, job('web'));
@@ -109,7 +109,7 @@ it('leaves tasks running whose job stays, and ends those of a job that goes', as
   expect((await server.get(`${gantry}/jobs/late`)).status).toBe(404);
 });
 
-it('keeps claims that came since: they hold data', async () => {
+it('a restore keeps newer claims, because they hold data', async () => {
   const server = await start();
   const backup = await backupOf(server);
   await server.post('/api/v1/namespaces', { metadata: { name: 'shop' } });
@@ -127,7 +127,7 @@ it('keeps claims that came since: they hold data', async () => {
 
 const claimSpec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
 
-it('detaches a claim from a job that it removes, so that the garbage collector keeps the claim', async () => {
+it('a restore detaches a claim from a job that it deletes, so that the garbage collector keeps the claim', async () => {
   const server = await start();
   const { body: early } = await server.post(`${gantry}/jobs`, job('early'));
   const backup = await backupOf(server);
@@ -147,7 +147,7 @@ it('detaches a claim from a job that it removes, so that the garbage collector k
   expect((await server.post('/restore', backup)).body.changes).toEqual([]);
 });
 
-it('does not delete a namespace with claims because an earlier one of its name was being deleted', async () => {
+it('a restore does not delete a namespace with claims because its predecessor was terminating in the backup', async () => {
   const server = await start();
   const shop = '/api/v1/namespaces/shop';
   await server.post('/api/v1/namespaces', { metadata: { name: 'shop' } });
@@ -164,7 +164,7 @@ it('does not delete a namespace with claims because an earlier one of its name w
   expect([body.metadata.deletionTimestamp, body.status.phase]).toEqual([undefined, 'Active']);
 });
 
-it('gives a service its address back, and others none that is taken', async () => {
+it('a restore returns a Service its cluster IP and marks that address as allocated', async () => {
   const server = await start();
   const service = (name: string) => ({ metadata: { name }, spec: { ports: [{ port: 80 }] } });
   const { body: web } = await server.post(`${core}/services`, service('web'));
@@ -181,7 +181,7 @@ it('gives a service its address back, and others none that is taken', async () =
   expect(taken.status).toBe(422);
 });
 
-it('fills a new cluster, tasks with their places included', async () => {
+it('a restore populates a new cluster, including the node bindings of tasks', async () => {
   const old = await start();
   await addNode(old);
   const { body: web } = await old.post(`${gantry}/jobs`, job('web'));
@@ -201,7 +201,7 @@ it('fills a new cluster, tasks with their places included', async () => {
   expect((await fresh.post('/restore', backup)).body.changes).toEqual([]);
 });
 
-it('gives a new cluster its past, in its order; the same one has it', async () => {
+it('a restore copies object history to a new cluster in order, and does not duplicate it in the same cluster', async () => {
   const old = await start();
   await old.post(`${core}/configmaps`, settings('app', 'one'));
   for (const text of ['two', 'three']) await old.mergePatch(`${core}/configmaps/app`, { data: { text } });
@@ -218,7 +218,7 @@ it('gives a new cluster its past, in its order; the same one has it', async () =
   expect(await past(next)).toEqual(['two', 'one', undefined]);
 });
 
-it('takes a cluster to etcd, whose transactions are small', async () => {
+it('a restore into etcd stays within its transaction size limit', async () => {
   const old = await start();
   for (let at = 0; at < 150; at++) await old.post(`${core}/configmaps`, settings(`many-${at}`, 'old'));
   const backup = await backupOf(old);
@@ -233,7 +233,7 @@ it('takes a cluster to etcd, whose transactions are small', async () => {
   await etcd.stop();
 });
 
-it('leaves alone what servers tell each other', async () => {
+it('a restore leaves the token keys that API servers share untouched', async () => {
   const server = await start();
   const backup = await backupOf(server);
   const key = '/registry/tokenkeys/10.0.0.1:6443';
@@ -243,7 +243,7 @@ it('leaves alone what servers tell each other', async () => {
   expect((await server.store.get(key)).kv).toBeDefined();
 });
 
-it('sends watchers away, and keeps no version from before good', async () => {
+it('a restore ends watches and expires all earlier resource versions', async () => {
   const server = await start();
   await server.post(`${core}/configmaps`, settings('a', 'old'));
   const backup = await backupOf(server);
@@ -257,7 +257,7 @@ it('sends watchers away, and keeps no version from before good', async () => {
   expect(await take(server.watch(watch), 1)).toMatchObject([{ object: { code: 410 } }]);
 });
 
-it('answers nobody while a backup is put back by another server', async () => {
+it('a server responds with 503 while another server restores a backup', async () => {
   const server = await start();
   const key = '/registry/restoring';
   const statusOf = async () => (await server.get(`${core}/configmaps`)).status;
@@ -270,7 +270,7 @@ it('answers nobody while a backup is put back by another server', async () => {
   await eventually('requests are answered', async () => (await statusOf()) === 200);
 });
 
-it('refuses what is no whole backup before it touches anything', async () => {
+it('a restore rejects an invalid or truncated backup before it changes anything', async () => {
   const server = await start();
   const backup = await backupOf(server);
   await server.post(`${core}/configmaps`, settings('late', 'new'));
@@ -288,7 +288,7 @@ it('refuses what is no whole backup before it touches anything', async () => {
   expect((await server.get(`${core}/configmaps/late`)).status).toBe(200);
 });
 
-it('is for administrators alone: a backup has all Secrets', async () => {
+it('only administrators may back up or restore, because a backup contains all Secrets', async () => {
   const server = await start();
   const user = { name: 'eve', groups: ['system:authenticated'] };
   expect((await server.get('/backup', { user })).status).toBe(403);
@@ -298,7 +298,7 @@ it('is for administrators alone: a backup has all Secrets', async () => {
 it.each([
   ['the same cluster', false],
   ['a new cluster', true],
-])('in %s, keeps what describes the present machines', async (_where, isNew) => {
+])('a restore into %s keeps the records of the current machines', async (_where, isNew) => {
   const system = '/api/v1/namespaces/kube-system';
   const records = [
     [`${system}/configmaps`, 'gantry-store'],

@@ -1,4 +1,6 @@
-/** Bad input over the wire: TLS, real bytes. What each layer says in detail is in the tests of that layer. */
+/**
+ * Invalid requests over a real TLS connection. The tests of each layer check its error messages in detail.
+ */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { bodyRows } from './rows/bodies.ts';
 import { objectRows } from './rows/objects.ts';
@@ -19,7 +21,7 @@ describe.each<[string, readonly Row[]]>([
   ['objects', objectRows],
   ['requests', requestRows],
   ['patches', patchRows],
-])('the server refuses, of %s,', (_what, rows) => {
+])('the server rejects invalid %s:', (_what, rows) => {
   test.each(rows.map((row): Row => [...row]))('%s', async (_name, sent, status, reason, says) => {
     const answered = await server.send(sent);
     expect({ status: answered.status, reason: answered.reason }, answered.message).toEqual({
@@ -31,7 +33,7 @@ describe.each<[string, readonly Row[]]>([
   });
 });
 
-test('and afterwards everything is as it was', async () => {
+test('the rejected requests leave the server and its objects unchanged', async () => {
   const { body } = await server.inside.get(jobs);
   expect(body.items.map(({ metadata }: { metadata: { name: string } }) => metadata.name)).toEqual(['kept']);
   expect(body.items[0].metadata.generation).toBe(1);

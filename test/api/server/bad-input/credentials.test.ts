@@ -1,4 +1,7 @@
-/** Credentials that are none, or somebody else's: never more than 401 or 403, and never a word about why. */
+/**
+ * Invalid or unprivileged credentials get 401 or 403, and the response does not reveal why a token was
+ * rejected.
+ */
 import https from 'node:https';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -46,7 +49,7 @@ const bearer = (authorization: string): https.RequestOptions => ({ headers: { au
 
 describe('a certificate', () => {
   test.each<[string, () => Promise<KeyPair>, number]>([
-    ['of another authority', async () => issueCertificate(await createCertificateAuthority(), masters), 401],
+    ['from another CA', async () => issueCertificate(await createCertificateAuthority(), masters), 401],
     ['that has expired', () => issueCertificate(server.authority, { ...masters, days: -1 / 1440 }), 401],
     ['for serving only', () => issueCertificate(server.authority, { ...masters, usage: 'server' }), 401],
     [
@@ -59,11 +62,7 @@ describe('a certificate', () => {
       () => issueCertificate(server.authority, { ...masters, organizations: ['system: masters'] }),
       401,
     ],
-    [
-      'of nobody in particular',
-      () => issueCertificate(server.authority, { ...masters, organizations: [] }),
-      403,
-    ],
+    ['without groups', () => issueCertificate(server.authority, { ...masters, organizations: [] }), 403],
     [
       'with a name like a group',
       () =>
@@ -76,13 +75,13 @@ describe('a certificate', () => {
         issueCertificate(server.authority, { ...masters, commonName: 'system:node:n1', organizations: [] }),
       403,
     ],
-  ])('%s opens nothing', async (_name, issue, status) => {
+  ])('%s is denied access', async (_name, issue, status) => {
     const [answered, message] = await get(as(await issue()));
     expect(answered, message).toBe(status);
     if (status === 401) expect(message).toMatch(/^Unauthorized/);
   });
 
-  test('that acts as another user has no more than that user', async () => {
+  test("that impersonates a user gets only that user's permissions", async () => {
     const headers = { 'impersonate-user': 'system:admin' };
     expect(await get({ ...as(server.admin), headers })).toEqual([
       403,
@@ -101,7 +100,7 @@ describe('a bearer token', () => {
     ['of another scheme', 'Basic YWRtaW46YWRtaW4='],
     ['in two parts', 'Bearer a b'],
     [
-      'signed by nobody',
+      'without a signature',
       `Bearer ${unsigned({ alg: 'none' }, { sub: 'system:admin', groups: ['system:masters'] })}`,
     ],
     [
@@ -109,11 +108,11 @@ describe('a bearer token', () => {
       `Bearer ${unsigned({ alg: 'HS256', kid: '../../../dev/null' }, { sub: 'x' })}AAAA`,
     ],
     ['with a control character', 'Bearer a\tb'],
-  ])('%s opens nothing, not even what anonymous users may read', async (_name, authorization) => {
+  ])('%s is rejected, even on paths that anonymous users may read', async (_name, authorization) => {
     expect(await get(bearer(authorization), '/version/')).toEqual([401, 'Unauthorized']);
   });
 
-  test('does not stand above the certificate it comes with', async () => {
+  test('does not override the client certificate of the request', async () => {
     const node = await issueCertificate(server.authority, {
       commonName: 'system:node:n1',
       organizations: ['system:nodes'],

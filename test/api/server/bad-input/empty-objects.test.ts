@@ -22,7 +22,7 @@ async function creatableKinds() {
 }
 
 it.each([{}, { spec: {} }, { spec: null }, { spec: { template: {} } }, { spec: { jobTemplate: {} } }])(
-  'no kind answers the body %j with an internal error',
+  'no kind responds to the body %j with an internal error',
   async (body) => {
     const kinds = await creatableKinds();
     expect(kinds.length).toBeGreaterThan(50);

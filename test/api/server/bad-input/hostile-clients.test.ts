@@ -1,6 +1,6 @@
 /**
- * An API server in a process of its own under hostile requests: none holds its event loop up, all of them
- * together cost it little memory, and it answers others meanwhile. Times are CPU times of that process.
+ * Sends hostile requests to an API server in its own process. No request may block the event loop, memory
+ * must stay bounded, and other clients must still be served. Times are CPU times of that process.
  */
 import { once } from 'node:events';
 import https from 'node:https';
@@ -9,7 +9,10 @@ import { ApiServerProcess, type ProcessRequest } from '../../../kit/api-server-p
 import { patience } from '../../../kit/eventually.ts';
 import { container, job, jobs, jsonPatchType, mergeType } from './rows/row.ts';
 
-/** The aim is 50 ms; what is beyond it is for a busy machine. The faults this looks for take half a second, up to a minute. */
+/**
+ * The target is 50 ms; the rest is margin for a busy machine. The bugs that this detects take 0.5 to 60
+ * seconds.
+ */
 const longestTurnMs = 400;
 const growthBytes = 50 * 1024 * 1024;
 const configMaps = '/api/v1/namespaces/default/configmaps';
@@ -109,12 +112,12 @@ const hostile: [name: string, request: ProcessRequest][] = [
 beforeAll(async () => {
   server = await ApiServerProcess.start([], ['--max-semi-space-size=8', '--expose-gc']);
   expect((await server.request(post(job({}, { name: 'kept' })))).status).toBe(201);
-  // Schemas are compiled and code is made fast by the first requests; that is not what is measured.
+  // Warm up, so that schema compilation and JIT compilation are not measured.
   for (const [, request] of hostile) await server.request(request);
 });
 afterAll(() => server.stop());
 
-describe('the event loop is not held up by', () => {
+describe('the event loop is not blocked by', () => {
   test.each(hostile)('%s', async (_name, request) => {
     await server.report();
     const { status } = await server.request(request);
@@ -133,7 +136,7 @@ test('memory does not grow with hostile bodies', async () => {
   expect((await round()) - before).toBeLessThan(growthBytes);
 });
 
-test('bodies of clients that have shown no credentials are not kept', async () => {
+test('the server does not buffer the bodies of unauthenticated clients', async () => {
   const { residentBytes: before } = await server.report();
   const slow = Array.from({ length: 50 }, () => startBody({ anonymous: true }));
   const body = Buffer.alloc(2_900_000, ' ');
@@ -146,7 +149,7 @@ test('bodies of clients that have shown no credentials are not kept', async () =
   expect(during - before).toBeLessThan(growthBytes);
 });
 
-test('health is answered while slow bodies are on their way, and they are answered afterwards', async () => {
+test('the server serves health checks during slow uploads, and then responds to the uploads', async () => {
   const slow = Array.from({ length: 50 }, () => startBody());
   for (const { request } of slow) request.write('{"metadata":');
   expect((await server.request({ path: '/readyz' })).status).toBe(200);
@@ -174,7 +177,7 @@ function startBody({ anonymous = false } = {}): {
   return { request, response: once(request, 'response').then(([response]) => response) };
 }
 
-test('watches opened and dropped by the hundreds leave nothing behind', async () => {
+test('opening and dropping hundreds of watches leaks neither watches nor memory', async () => {
   const { residentBytes: before } = await server.report();
   for (let round = 0; round < 15; round++) await Promise.all(Array.from({ length: 20 }, openAndClose));
   await expect.poll(openWatches, patience).toBe(0);

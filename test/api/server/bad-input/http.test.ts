@@ -1,4 +1,4 @@
-/** Bytes that are no request, or not one alone; clients that take their time; hosts and names that are not ours. */
+/** Malformed HTTP, request smuggling, slow clients and unknown host names. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
@@ -58,7 +58,7 @@ describe('the connection ends with an error for', () => {
   });
 });
 
-describe('one request is answered as what it is:', () => {
+describe('a single unusual request gets the expected status:', () => {
   const close = 'Connection: close';
   test.each<[string, string, number]>([
     ['an absolute URL', head([close], 'https://elsewhere/api/v1/nodes'), 400],
@@ -75,13 +75,13 @@ describe('one request is answered as what it is:', () => {
     expect(await server.answerTo(bytes)).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
   });
 
-  test('CONNECT opens nothing', async () => {
+  test('CONNECT does not open a tunnel', async () => {
     expect(await server.answerTo('CONNECT 169.254.169.254:80 HTTP/1.1\r\nHost: a\r\n\r\n')).not.toMatch(
       / 2\d\d /,
     );
   });
 
-  test('requests in a pipeline are answered one after the other, in their order', async () => {
+  test('pipelined requests get their responses in order', async () => {
     const answer = await server.answerTo(
       head([], '/version') + head([], `${configMaps}/none`) + head(['Connection: close'], '/readyz'),
     );
@@ -92,7 +92,7 @@ describe('one request is answered as what it is:', () => {
 describe('a client that', () => {
   const ended = async (socket: TLSSocket): Promise<string> => text(socket).catch(() => '');
 
-  test('never ends its headers is sent away', async () => {
+  test('never finishes its headers is disconnected', async () => {
     const socket = server.connect();
     socket.write('GET /readyz HTTP/1.1\r\nHost: a\r\n');
     const drip = setInterval(() => socket.write('X: a\r\n'), 50);
@@ -102,7 +102,7 @@ describe('a client that', () => {
     expect(socket.destroyed).toBe(true);
   });
 
-  test('never ends its body is sent away', async () => {
+  test('never finishes its body is disconnected', async () => {
     const socket = server.connect();
     socket.write(head(['Content-Length: 1000000', 'Content-Type: application/json'], configMaps, 'POST'));
     const drip = setInterval(() => socket.write(' '), 50);
@@ -111,8 +111,8 @@ describe('a client that', () => {
     expect(socket.destroyed).toBe(true);
   });
 
-  test('sends chunks without end is told to stop', async () => {
-    // With the usual patience: a busy machine takes long to send so much.
+  test('sends chunks beyond the body limit is disconnected', async () => {
+    // Use the default timeouts, because a busy machine takes a long time to send this much data.
     const patient = await WireServer.start();
     const socket = patient.connect();
     socket.write(head(['Transfer-Encoding: chunked'], configMaps, 'POST'));
@@ -128,7 +128,7 @@ describe('a client that', () => {
     await patient.close();
   });
 
-  test('never reads its list is cut off', async () => {
+  test('never reads its list response is disconnected', async () => {
     const data = { a: 'x'.repeat(1_000_000) };
     for (let index = 0; index < 12; index++)
       await server.inside.post(configMaps, configMapDraft(`big${index}`, data));
@@ -138,19 +138,19 @@ describe('a client that', () => {
     await once(socket, 'readable');
     const serversEnd = await accepted;
     if (!serversEnd.destroyed) await once(serversEnd, 'close');
-    // What had been sent can still be read, but it has no end.
+    // The client can still read the data that was sent, but the final chunk is missing.
     const answer = await ended(socket);
     expect(answer).toMatch(/^HTTP\/1\.1 200 /);
     expect(answer.endsWith('0\r\n\r\n')).toBe(false);
   });
 
-  test('names a host we are not is served what its certificate allows', async () => {
+  test('requests an unknown server name is served according to its certificate', async () => {
     const socket = server.connect({ servername: 'evil.example', checkServerIdentity: () => undefined });
     socket.write(head(['Connection: close'], `${configMaps}/none`));
     expect(await ended(socket)).toMatch(/^HTTP\/1\.1 404 /);
   });
 
-  test('speaks TLS 1.1 is not spoken to', async () => {
+  test('uses TLS 1.1 gets no response', async () => {
     const socket = server.connect({
       minVersion: 'TLSv1',
       maxVersion: 'TLSv1.1',
@@ -161,7 +161,7 @@ describe('a client that', () => {
   });
 });
 
-/** The server's end of the next connection. */
+/** Resolves with the server-side socket of the next accepted connection. */
 function nextAccepted(): Promise<Socket> {
   return new Promise((resolve) => {
     const onSocket = (message: unknown): void => {
@@ -172,6 +172,6 @@ function nextAccepted(): Promise<Socket> {
   });
 }
 
-test('and afterwards the server is well', async () => {
+test('the server is still ready after the malformed requests', async () => {
   expect((await server.send({ method: 'GET', path: '/readyz' })).status).toBe(200);
 });

@@ -1,4 +1,4 @@
-/** A real API server behind real TLS, in this process, with the certificates to talk to it. */
+/** An in-process API server with a real TLS listener, and the certificates to connect to it. */
 import type https from 'node:https';
 import { text } from 'node:stream/consumers';
 import tls from 'node:tls';
@@ -65,7 +65,7 @@ export class WireServer {
     return { status: response.statusCode ?? 0, reason: json.reason, message: json.message ?? content };
   }
 
-  /** A connection as the admin, for bytes that need not be a request. */
+  /** Opens a raw TLS connection with the administrator's certificate, for sending arbitrary bytes. */
   connect(options: tls.ConnectionOptions = {}): tls.TLSSocket {
     const socket = tls.connect({
       host: '127.0.0.1',
@@ -75,12 +75,12 @@ export class WireServer {
       key: this.admin.keyPem,
       ...options,
     });
-    // Being cut off is an answer here.
+    // Tests expect the server to reset the connection.
     socket.on('error', () => {});
     return socket;
   }
 
-  /** Everything the server says to these bytes until it closes the connection. */
+  /** Sends the bytes and returns everything that the server writes until it closes the connection. */
   async answerTo(bytes: string): Promise<string> {
     const socket = this.connect();
     socket.write(bytes);

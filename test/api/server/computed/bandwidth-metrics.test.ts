@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { nodeMetrics } from '../../../../api/server/computed/metrics-objects.ts';
 
-it('bandwidth in use is told like that of requests: bits of the network, bytes of the disk', () => {
+it('bandwidth usage has the same units as requests: bits for the network, bytes for the disk', () => {
   const node = {
     cpu: { time: '2030-01-01T00:00:00Z', usageNanoCores: 250_000_000, windowMs: 10_000 },
     memory: { workingSetBytes: 2 ** 20 },

@@ -1,4 +1,4 @@
-/** Kinds that are not stored: read and watched like others. */
+/** Computed kinds, which are not stored but can be read and watched like stored ones. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { TestServer, take } from '../test-server.ts';
 
@@ -32,7 +32,7 @@ describe('Endpoints', () => {
   const ips = ({ subsets }: { subsets: { addresses: { ip: string }[] }[] }) =>
     subsets.flatMap(({ addresses }) => addresses.map(({ ip }) => ip));
 
-  it('are watched: each change of a service or its slices is one event', async () => {
+  it('produce a watch event for each change to a Service or its EndpointSlices', async () => {
     await server.post(services, service('web'));
     const { body: list } = await server.get(endpoints);
     const events = watch(`${endpoints}?watch=1&resourceVersion=${list.metadata.resourceVersion}`);
@@ -56,7 +56,7 @@ describe('Endpoints', () => {
     ]);
   });
 
-  it('are there when the watch begins, in the state that a list and a get show', async () => {
+  it('have the same state in the initial watch events, a list and a get', async () => {
     await server.post(slices, slice('web-1', 'web', '10.0.0.1'));
     await server.post(services, service('web'));
     const [added] = await take(watch('/api/v1/endpoints?watch=1&fieldSelector=metadata.name=web'), 1);
@@ -67,14 +67,14 @@ describe('Endpoints', () => {
     expect(one).toEqual(added.object);
   });
 
-  it('come in pages, too', async () => {
+  it('support pagination', async () => {
     for (const name of ['a', 'b', 'c']) await server.post(services, service(name));
     const { body: first } = await server.get(`${endpoints}?limit=2`);
     const { body: rest } = await server.get(`${endpoints}?limit=2&continue=${first.metadata.continue}`);
     expect([...first.items, ...rest.items].map(({ metadata }) => metadata.name)).toEqual(['a', 'b', 'c']);
   });
 
-  it('of a service without a selector are those that somebody writes', async () => {
+  it('of a Service without a selector can be written by users', async () => {
     await server.post(services, service('db', {}));
     expect((await server.get(`${endpoints}/db`)).status).toBe(404);
     const subsets = [{ addresses: [{ ip: '192.0.2.7' }], ports: [{ port: 5432 }] }];
@@ -87,7 +87,7 @@ describe('Endpoints', () => {
     expect((await server.get(endpoints)).body.items).toEqual([]);
   });
 
-  it('at a place that is no address are refused', async () => {
+  it('with an invalid IP address are rejected', async () => {
     const { status, body } = await server.post(endpoints, {
       metadata: { name: 'x' },
       subsets: [{ addresses: [{ ip: 'here' }] }],
@@ -100,7 +100,7 @@ describe('Endpoints', () => {
 });
 
 describe('ComponentStatuses', () => {
-  it('say who leads, and whether the store answers', async () => {
+  it('report the health of the leaders and the store', async () => {
     const leases = '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases';
     await server.post('/api/v1/namespaces', { metadata: { name: 'kube-system' } });
     const now = new Date().toISOString().replace('Z', '000Z');
@@ -134,7 +134,7 @@ describe('a kind that has no objects yet', () => {
     ['/apis/batch/v1/namespaces/default/jobs', 'JobList'],
     ['/apis/storage.k8s.io/v1/csinodes', 'CSINodeList'],
     ['/apis/resource.k8s.io/v1/resourceslices', 'ResourceSliceList'],
-  ])('at %s has an empty list, and a watch that is complete at once', async (url, kind) => {
+  ])('at %s has an empty list, and its watch sends the initial bookmark at once', async (url, kind) => {
     const { body } = await server.get(url);
     expect({ kind: body.kind, items: body.items }).toEqual({ kind, items: [] });
     const initial = 'sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true';

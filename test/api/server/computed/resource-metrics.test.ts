@@ -49,7 +49,7 @@ const namesIn = ({ body }: { body: { items: { metadata: { name: string } }[] } }
   body.items.map(({ metadata }) => metadata.name);
 
 describe('metrics.k8s.io', () => {
-  it('tells what a node uses', async () => {
+  it('reports the usage of a node', async () => {
     const { status, body } = await server.get(`${api}/nodes/n1`);
     expect(status).toBe(200);
     expect(body).toMatchObject({
@@ -62,7 +62,7 @@ describe('metrics.k8s.io', () => {
     });
   });
 
-  it.each(['pods', 'tasks'])('tells what the containers of %s use', async (plural) => {
+  it.each(['pods', 'tasks'])('reports the usage of the containers of %s', async (plural) => {
     const { body } = await server.get(`${api}/namespaces/default/${plural}/db-0-0`);
     expect(body).toMatchObject({
       kind: plural === 'pods' ? 'PodMetrics' : 'TaskMetrics',
@@ -71,7 +71,7 @@ describe('metrics.k8s.io', () => {
     });
   });
 
-  it('leaves out what an agent that does not answer would have to tell', async () => {
+  it('omits the metrics of a node whose agent is unreachable', async () => {
     expect(namesIn(await server.get(`${api}/nodes`))).toEqual(['n1', 'n2']);
     expect(namesIn(await server.get(`${api}/pods`))).toEqual(['db-0-0', 'web-0-0', 'web-1-0']);
     expect((await server.get(`${api}/nodes/dead`)).status).toBe(404);
@@ -84,7 +84,7 @@ describe('metrics.k8s.io', () => {
     expect(namesIn(await server.get(`${api}/namespaces/other/tasks`))).toEqual([]);
   });
 
-  it('asks an agent once for all who look within seconds', async () => {
+  it('caches the response of an agent for a few seconds', async () => {
     agents.asked.splice(0);
     await Promise.all([server.get(`${api}/nodes`), server.get(`${api}/pods`), server.get(`${api}/tasks`)]);
     expect(agents.asked).toEqual([]);
@@ -101,7 +101,7 @@ describe('metrics.k8s.io', () => {
     expect((await server.raw(method, url, method === 'POST' ? {} : undefined)).status).toBe(status);
   });
 
-  it('stands in discovery, after what is stored, and in OpenAPI', async () => {
+  it('appears in discovery after the stored groups, and in OpenAPI', async () => {
     const { body: list } = await server.get(api);
     expect(list.resources).toMatchObject([
       { name: 'nodes', kind: 'NodeMetrics', namespaced: false, verbs: ['get', 'list'] },

@@ -1,4 +1,4 @@
-/** The report about the servers, and the removal of a dead one, with three real etcd members. */
+/** The control plane report and the removal of a dead server, with three real etcd members. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { EtcdEndpoints } from '../../../../api/store/etcd-endpoints.ts';
 import { probeMembers } from '../../../../api/store/etcd-members.ts';
@@ -12,7 +12,7 @@ const records = '/api/v1/namespaces/kube-system/configmaps';
 let members: TestEtcd[];
 let etcd: EtcdEndpoints;
 let server: TestServer;
-/** In the order of `members`. */
+/** The names of the etcd members, in the order of `members`. */
 let names: string[];
 
 beforeAll(async () => {

@@ -67,7 +67,7 @@ test('members are defragmented one at a time, the leader last, and only while al
   });
 });
 
-test('a NOSPACE alarm is cleared once there is space, also when the data was too much at first', async () => {
+test('a NOSPACE alarm is cleared once there is space, even if the first defragmentation freed too little', async () => {
   const { store, maintenance } = await start(1, { flags: ['--quota-backend-bytes', String(8 * MiB)] });
   let count = 0;
   const fill = async (): Promise<void> => {
@@ -115,29 +115,32 @@ test('objects can be deleted through the API during a NOSPACE alarm, which frees
   expect((await api.delete(`${core}/secrets/held`)).status).toBe(200);
 });
 
-test.runIf(process.getuid?.() === 0)('a full disk is named, before and after etcd has ended', async () => {
-  const disk = mkdtempSync(join(tmpdir(), 'gantry-full-'));
-  await execa('mount', ['-t', 'tmpfs', '-o', 'size=65m', 'tmpfs', disk]);
-  onTestFinished(async () => {
-    await execa('umount', [disk]);
-    rmSync(disk, { recursive: true });
-  });
-  const { members, store } = await start(1, { dataDirectory: disk });
-  await write(store, put('a', '1'), put('b', '1'));
-  const ballast = join(disk, 'ballast');
-  writeFileSync(ballast, Buffer.alloc(2 * MiB));
-  const message = `disk full: ${disk} has 63 MiB free`;
-  await expect(write(store, put('a', '2'))).rejects.toThrow(message);
-  expect(await store.shortage()).toContain(message);
-  await write(store, { type: 'delete', key: 'b' });
-  await members[0]!.kill();
-  await expect(store.get('a')).rejects.toThrow(message);
-  await members[0]!.launch();
-  rmSync(ballast);
-  await eventually('writes are accepted again', () =>
-    write(store, put('a', '3')).then(
-      () => true,
-      () => false,
-    ),
-  );
-});
+test.runIf(process.getuid?.() === 0)(
+  'errors report a full disk, both before and after etcd exits',
+  async () => {
+    const disk = mkdtempSync(join(tmpdir(), 'gantry-full-'));
+    await execa('mount', ['-t', 'tmpfs', '-o', 'size=65m', 'tmpfs', disk]);
+    onTestFinished(async () => {
+      await execa('umount', [disk]);
+      rmSync(disk, { recursive: true });
+    });
+    const { members, store } = await start(1, { dataDirectory: disk });
+    await write(store, put('a', '1'), put('b', '1'));
+    const ballast = join(disk, 'ballast');
+    writeFileSync(ballast, Buffer.alloc(2 * MiB));
+    const message = `disk full: ${disk} has 63 MiB free`;
+    await expect(write(store, put('a', '2'))).rejects.toThrow(message);
+    expect(await store.shortage()).toContain(message);
+    await write(store, { type: 'delete', key: 'b' });
+    await members[0]!.kill();
+    await expect(store.get('a')).rejects.toThrow(message);
+    await members[0]!.launch();
+    rmSync(ballast);
+    await eventually('writes are accepted again', () =>
+      write(store, put('a', '3')).then(
+        () => true,
+        () => false,
+      ),
+    );
+  },
+);

@@ -11,7 +11,7 @@ const documents = new ApiDocuments(table);
 // biome-ignore format: one line
 const aggregated = (version: string) => `application/json;g=apidiscovery.k8s.io;v=${version};as=APIGroupDiscoveryList,application/json`;
 
-// Documents are looked into here as a client would: without types.
+// Untyped JSON, because these tests read the documents as a generic client would.
 type Json = Record<string, never>;
 const jsonAt = (path: string, accept?: string): Json =>
   JSON.parse(documents.at(path, accept)?.body.toString() ?? 'null');
@@ -118,19 +118,19 @@ describe('legacy discovery', () => {
     '/apis/',
     '/openapi/v3/apis/nope/v1',
     '/openapi',
-  ])('knows nothing at %s', (path) => {
+  ])('serves nothing at %s', (path) => {
     expect(documents.at(path, undefined)).toBeUndefined();
   });
 });
 
-test('the root says where there is something to read', () => {
+test('the root document lists the available paths', () => {
   const { paths } = jsonAt('/') as unknown as { paths: string[] };
   expect(paths).toEqual(expect.arrayContaining(['/api/v1', '/apis/gantry.dev/v1', '/openapi/v3']));
 });
 
 describe('aggregated discovery', () => {
   test.each(['v2', 'v2beta1'])(
-    'says the same in one document (%s), under the type it was asked in',
+    'returns all groups in one document (%s), with the requested content type',
     (version) => {
       const document = documents.at('/apis', aggregated(version));
       expect(document?.contentType).toBe(
@@ -138,7 +138,7 @@ describe('aggregated discovery', () => {
       );
       const body = JSON.parse(document?.body.toString() ?? '');
       expect(body.apiVersion).toBe(`apidiscovery.k8s.io/${version}`);
-      // In front of Gantry's own: the first jobs are those that kubectl means.
+      // `batch` comes before `gantry.dev`, because kubectl resolves "jobs" to the first group that has them.
       expect(body.items[0].metadata.name).toBe('batch');
       expect(body.items[1].versions[0].resources[0]).toEqual({
         resource: 'jobs',
@@ -178,7 +178,7 @@ describe('aggregated discovery', () => {
 });
 
 describe('OpenAPI', () => {
-  test('version 3 has an index of documents whose address changes with their content', () => {
+  test('version 3 has an index of documents whose URLs contain a content hash', () => {
     const { paths } = jsonAt('/openapi/v3') as unknown as {
       paths: Record<string, { serverRelativeURL: string }>;
     };
@@ -214,7 +214,7 @@ describe('OpenAPI', () => {
     );
   });
 
-  test('version 3 says what kubectl needs of a kind', () => {
+  test('version 3 describes a kind with everything that kubectl needs', () => {
     const document = jsonAt('/openapi/v3/apis/gantry.dev/v1') as unknown as {
       openapi: string;
       paths: Record<string, Record<string, Record<string, never>>>;
@@ -244,7 +244,7 @@ describe('OpenAPI', () => {
     expect(JSON.stringify(patch)).toContain('application/strategic-merge-patch+json');
   });
 
-  test('version 3 refers to nothing that is not there', () => {
+  test('version 3 has no dangling references', () => {
     for (const path of ['api/v1', 'apis/gantry.dev/v1', 'apis/coordination.k8s.io/v1']) {
       const text = documents.at(`/openapi/v3/${path}`, undefined)?.body.toString() ?? '';
       const { schemas } = JSON.parse(text).components;
@@ -253,7 +253,7 @@ describe('OpenAPI', () => {
     }
   });
 
-  test('version 2 is JSON for whoever asks for no protobuf', () => {
+  test('version 2 is JSON unless the client requests protobuf', () => {
     const { body, contentType } = documents.at('/openapi/v2', 'application/json, */*')!;
     expect(contentType).toBe('application/json');
     const { swagger, definitions } = JSON.parse(body.toString());
@@ -273,27 +273,30 @@ describe('OpenAPI', () => {
     expect(document?.body.includes('dev.gantry.v1.Job')).toBe(true);
   });
 
-  test.each([undefined, '*/*', 'application/json'])('version 2 is JSON for who accepts %s', (accept) => {
-    expect(documents.at('/openapi/v2', accept)?.contentType).toBe('application/json');
-    const { swagger, paths, definitions } = jsonAt('/openapi/v2', accept) as unknown as Record<
-      'swagger' | 'paths' | 'definitions',
-      Record<string, { post: { parameters: object[] } }>
-    >;
-    expect(swagger).toBe('2.0');
-    expect(definitions).toHaveProperty(['dev.gantry.v1.Job', 'properties', 'spec']);
-    expect(paths?.['/api/v1/namespaces/{namespace}/configmaps']?.post.parameters.at(-1)).toEqual({
-      name: 'body',
-      in: 'body',
-      required: true,
-      schema: { $ref: '#/definitions/io.k8s.api.core.v1.ConfigMap' },
-    });
-    for (const [, name] of JSON.stringify([paths, definitions]).matchAll(/"#\/definitions\/([^"]+)"/g))
-      expect(definitions).toHaveProperty([name!]);
-  });
+  test.each([undefined, '*/*', 'application/json'])(
+    'version 2 is JSON for a client that accepts %s',
+    (accept) => {
+      expect(documents.at('/openapi/v2', accept)?.contentType).toBe('application/json');
+      const { swagger, paths, definitions } = jsonAt('/openapi/v2', accept) as unknown as Record<
+        'swagger' | 'paths' | 'definitions',
+        Record<string, { post: { parameters: object[] } }>
+      >;
+      expect(swagger).toBe('2.0');
+      expect(definitions).toHaveProperty(['dev.gantry.v1.Job', 'properties', 'spec']);
+      expect(paths?.['/api/v1/namespaces/{namespace}/configmaps']?.post.parameters.at(-1)).toEqual({
+        name: 'body',
+        in: 'body',
+        required: true,
+        schema: { $ref: '#/definitions/io.k8s.api.core.v1.ConfigMap' },
+      });
+      for (const [, name] of JSON.stringify([paths, definitions]).matchAll(/"#\/definitions\/([^"]+)"/g))
+        expect(definitions).toHaveProperty([name!]);
+    },
+  );
 });
 
 describe('documents', () => {
-  test('are made once, and anew when the kinds change', () => {
+  test('are cached, and rebuilt when the kinds change', () => {
     const own = new KindTable(builtinKinds.filter((kind) => kind !== anyKind(jobKind)));
     const ownDocuments = new ApiDocuments(own);
     const before = ownDocuments.at('/apis/gantry.dev/v1', undefined);

@@ -1,4 +1,4 @@
-/** What lies on the disk of a Secret, who can read it, and what happens when keys come and go. */
+/** Encryption of Secrets at rest: the stored form, access to the keys, and key rotation and loss. */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -55,7 +55,7 @@ const storedText = async (): Promise<string> =>
 const encoded = Buffer.from(password).toString('base64');
 const dataOf = async (server: TestServer, name: string) => (await server.get(`${secrets}/${name}`)).body.data;
 
-it('a Secret is in the store in no plain form, and reads as it was written', async () => {
+it('a Secret is stored encrypted and reads back unchanged', async () => {
   const server = await start('keys');
   expect((await server.post(secrets, draft('db'))).status).toBe(201);
   await server.mergePatch(`${secrets}/db`, { stringData: { user: 'anna' } });
@@ -68,7 +68,7 @@ it('a Secret is in the store in no plain form, and reads as it was written', asy
   expect(await dataOf(await start('keys'), 'db')).toEqual({ password: encoded, user: 'YW5uYQ==' });
 });
 
-it('what a Secret was is kept, encrypted, for those who may read it', async () => {
+it('earlier versions of a Secret are stored encrypted and require permission to read', async () => {
   const server = await start('keys');
   await server.post(secrets, draft('db'));
   await server.mergePatch(`${secrets}/db`, { stringData: { password: 'next' } });
@@ -88,7 +88,7 @@ it('what a Secret was is kept, encrypted, for those who may read it', async () =
   expect((await server.get(past, { user })).status).toBe(403);
 });
 
-it('a value that was moved to another name does not open', async () => {
+it('an encrypted value that was copied to another name cannot be decrypted', async () => {
   const server = await start('keys');
   await server.post(secrets, draft('db'));
   const { kv } = await store.get(`${place}db`);
@@ -103,7 +103,7 @@ it('a value that was moved to another name does not open', async () => {
   );
 });
 
-it('Secrets of earlier versions open, and are encrypted when no earlier version comes back', async () => {
+it('plaintext Secrets from an older release stay readable, and are encrypted after the rollback window', async () => {
   const before = await start();
   await before.post(secrets, draft('old'));
   await stop(before);
@@ -115,7 +115,7 @@ it('Secrets of earlier versions open, and are encrypted when no earlier version 
   await onClock(clock, server.server.start());
   expect(await onClock(clock, dataOf(server, 'old'))).toEqual({ password: encoded });
   expect(await storedText()).toContain(encoded);
-  // What stays for 30 days is not kept in plain.
+  // History is retained for 30 days, so it must not contain the plaintext.
   await onClock(clock, server.mergePatch(`${secrets}/old`, { stringData: { user: 'anna' } }));
   const [, kept] = (await store.list('/versions/core/secrets/default/old/')).items;
   expect(readVersion(kept!)).toMatchObject({ unreadable: 'it was not encrypted yet' });
@@ -128,7 +128,7 @@ it('Secrets of earlier versions open, and are encrypted when no earlier version 
   servers.length = 0;
 });
 
-it('after a rotation all is encrypted with the new key, in the background', async () => {
+it('after a key rotation, Secrets are re-encrypted in the background', async () => {
   const server = await start('keys');
   await server.post(secrets, draft('db'));
   const { body: made } = await server.post('/secret-keys', '');
@@ -140,7 +140,7 @@ it('after a rotation all is encrypted with the new key, in the background', asyn
   expect(await dataOf(server, 'db')).toEqual({ password: encoded });
 });
 
-it('a Secret whose key is lost says so, and stands in the way of nothing', async () => {
+it('a Secret whose key is lost reports the key, and blocks neither lists nor its deletion', async () => {
   const first = await start('keys');
   await first.post(secrets, draft('db'));
   const [id] = readFileSync(join(directory, 'keys'), 'utf8').split('\n')[1]!.split(' ');
@@ -164,7 +164,7 @@ it('a Secret whose key is lost says so, and stands in the way of nothing', async
   expect((await without.delete(`${secrets}/db`)).status).toBe(200);
 });
 
-it('with a damaged file of keys nothing is written in plain, and the file stays', async () => {
+it('with a corrupt key file, the server rejects Secret writes and leaves the file unchanged', async () => {
   const first = await start('keys');
   await first.post(secrets, draft('db'));
   await stop(first);
@@ -182,7 +182,7 @@ it('with a damaged file of keys nothing is written in plain, and the file stays'
   expect((await server.get('/secret-keys')).body.problem).toContain('line 2 of');
 });
 
-it('only who may do everything, and other API servers, get the keys', async () => {
+it('only administrators and other API servers can read the keys', async () => {
   const server = await start('keys');
   const asked = async (name: string, groups: string[] = []) =>
     (
@@ -198,7 +198,7 @@ it('only who may do everything, and other API servers, get the keys', async () =
   expect((await server.post('/secret-keys', '', { user })).status).toBe(403);
 });
 
-it('a further server has its keys from those that run, and a new one as soon as it is needed', async () => {
+it('an additional server fetches the keys from running servers, and fetches new keys on demand', async () => {
   const first = await start('keys');
   await first.post(secrets, draft('db'));
   first.server.advertise({ address: '10.0.0.1', port: 6443 });
@@ -223,7 +223,7 @@ it('a further server has its keys from those that run, and a new one as soon as 
   await soon(async () => expect(await dataOf(second, 'next')).toEqual({ password: encoded }));
 });
 
-it('a server that could not ask for a key in time reads the Secret as soon as it can', async () => {
+it('a server that failed to fetch a key retries and then reads the Secret', async () => {
   const first = await start('keys');
   await first.post(secrets, draft('db'));
   first.server.advertise({ address: '10.0.0.1', port: 6443 });
@@ -254,7 +254,7 @@ it('a server that could not ask for a key in time reads the Secret as soon as it
   servers.splice(servers.indexOf(second), 1);
 });
 
-it('a cluster of an earlier version without Secrets may be taken back to it as well', async () => {
+it('an upgraded cluster without Secrets also delays encryption, so that it can be rolled back', async () => {
   await stop(await start());
   const clock = new VirtualClock();
   const server = new TestServer({ store, clock, secretKeys: new KeyRing({ clock }) });
@@ -266,7 +266,7 @@ it('a cluster of an earlier version without Secrets may be taken back to it as w
   servers.length = 0;
 });
 
-it('whoever asks for a key while it is asked for gets the same answer', async () => {
+it('concurrent lookups of a missing key share one request', async () => {
   const ring = new KeyRing();
   const key = newSecretKey('2030-01-07T12:00:00Z');
   let calls = 0;
@@ -282,20 +282,20 @@ it('whoever asks for a key while it is asked for gets the same answer', async ()
   expect(calls).toBe(1);
 });
 
-it('a new key is the newest, also after one of a clock that was ahead', async () => {
+it('a new key becomes the newest, even if an existing key has a future timestamp', async () => {
   const ring = new KeyRing();
   await ring.add([newSecretKey('2999-01-07T12:00:00Z')]);
   const made = await ring.make();
   expect(ring.newest).toEqual(made);
 });
 
-it('keys that cannot be written leave no drafts', async () => {
+it('a failed write of the key file leaves no temporary file', async () => {
   mkdirSync(join(directory, 'keys', 'full'), { recursive: true });
   await expect(writeKeyFile(join(directory, 'keys'), [])).rejects.toThrow();
   expect(readdirSync(directory)).toEqual(['keys']);
 });
 
-it('an old key that somebody adds for a backup stays', async () => {
+it('an old key that a user imports for a backup is not pruned', async () => {
   const keyOf = (year: number) => newSecretKey(`${year}-01-01T00:00:00Z`);
   const ring = ringAt('keys');
   const [newest, former, added] = [keyOf(2003), keyOf(2002), keyOf(2001)];
@@ -310,7 +310,7 @@ it('an old key that somebody adds for a backup stays', async () => {
   expect(ids()).toEqual([newest.id, added.id]);
 });
 
-it('a backup is put back without what Secrets were before, where that cannot be read', async () => {
+it('a restore skips Secret history that it cannot decrypt, but fails on a current Secret', async () => {
   const sealed = (key: string) => ({
     key,
     value: sealValue(newSecretKey('2030-01-07T12:00:00Z'), key, Buffer.from('{}')),
@@ -324,7 +324,7 @@ it('a backup is put back without what Secrets were before, where that cannot be 
   await expect(open(config, past, sealed(`${place}db`))).rejects.toThrow('(default/db)');
 });
 
-it('a watcher that fails on what had to wait for a key is told, and nobody else', async () => {
+it('an exception in a watch handler after a key lookup is reported to that watcher', async () => {
   const sealed = new SealedStore(store, { keys: new KeyRing(), logger: silentLogger });
   const key = `${place}db`;
   const value = sealValue(newSecretKey('2030-01-07T12:00:00Z'), key, Buffer.from('{}'));

@@ -1,4 +1,4 @@
-/** The end of certificates: announced before, explained afterwards, and renewed without a restart. */
+/** Certificate expiry: warnings before it, errors after it, and renewal without a restart. */
 import { text } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -24,7 +24,7 @@ const identityOf = ({ certPem, keyPem }: KeyPair) => ({
 
 beforeAll(async () => {
   pki = await testAuthority();
-  // Good for two minutes more; it began five minutes ago.
+  // A certificate that is about to expire.
   const request = { commonName: 'brief', hosts: ['127.0.0.1'], usage: 'server', days: 1 / 1440 } as const;
   serving = await issueCertificate(pki.authority, request);
   server = await TestServer.start({ ownCertificates: () => ({ 'apiserver.crt': serving.certPem }) });
@@ -39,14 +39,14 @@ async function get(path: string, { certPem, keyPem } = pki.admin) {
   return { status: answer.statusCode, server: subject.CN, body: await text(answer) };
 }
 
-test('a client whose certificate has expired is told so', async () => {
+test('the server tells a client that its certificate has expired', async () => {
   const request = { commonName: 'system:node:w1', usage: 'client', days: -1 / 1440 } as const;
   const { status, body } = await get('/api/v1/nodes', await issueCertificate(pki.authority, request));
   expect(status).toBe(401);
   expect(JSON.parse(body).message).toMatch(/^Unauthorized: the certificate of system:node:w1 expired on 20/);
 });
 
-test('an end that is near is a warning of /readyz, a metric and an event', async () => {
+test('an upcoming expiry produces a /readyz warning, a metric and an event', async () => {
   const { status, body } = await get('/readyz?verbose');
   expect(status).toBe(200);
   expect(body).toMatch(/^\[!\]certificates warning: apiserver\.crt expires on 20.*Z$/m);
@@ -60,7 +60,7 @@ test('an end that is near is a warning of /readyz, a metric and an event', async
   expect(events[0]).toMatchObject({ reason: 'CertificateEnds', involvedObject: { name: 'kube-system' } });
 });
 
-test('a renewed certificate is served to new connections; one without its key changes nothing', async () => {
+test('new connections get a renewed certificate, and a renewal with the wrong key changes nothing', async () => {
   expect((await get('/version')).server).toBe('brief');
   const mismatched = { ...identityOf(pki.serving), key: pki.admin.keyPem };
   expect(() => listener.renew(mismatched)).toThrow();
@@ -69,7 +69,7 @@ test('a renewed certificate is served to new connections; one without its key ch
   expect((await get('/version')).server).toBe('s');
 });
 
-test("a client tells since when the server's certificate has been over", async () => {
+test("the client reports when the server's certificate expired", async () => {
   const request = { commonName: 'over', hosts: ['127.0.0.1'], usage: 'server', days: -1 / 1440 } as const;
   listener.renew(identityOf(await issueCertificate(pki.authority, request)));
   const config = {

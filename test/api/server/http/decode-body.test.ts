@@ -83,7 +83,7 @@ describe('decodeJson accepts', () => {
     expect(({} as Record<string, unknown>)['polluted']).toBeUndefined();
   });
 
-  test('every JSON object comes back as it was sent', () => {
+  test('every JSON object round-trips unchanged', () => {
     const members = fc.dictionary(
       fc.string().filter((key) => key !== '__proto__' && !/\p{Surrogate}/u.test(key)),
       fc.jsonValue({ maxDepth: 5, noUnicodeString: true }),

@@ -1,4 +1,7 @@
-/** The socket side, over real TLS: who one is, limits, streams, a graceful end, and logs from a node's agent. */
+/**
+ * The listener over real TLS: authentication, limits, streaming, graceful shutdown and logs from a node
+ * agent.
+ */
 
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -105,33 +108,33 @@ async function call(path: string, options: Options = {}): Promise<{ status: numb
   return { status: response.statusCode ?? 0, text };
 }
 
-describe('an identity', () => {
-  it('is a certificate of the cluster', async () => {
+describe('authentication', () => {
+  it('accepts a certificate signed by the cluster CA', async () => {
     expect((await call('/api/v1/nodes', { identity: admin })).status).toBe(200);
   });
 
-  it('is a bearer token of the token file', async () => {
+  it('accepts a bearer token from the token file', async () => {
     expect((await call('/api/v1/nodes', { headers: { authorization: `Bearer ${token}` } })).status).toBe(200);
     expect((await call('/api/v1/nodes', { headers: { authorization: 'Bearer wrong' } })).status).toBe(401);
   });
 
-  it('is nothing that another authority signed', async () => {
+  it('rejects a certificate signed by another CA', async () => {
     const { status, text } = await call('/api/v1/nodes', { identity: stranger });
     expect({ status, reason: JSON.parse(text).reason }).toEqual({ status: 401, reason: 'Unauthorized' });
   });
 
-  it('is needed for everything but health', async () => {
+  it('is required for resources, but not for health checks', async () => {
     expect((await call('/api/v1/nodes')).status).toBe(401);
     expect((await call('/readyz')).text).toBe('ok');
   });
 });
 
 describe('the listener', () => {
-  it('answers on every address', async () => {
+  it('listens on every configured address', async () => {
     expect((await call('/readyz', { host: '127.0.0.2' })).status).toBe(200);
   });
 
-  it('refuses a body over 3 MiB while it comes', async () => {
+  it('rejects a body over 3 MiB while receiving it', async () => {
     const { status, text } = await call(configMaps, {
       method: 'POST',
       identity: admin,
@@ -144,17 +147,17 @@ describe('the listener', () => {
     });
   });
 
-  it.each(['HEAD', 'OPTIONS', 'TRACE'])('has no %s', async (method) => {
+  it.each(['HEAD', 'OPTIONS', 'TRACE'])('rejects the method %s', async (method) => {
     expect((await call('/api/v1/nodes', { method, identity: admin })).status).toBeGreaterThanOrEqual(400);
   });
 
-  it('leaves the path as it came', async () => {
+  it('does not normalize the request path', async () => {
     expect((await call('/api/v1/namespaces/a%2fb', { identity: admin })).status).toBe(400);
     expect((await call('/api/v1//nodes', { identity: admin })).status).toBe(400);
     expect((await call('/%zz', { identity: admin })).status).toBe(400);
   });
 
-  it('streams a watch as it happens and tells the audit log who wrote', async () => {
+  it('streams watch events immediately and audits the write', async () => {
     const response = await open(`${configMaps}?watch=true`, { identity: admin });
     const lines = response[Symbol.asyncIterator]();
     const body = JSON.stringify(configMapDraft('seen'));
@@ -209,7 +212,7 @@ describe('a log', () => {
     await server.post(`${tasks}/t1/binding`, { target: { name: 'n1' } });
   });
 
-  it('comes from the agent, asked with the certificate of the API server', async () => {
+  it('is fetched from the agent with the certificate of the API server', async () => {
     let asked = '';
     respond = (incoming, response) => {
       asked = `${(incoming.socket as TLSSocket).getPeerCertificate().subject.CN} ${incoming.url}`;
@@ -222,7 +225,7 @@ describe('a log', () => {
     );
   });
 
-  it('passes on what the agent refuses', async () => {
+  it('request returns the error of the agent', async () => {
     respond = (_incoming, response) => {
       response
         .writeHead(404)
@@ -267,7 +270,7 @@ describe('a log', () => {
     },
   );
 
-  it('is read from its copies when its node has let go of it', async () => {
+  it('is read from the archive when its node no longer has it', async () => {
     await server.mergePatch('/api/v1/nodes/n1/status', {
       status: { conditions: [{ type: 'Ready', status: 'True' }] },
     });
@@ -284,7 +287,7 @@ describe('a log', () => {
     expect((await call(`${tasks}/t1/log?follow=true`, { identity: admin })).status).toBe(404);
   });
 
-  it('of a node that is gone is unavailable', async () => {
+  it('on an unreachable node is unavailable', async () => {
     await server.mergePatch('/api/v1/nodes/n1/status', {
       status: { daemonEndpoints: { kubeletEndpoint: { Port: 1 } } },
     });
@@ -295,7 +298,7 @@ describe('a log', () => {
 it.each([
   ['HTTP/1.0', 'in one piece', /\r\n\r\n\{"type":"BOOKMARK".*\}\n$/s],
   ['HTTP/1.1', 'in chunks', /\r\n\r\n([0-9a-f]+)\r\n\{"type":"BOOKMARK".*\}\n\r\n0\r\n\r\n$/s],
-])('a client of %s has a watch %s', async (version, _form, expected) => {
+])('an %s client receives a watch %s', async (version, _form, expected) => {
   const url = `${configMaps}?watch=true&timeoutSeconds=1&allowWatchBookmarks=true&fieldSelector=metadata.name=none`;
   const query = `${url}&sendInitialEvents=true&resourceVersionMatch=NotOlderThan`;
   const socket = connect({ host: '127.0.0.1', port, ca: ca.certPem });
@@ -307,7 +310,7 @@ it.each([
   expect(text).toMatch(expected);
 });
 
-it('a server that closes ends its watches cleanly and accepts no more', async () => {
+it('a server that shuts down ends its watches cleanly and accepts no more connections', async () => {
   const response = await open(`${configMaps}?watch=true&resourceVersion=0`, { identity: admin });
   let text = '';
   const read = (async () => {

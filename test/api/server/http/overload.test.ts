@@ -2,14 +2,14 @@ import { describe, expect, it } from 'vitest';
 import { InFlightLimits, type Lane } from '../../../../api/server/http/overload.ts';
 import { Metrics } from '../../../../api/server/metrics.ts';
 
-/** Requests that last until `finish`, and how many of them were let in. */
+/** Simulates requests that stay in flight until `finish` is called. */
 class Load {
   readonly metrics = new Metrics();
   readonly #limits = new InFlightLimits(this.metrics);
   readonly #releases: (() => void)[] = [];
   readonly refusals: unknown[] = [];
 
-  /** Says how many of `count` requests were let in. */
+  /** Sends `count` requests and returns how many were admitted. */
   send(user: string, count: number, lane: Lane = 'write'): number {
     const before = this.#releases.length;
     for (let sent = 0; sent < count; sent++) {
@@ -28,7 +28,7 @@ class Load {
 }
 
 describe('requests in flight', () => {
-  it('of one user take half of a lane, so that another always finds room', () => {
+  it('of one user take at most half of a lane, so that another user is still admitted', () => {
     const load = new Load();
     expect(load.send('greedy', 500)).toBe(100);
     expect(load.send('modest', 20)).toBe(20);
@@ -38,7 +38,7 @@ describe('requests in flight', () => {
     });
   });
 
-  it('of several greedy users leave room for one more, whoever came first', () => {
+  it('of several greedy users leave capacity for a later user', () => {
     const load = new Load();
     for (let round = 0; round < 200; round++) for (const user of ['a', 'b', 'c']) load.send(user, 1);
     expect(load.send('modest', 20)).toBe(20);
@@ -51,7 +51,7 @@ describe('requests in flight', () => {
     expect(held.reduce((sum, count) => sum + count)).toBe(250);
   });
 
-  it('make room when they end', () => {
+  it('release their slots when they end', () => {
     const load = new Load();
     load.send('greedy', 500);
     load.finish();
@@ -64,12 +64,12 @@ describe('requests in flight', () => {
     expect(load.send('greedy', 500, 'read')).toBe(200);
   });
 
-  it('of the system lane have no shares, but a limit', () => {
+  it('in the system lane have a total limit, but none per user', () => {
     const load = new Load();
     expect(load.send('system:node:n1', 500, 'system')).toBe(400);
   });
 
-  it('are counted, and so are refusals with their reason', async () => {
+  it('are counted in metrics, as are rejections with their reason', async () => {
     const load = new Load();
     load.send('greedy', 101);
     load.send('system:node:n1', 401, 'system');

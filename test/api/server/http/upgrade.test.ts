@@ -1,4 +1,4 @@
-/** Streams through a real API server over TLS, with an agent of the test's own behind it. */
+/** WebSocket streams through a real API server over TLS, with a fake node agent behind it. */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:https';
@@ -29,10 +29,10 @@ let server: TestServer;
 let agent: Server;
 let agentClient: ReturnType<typeof createAgentClient>;
 let port = 0;
-/** The agent's side of the latest stream, and what it was asked. */
+/** The agent's end of the latest stream. `asked` holds the URL and the caller of its request. */
 let behind: WebSocket;
 let asked = { url: '', caller: '' };
-/** What the agent answers instead of a stream. */
+/** If set, the agent sends this HTTP response instead of accepting the stream. */
 let refusal: { status: number; body: string } | undefined;
 
 beforeAll(async () => {
@@ -159,7 +159,7 @@ describe('a stream', () => {
     expect(audit[1]).toMatchObject({ ...begun, command: ['ls', '-l'], stage: 'ended' });
   });
 
-  it('to a port says which', async () => {
+  it('to a port passes the port number to the agent', async () => {
     await open(`${tasks}/t1/portforward?ports=8080`);
     expect(asked.url).toMatch(/^\/portforward\/default\/t1\?uid=[0-9a-f-]{36}&ports=8080$/);
   });
@@ -191,7 +191,7 @@ describe('a stream', () => {
     await once(socket, 'close');
   });
 
-  it('passes every message on unchanged, both ways, and the end with its word', async () => {
+  it('relays messages unchanged in both directions, including the close reason', async () => {
     const socket = await open(exec, { protocols: ['v4.channel.k8s.io', protocol] });
     const there = once(behind, 'message');
     socket.send(Buffer.from([0, 1, 2, 255]));
@@ -213,7 +213,7 @@ describe('a stream', () => {
     { form: 'channel.k8s.io', sent: '\0in', out: ['\x01out', `\x03${sentence}`] },
     { form: 'base64.channel.k8s.io', sent: '0aW4=', out: ['1b3V0', `3${btoa(sentence)}`] },
     { form: '', sent: '\0in', out: ['\x01out', `\x03${sentence}`] },
-  ])('is translated for a client that speaks "$form", and says what it has to say as text', async (row) => {
+  ])('is translated for a client that uses the protocol "$form"', async (row) => {
     const socket = await open(exec, { protocols: row.form === '' ? [] : [row.form] });
     expect(socket.protocol).toBe(row.form);
     expect(behind.protocol).toBe('v4.channel.k8s.io');
@@ -228,7 +228,7 @@ describe('a stream', () => {
     expect(messages).toEqual(row.out);
   });
 
-  it('that ended well says nothing in the oldest form', async () => {
+  it('omits a successful exit status in the oldest protocol', async () => {
     const socket = await open(exec, { protocols: [] });
     const messages: string[] = [];
     socket.on('message', (data) => messages.push(String(data)));
@@ -245,7 +245,7 @@ describe('a stream', () => {
     await closed;
   });
 
-  it('ends at the client, and says so, when the agent is killed', async () => {
+  it('closes with code 1011 at the client when the agent is killed', async () => {
     const socket = await open(exec);
     const closed = once(socket, 'close');
     behind.terminate();
@@ -260,7 +260,7 @@ describe('a stream', () => {
     await there;
   });
 
-  it('is not read for a side that does not read', async () => {
+  it('applies backpressure when one side stops reading', async () => {
     const socket = await open(exec);
     behind.pause();
     const frame = Buffer.alloc(256 * 1024);
@@ -275,7 +275,7 @@ describe('a stream', () => {
   });
 });
 
-describe('an answer over a WebSocket', () => {
+describe('a response over a WebSocket', () => {
   async function messagesOf(socket: WebSocket): Promise<{ messages: string[]; code: number }> {
     const messages: string[] = [];
     socket.on('message', (data) => messages.push(String(data)));
@@ -284,7 +284,7 @@ describe('an answer over a WebSocket', () => {
   }
 
   it.each([[], ['base64.binary.k8s.io'], ['a', 'b']])(
-    'of a watch is one message for each event (%s)',
+    'has one message for each watch event (%s)',
     async (...protocols) => {
       const socket = ask(`${tasks}?watch=true`, { protocols });
       const names = new Set<string>();
@@ -302,12 +302,12 @@ describe('an answer over a WebSocket', () => {
     [[], 'one\ntwo\n'],
     [['binary.k8s.io'], 'one\ntwo\n'],
     [['base64.binary.k8s.io'], btoa('one\ntwo\n')],
-  ])('of a log is the log (%s)', async (protocols, text) => {
+  ])('carries the text of a log (%s)', async (protocols, text) => {
     const { messages, code } = await messagesOf(ask(`${tasks}/t1/log?follow=true`, { protocols }));
     expect({ text: messages.join(''), code }).toEqual({ text, code: 1000 });
   });
 
-  it('is for programs that make up an origin, as those in Go must', async () => {
+  it('is allowed for a foreign Origin from Go clients, but not from browsers', async () => {
     const headers = { origin: 'http://localhost', 'user-agent': 'e2e.test/v1.20.2 (linux/amd64)' };
     const { messages } = await messagesOf(ask(`${tasks}/t1/log`, { headers, protocols: [] }));
     expect(messages.join('')).toBe('one\ntwo\n');
@@ -315,12 +315,12 @@ describe('an answer over a WebSocket', () => {
     expect((await refused(`${tasks}/t1/log`, { headers: inBrowser })).status).toBe(403);
   });
 
-  it('that is an error is one in HTTP', async () => {
+  it('is a plain HTTP error if the request fails', async () => {
     expect((await refused(`${tasks}?watch=true&resourceVersion=x`)).body).toMatchObject({ code: 400 });
     expect((await refused(`${tasks}/none/log`)).body).toMatchObject({ code: 404 });
   });
 
-  it('may be asked for with a token among the protocols, as browsers do', async () => {
+  it('can be requested with a bearer token in the subprotocols, as browsers do', async () => {
     const withToken = (token: string) => ({
       as: 'nobody',
       protocols: [
@@ -334,7 +334,7 @@ describe('an answer over a WebSocket', () => {
   });
 });
 
-describe('a stream is refused in HTTP, and the connection closed,', () => {
+describe('a stream is rejected with an HTTP error and a closed connection', () => {
   it.each<[string, string, number, Asking?]>([
     ['to nobody', exec, 401, { as: 'nobody' }],
     ['to controllers', exec, 403, { as: 'controllers' }],
@@ -356,7 +356,7 @@ describe('a stream is refused in HTTP, and the connection closed,', () => {
     expect(answer.body).toMatchObject({ kind: 'Status', status: 'Failure', code: status });
   });
 
-  it('with the words of the agent', async () => {
+  it('with the error of the agent', async () => {
     refusal = {
       status: 409,
       body: JSON.stringify({ kind: 'Status', reason: 'Conflict', message: 'not running', code: 409 }),
@@ -364,7 +364,7 @@ describe('a stream is refused in HTTP, and the connection closed,', () => {
     expect((await refused(exec)).body).toMatchObject({ reason: 'Conflict', message: 'not running' });
   });
 
-  it('when the agent talks nonsense', async () => {
+  it('when the agent sends a malformed response', async () => {
     refusal = { status: 500, body: '<html>' };
     expect((await refused(exec)).status).toBe(500);
   });
@@ -380,7 +380,7 @@ describe('a stream is refused in HTTP, and the connection closed,', () => {
     expect(answer).toContain(word);
   });
 
-  it('and nothing after the refusal is taken for more', async () => {
+  it('and the server ignores any bytes after the request', async () => {
     const smuggled = 'GET /readyz HTTP/1.1\r\nHost: x\r\n\r\n';
     const upgrade = 'Upgrade: websocket\r\nConnection: Upgrade\r\n';
     const answer = await rawAnswer(
@@ -389,7 +389,7 @@ describe('a stream is refused in HTTP, and the connection closed,', () => {
     expect(answer.match(/HTTP\/1\.1/g)).toHaveLength(1);
   });
 
-  it('when the handshake is none, and the agent is let go', async () => {
+  it('when the handshake is invalid, and the stream to the agent is closed', async () => {
     const streamed = once(agent, 'stream');
     const answer = rawAnswer(
       `GET ${exec} HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n` +
@@ -401,7 +401,7 @@ describe('a stream is refused in HTTP, and the connection closed,', () => {
   });
 });
 
-it('other requests with an upgrade are answered, and the connection closed', async () => {
+it('other requests with an Upgrade header get a normal response, and the connection is closed', async () => {
   const answer = await rawAnswer(
     'GET /api/v1/nodes HTTP/1.1\r\nHost: x\r\nUpgrade: h2c\r\nConnection: Upgrade\r\n\r\n',
   );
@@ -409,14 +409,17 @@ it('other requests with an upgrade are answered, and the connection closed', asy
   expect(answer).toContain('"kind":"NodeList"');
 });
 
-it('a port that nobody serves TLS on leaves the server as it was', async () => {
+it('the server keeps working after a client sends bytes that are not TLS', async () => {
   const socket = connectTcp(port, '127.0.0.1');
   socket.end('\0\0\0garbage');
   await once(socket, 'close');
   expect((await refused(`${tasks}/none/exec?command=ls`)).status).toBe(404);
 });
 
-/** Requests of `act` go to another server of the same cluster, closed by the caller. */
+/**
+ * Starts a second server on the same store and routes the requests of `act` to it. The caller closes the
+ * server.
+ */
 async function throughAnother<T>(
   act: () => Promise<T>,
   streams?: StreamLimits,
@@ -441,7 +444,7 @@ it('a server that closes ends its streams', async () => {
   await closed;
 });
 
-it('a server takes no more streams, no larger messages and no longer silence than it was told', async () => {
+it('a server enforces its limits on stream count, message size and idle time', async () => {
   const { other } = await throughAnother(
     async () => {
       const large = await open(exec);

@@ -1,6 +1,7 @@
 /**
- * An API server and a real node agent with two namespaces. Everything in `team-b` carries a marker: an object of every
- * namespaced kind in discovery, logs (live, kept and archived), usage, recorded versions and the journal.
+ * An API server and a real node agent with two namespaces. All data in `team-b` contains a marker: an object
+ * of every namespaced kind in discovery, logs (live, retained and archived), usage, object history and the
+ * journal.
  */
 import { randomUUID } from 'node:crypto';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -37,14 +38,14 @@ import {
   type Route,
 } from './routes.ts';
 
-/** Never part of a request, so a response cannot merely repeat it. */
+/** The text that marks the data of `team-b`. No request contains it, so a response cannot simply echo it. */
 export const marker = 'marker-7f3a9c';
 export const ownNamespace = 'team-a';
 export const markedNamespace = 'team-b';
 
 export interface Response {
   status: number;
-  /** Headers and body. */
+  /** The headers and the body, serialized as one string. */
   text: string;
 }
 
@@ -58,7 +59,10 @@ const autoscaler = {
   spec: { scaleTargetRef: { apiVersion: 'apps/v1', kind: 'Deployment', name: 'a' }, maxReplicas: 2 },
 };
 
-/** By `apiVersion kind`: what a valid object needs beside its metadata. Only kinds whose spec the server reads need an entry. */
+/**
+ * The fields that a valid object needs besides its metadata, keyed by `apiVersion kind`. Only kinds whose
+ * spec the server reads need an entry.
+ */
 const required: Readonly<Record<string, object>> = {
   'gantry.dev/v1 Job': jobDraft(objectName),
   'gantry.dev/v1 Task': taskDraft(objectName),
@@ -116,14 +120,14 @@ export class MarkedCluster {
     for (const close of this.#closers.reverse()) await close();
   }
 
-  /** The resources that hold objects in namespaces. */
+  /** The routes of namespaced resources that store objects. */
   get storedRoutes(): Route[] {
     return this.routes.filter(
       (route) => route.namespaced && !route.subresource && route.verbs.includes('watch'),
     );
   }
 
-  /** A watch ends after the events that it begins with. */
+  /** Sends a request as `user`. A watch ends after its initial events. */
   async send(
     { method, url, body, contentType = 'application/json' }: Request,
     user = admin,
@@ -144,12 +148,15 @@ export class MarkedCluster {
     await this.server.get('/api/v1/namespaces');
   }
 
-  /** Creates the namespace with `text` in all its data. Returns the uids of a live, a kept and an archived log. */
+  /**
+   * Creates the namespace with `text` in all its data. Returns the uids of a live, a retained and an archived
+   * log.
+   */
   async fill(namespace: string, text: string): Promise<string[]> {
     const annotations = { note: text };
     await this.#create('/api/v1/namespaces', { metadata: { name: namespace, annotations } });
     const tasks = `/apis/gantry.dev/v1/namespaces/${namespace}/tasks`;
-    // For responses that have only names.
+    // Put the text into a name too, to detect leaks in responses that contain only names.
     const named = `${text}-0-0`;
     const live: Task[] = [];
     for (const name of [objectName, named]) {
@@ -163,7 +170,7 @@ export class MarkedCluster {
     }
     await this.#create(`/api/v1/namespaces/${namespace}/configmaps`, { metadata: { name: text } });
     for (const route of this.storedRoutes) await this.#seed(route, namespace, annotations);
-    // Leaves a recorded version.
+    // An update adds an entry to the history of each object.
     for (const plural of ['configmaps', 'secrets'])
       await this.server.mergePatch(`/api/v1/namespaces/${namespace}/${plural}/${objectName}`, {
         data: { key: 'dHdv' },
@@ -171,7 +178,7 @@ export class MarkedCluster {
     return this.#writeLogs(live, text);
   }
 
-  /** As the namespace controller and the agent would do it. */
+  /** Deletes the namespace and its contents, as the namespace controller and the agent would. */
   async delete(namespace: string): Promise<void> {
     const url = `/api/v1/namespaces/${namespace}`;
     const user = userNamed(componentNames.controllers);
@@ -187,7 +194,7 @@ export class MarkedCluster {
     await this.server.mergePatch(url, { metadata: { finalizers: null } }, { user });
   }
 
-  /** Lets time pass until the next sample of usage is stored. */
+  /** Advances the clock until the next usage sample is stored. */
   async measure(): Promise<void> {
     const fromMs = this.clock.now() + 1;
     await eventually('usage is measured', async () => {
@@ -203,14 +210,15 @@ export class MarkedCluster {
   }
 
   async #seed(route: Route, namespace: string, annotations: Record<string, string>): Promise<void> {
-    // A view of a kind that is seeded already.
+    // The object already exists if this route is a view of a kind that was seeded earlier.
     if ((await this.server.get(objectUrl(route, namespace))).status === 200) return;
     const draft = {
       ...required[`${route.apiVersion} ${route.kind}`],
       metadata: { name: objectName, annotations },
     };
     if ((await this.server.post(collectionUrl(route, namespace), draft)).status === 201) return;
-    // Past validation, so that a new kind is covered without an entry above.
+    // Write directly to the store, bypassing validation, so that a new kind is covered without an entry in
+    // `required`.
     const { apiVersion, kind, plural } = route;
     const metadata = {
       ...draft.metadata,

@@ -1,4 +1,7 @@
-/** Bodies that are no object of any kind: size, encoding, depth, prototypes, numbers, the shape of JSON. */
+/**
+ * Request bodies that are invalid for every kind: size, encoding, depth, prototypes, numbers and JSON
+ * structure.
+ */
 import { gzipSync } from 'node:zlib';
 import { job, jobs, type Row } from './row.ts';
 

@@ -1,4 +1,4 @@
-/** Objects that mean nothing: names, labels, text, owners, numbers, and what a Job may not ask for. */
+/** Well-formed but invalid objects: names, labels, text, owners, numbers and Job fields. */
 import { job, jobOf, jobs, type Row, strict } from './row.ts';
 
 const invalid = (name: string, body: string, says: RegExp): Row => [name, { body }, 422, 'Invalid', says];

@@ -1,4 +1,4 @@
-/** Patches that cannot be, or that would take too long. */
+/** Patches that are invalid or too expensive to apply. */
 import { jobs, jsonPatchType, mergeType, type Row, strategicType } from './row.ts';
 
 const kept = `${jobs}/kept`;

@@ -1,4 +1,6 @@
-/** Requests that are wrong before their body is looked at: paths, selectors, parameters, methods, who asks. */
+/**
+ * Requests that are rejected regardless of the object: paths, selectors, parameters, methods and credentials.
+ */
 import { job, jobs, type Row } from './row.ts';
 
 const get = (

@@ -1,4 +1,7 @@
-/** One refusal: what is sent, and what the answer must be. The server has one Job `kept` in `default`. */
+/**
+ * A test case for a rejected request, with the expected response. The server has one Job, `kept`, in
+ * `default`.
+ */
 
 export interface Sent {
   method?: string;
@@ -16,7 +19,7 @@ export const mergeType = { 'content-type': 'application/merge-patch+json' };
 export const jsonPatchType = { 'content-type': 'application/json-patch+json' };
 export const strategicType = { 'content-type': 'application/strategic-merge-patch+json' };
 
-/** A Job that would be fine, but for what is given. */
+/** Returns the JSON of a valid Job, with `spec` and `metadata` merged in. */
 export function job(spec: object = {}, metadata: object = {}): string {
   return JSON.stringify({
     metadata: { name: 'x', ...metadata },
@@ -28,7 +31,9 @@ export function container(fields: object = {}): object {
   return { name: 'main', image: 'busybox', ...fields };
 }
 
-/** The same, but for what is given in its first container. */
+/**
+ * Returns the JSON of a valid Job, with `fields` merged into its container and `taskSpec` into its task spec.
+ */
 export function jobOf(fields: object, taskSpec: object = {}): string {
   return job({ template: { spec: { containers: [container(fields)], ...taskSpec } } });
 }
