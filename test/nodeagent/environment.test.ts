@@ -9,7 +9,7 @@ import { service } from './dns/names.ts';
 const node = { name: 'n1', address: '10.0.0.1' };
 
 describe('the environment of a container', () => {
-  it('says who and where the task is', () => {
+  it('identifies the task and its node', () => {
     const of = task({ metadata: { name: 'web-3-1' }, spec: { index: 3, attempt: 1 } });
     expect(ownVariables({ task: of }, {}, node)).toMatchObject({
       GANTRY_TASK_NAME: 'web-3-1',
@@ -21,7 +21,7 @@ describe('the environment of a container', () => {
     });
   });
 
-  it('names the ports that are taken on the node', () => {
+  it("lists the task's host ports", () => {
     const { ports } = container({
       ports: [
         { name: 'web-ui', containerPort: 80, hostPort: 20_080, protocol: 'TCP' },
@@ -61,7 +61,7 @@ describe('the environment of a container', () => {
     });
   });
 
-  it("goes from the image over Gantry's own to the task's, which win", async () => {
+  it("is merged from the image, Gantry's variables and the task, with the task taking precedence", async () => {
     const start = {
       container: container({ env: [{ name: 'GANTRY_NODE_NAME', value: 'mine' }] }),
       imageConfig: { Env: ['PATH=/image', 'A=b=c', 'broken'] },
@@ -74,7 +74,7 @@ describe('the environment of a container', () => {
     expect(start.spec.env?.filter((entry) => entry.startsWith('GANTRY_NODE_NAME='))).toHaveLength(1);
   });
 
-  it('puts values of variables known so far in the place of $(NAME), in values as in the command', async () => {
+  it('expands $(NAME) from earlier variables, in values and in the command', async () => {
     const env = [
       { name: 'HOST', value: 'db' },
       { name: 'URL', value: 'http://$(HOST):$(PORT)/$(LATER)$$(HOST)' },
@@ -132,7 +132,7 @@ describe('the environment of a container', () => {
     ['a key that is not there', { secretKeyRef: { name: 's', key: 'x' } }, /secret "s" has no key "x"/],
     ['an object that is not there', { configMapKeyRef: { name: 'x', key: 'x' } }, /x not found/],
     ['a value no variable can hold', { secretKeyRef: { name: 's', key: 'nul' } }, /NUL/],
-  ])('says what is wrong with %s', async (_what, valueFrom, message) => {
+  ])('reports an error for %s', async (_what, valueFrom, message) => {
     const start = {
       container: container({ env: [{ name: 'A', value: '', valueFrom }] }),
       imageConfig: {},

@@ -1,4 +1,4 @@
-/** Containers added to a running task: they come and go, and the task takes no notice. */
+/** Tests ephemeral containers, which are added to a running task and do not affect its lifecycle. */
 import { describe, expect, it } from 'vitest';
 import { processHook } from '../../nodeagent/hooks/process.ts';
 import { decideTask } from '../../nodeagent/task/decide-task.ts';
@@ -35,7 +35,7 @@ const stepsOf = (record: TaskRecord): string[] =>
   );
 
 describe('an ephemeral container', () => {
-  it('is taken on once', () => {
+  it('is added to the task record only once', () => {
     expect(recordOf(running, waiting).containers.map(({ name, role }) => [name, role])).toEqual([
       ['main', undefined],
       ['dbg', 'ephemeral'],
@@ -52,14 +52,14 @@ describe('an ephemeral container', () => {
     expect(stepsOf(recordOf(main, debugger_))).toEqual(steps);
   });
 
-  it('is never started again', () => {
+  it('is never restarted', () => {
     const policy = restartPolicyOf({ restartPolicy: 'Always' }, { role: 'ephemeral' });
     expect(decideRestart(policy, { failures: 0 }, { exitCode: 1, finishedAtMs: 1 })).toEqual({
       restart: false,
     });
   });
 
-  it('says nothing about how its task is doing', () => {
+  it("does not affect its task's phase or conditions", () => {
     const status = taskStatus(recordOf(running, ended(1)), { address: '10.0.0.1' }, 0);
     expect(status).toMatchObject({
       phase: 'Running',
@@ -93,7 +93,7 @@ describe('an ephemeral container', () => {
   });
 });
 
-it('a container sees the processes of all, where they share them, and waits for none', async () => {
+it('with shareProcessNamespace, a container joins the shared namespace without waiting for another', async () => {
   const record = recordOf(waiting, waiting);
   record.task.spec.shareProcessNamespace = true;
   const start = {

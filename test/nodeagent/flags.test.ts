@@ -6,7 +6,7 @@ const required = [
   ...['--address', '10.0.0.1', '--port', '10250', '--pki-dir', '/pki'],
 ];
 
-describe('the flags of the agent', () => {
+describe("the agent's flags", () => {
   it('have defaults for everything that is not required', () => {
     expect(parseFlags(required)).toMatchObject({
       driver: 'auto',
@@ -26,7 +26,7 @@ describe('the flags of the agent', () => {
     expect(flags).toMatchObject({ capacity: { cpu: '1500m', memory: '1Gi' }, labels: { zone: 'a' } });
   });
 
-  it('read addresses however they are written, and give them as the kernel does', () => {
+  it('normalize IP addresses to their canonical form', () => {
     const ranges = ['--task-cidr', '10.88.1.0/24, FD88:0:0:1:0::/64'];
     expect(parseFlags([...required, '--address', '10.0.0.1, 2001:DB8:0::10', ...ranges])).toMatchObject({
       address: '10.0.0.1',
@@ -46,11 +46,11 @@ describe('the flags of the agent', () => {
     [['--nonsense'], /^unknown option '--nonsense'/],
     [['--allow-host-path', '/data:rw:'], /--allow-host-path: must be a list.*\/data:rw/],
     [['--allow-host-path', '/data:wr'], /--allow-host-path: must be a list of absolute paths/],
-  ])('refuse %j', (args, message) => {
+  ])('reject %j', (args, message) => {
     expect(() => parseFlags([...required, ...args])).toThrow(message);
   });
 
-  it('name the one that is missing', () => {
+  it('name a missing required flag in the error', () => {
     expect(() => parseFlags([])).toThrow('--kubeconfig is required');
   });
 });

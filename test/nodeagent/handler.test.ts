@@ -64,7 +64,7 @@ describe('runHandler', () => {
     );
   const get = (path: string, more: object = {}) => run({ httpGet: { path, port, scheme: 'HTTP', ...more } });
 
-  it('takes 200 to 399 as good and says what else it got', async () => {
+  it('treats status 200 to 399 as success and reports any other status', async () => {
     expect(await get('/good')).toEqual({ good: true, message: '' });
     expect(await get('/bad')).toEqual({ good: false, message: 'HTTP 503: not yet' });
   });
@@ -75,7 +75,7 @@ describe('runHandler', () => {
     expect(seen).toEqual(['/good yes']);
   });
 
-  it('follows redirects on the host, not to others, and not for ever', async () => {
+  it('follows at most 10 redirects, and only to the same host', async () => {
     seen = [];
     expect((await get('/here')).good).toBe(true);
     expect(seen).toEqual(['/here', '/good']);
@@ -86,13 +86,13 @@ describe('runHandler', () => {
     expect(await get('/round')).toEqual({ good: false, message: 'more than 10 redirects' });
   });
 
-  it('reads no more of an endless answer than it needs', async () => {
+  it('stops reading an endless response at the size limit', async () => {
     const { good, message } = await get('/endless');
     expect(good).toBe(false);
     expect(message.length).toBeLessThan(maxAnswerBytes + 100);
   });
 
-  it('gives up a server that does not answer', async () => {
+  it('times out if the server does not respond', async () => {
     const httpGet = { path: '/hangs', port, scheme: 'HTTP' } as const;
     expect(await run({ httpGet }, { timeoutMs: 300 })).toEqual({
       good: false,
@@ -100,7 +100,7 @@ describe('runHandler', () => {
     });
   });
 
-  it('connects, or says why it could not', async () => {
+  it('opens a TCP connection, or reports why it failed', async () => {
     expect((await run({ tcpSocket: { port: 'web' } })).good).toBe(true);
     expect((await run({ tcpSocket: { port: 1 } })).message).toMatch(/ECONNREFUSED/);
   });
@@ -113,14 +113,14 @@ describe('runHandler', () => {
     expect(silent.message).toBe('exit code 1');
   });
 
-  it('puts variables of the container into a command, and leaves all else to its shell', async () => {
+  it('expands container variables in a command, and leaves other $ syntax to the shell', async () => {
     seen = [];
     await run({ exec: { command: ['sh', '-c', '$(WORD) $$(WORD) $(date) $$ $WORD'] } });
     expect(seen).toEqual(['sh -c ok $(WORD) $(date) $$ $WORD']);
   });
 
   const networks = process.getuid?.() === 0 ? [undefined, '/proc/self/ns/net'] : [undefined];
-  it.each(networks)('asks another host when one is named, from network %s', async (network) => {
+  it.each(networks)('connects to an explicit host, from network namespace %s', async (network) => {
     const elsewhere = { address: '192.0.2.1', hostNetwork: false, network };
     const httpGet = { host: '127.0.0.1', port, path: '/good', scheme: 'HTTP' } as const;
     seen = [];
@@ -135,7 +135,7 @@ describe('runHandler', () => {
     );
   });
 
-  it('does not blame a task for a command that its node could not run', async () => {
+  it('reports an unknown result if the runtime could not run the command', async () => {
     const output = 'connect ENOENT /run/containerd.sock';
     const outcome = await run({ exec: { command: ['true'] } }, { run: () => undefined, output });
     expect(outcome).toEqual({
@@ -145,7 +145,7 @@ describe('runHandler', () => {
     });
   });
 
-  describe('by gRPC', () => {
+  describe('with gRPC', () => {
     const statuses: Record<string, number> = { '': 1, db: 1, away: 2, hangs: -1, odd: 77 };
     let grpc: GrpcServer;
     let grpcPort = 0;
@@ -178,7 +178,7 @@ describe('runHandler', () => {
 
     const ask = (service?: string) => run({ grpc: { port: grpcPort, ...(service ? { service } : {}) } });
 
-    it('SERVING is good, of the server and of a service', async () => {
+    it('succeeds if the server or the service is SERVING', async () => {
       expect(await ask()).toEqual({ good: true, message: '' });
       expect(await ask('db')).toEqual({ good: true, message: '' });
     });
@@ -187,13 +187,13 @@ describe('runHandler', () => {
       ['away', /service away is NOT_SERVING/],
       ['none', /unknown service/],
       ['odd', /no HealthCheckResponse/],
-    ])('%s is bad, and says why', async (service, message) => {
+    ])('fails with a reason for service %s', async (service, message) => {
       const outcome = await ask(service);
       expect(outcome.good).toBe(false);
       expect(outcome.message).toMatch(message);
     });
 
-    it('one that does not answer is bad, and says why', async () => {
+    it('fails with a timeout if the server does not respond', async () => {
       const { good, message } = await run({ grpc: { port: grpcPort, service: 'hangs' } }, { timeoutMs: 300 });
       expect({ good, message }).toEqual({
         good: false,
@@ -201,7 +201,7 @@ describe('runHandler', () => {
       });
     });
 
-    it('a server that is not there, or speaks something else, is bad', async () => {
+    it('fails if the server is down or does not speak gRPC', async () => {
       expect((await run({ grpc: { port: 1 } })).good).toBe(false);
       expect((await run({ grpc: { port } })).good).toBe(false);
     });

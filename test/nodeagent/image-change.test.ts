@@ -1,4 +1,4 @@
-/** A new image for a container of a task that is on its node already. */
+/** Tests changing the image of a container in a task that is already on a node. */
 import { describe, expect, it } from 'vitest';
 import { decideEnd } from '../../nodeagent/task/decide-end.ts';
 import { endForNewImage, retryWithNewImages } from '../../nodeagent/task/image-change.ts';
@@ -11,7 +11,7 @@ const taskWith = (image: string) =>
   task({ spec: { restartPolicy: 'Never', containers: [container({ image })] } });
 
 describe('a container whose image is changed', () => {
-  it('ends, and begins anew with it whatever its restart policy', () => {
+  it('restarts with the new image, whatever its restart policy', () => {
     const own = record(taskWith('app:2'), {}, { life: { ...running } });
     expect(taskStatus(own, { address: '10.0.0.1' }, 0).containerStatuses?.[0]?.image).toBe('app:1');
     expect(endForNewImage(own, own.containers[0]!, 5000)).toBe(true);
@@ -21,7 +21,7 @@ describe('a container whose image is changed', () => {
     expect(changes).toMatchObject({ life: { state: 'waiting', retryAtMs: 6000 }, failures: 0 });
   });
 
-  it('runs on while its image is the same, also after another agent started it', () => {
+  it('keeps running until the image differs, even if an older agent did not record the image', () => {
     const own = record(taskWith('app:1'), {}, { life: { ...running } });
     expect(endForNewImage(own, own.containers[0]!, 0)).toBe(false);
     const { image: _image, ...unknown } = running;
@@ -31,7 +31,7 @@ describe('a container whose image is changed', () => {
     expect(endForNewImage(own, own.containers[0]!, 0)).toBe(true);
   });
 
-  it('is tried at once where it waits for the old one', () => {
+  it('retries immediately if it was in back-off for the old image', () => {
     const waiting: ContainerLife = { state: 'waiting', reason: 'ErrImagePull', retryAtMs: 300_000 };
     const own = record(taskWith('app:2'), {}, { life: { ...waiting }, refusals: 7 });
     retryWithNewImages(own, taskWith('app:2').spec);

@@ -40,7 +40,7 @@ async function keptLogs(keepMs = 24 * hour): Promise<KeptLogs> {
   return kept;
 }
 
-it('stay for a while and within a size, the newest first; those of running tasks are left alone', async () => {
+it('logs of deleted tasks are retained within an age and size limit, newest first; running tasks are unaffected', async () => {
   const kept = await keptLogs();
   expect(readdirSync(logDirectory).sort()).toEqual(['large', 'middle', 'new', 'old', 'running']);
   expect(await kept.find('old')).toEqual({ uid: 'old' });
@@ -54,12 +54,12 @@ it('stay for a while and within a size, the newest first; those of running tasks
   expect(readdirSync(logDirectory)).toEqual(['running']);
 });
 
-it('go with their task where none are to be kept', async () => {
+it('logs are deleted with their task if retention is disabled', async () => {
   await keptLogs(0);
   expect(readdirSync(logDirectory)).toEqual(['running']);
 });
 
-it('stay until they can have been copied, also where none are to be kept', async () => {
+it('logs stay long enough to be archived even if retention is disabled', async () => {
   const clock = new VirtualClock(Date.now());
   const place = { logDirectory, clock, logger: silentLogger };
   const kept = new KeptLogs({ ...place, keepMs: 0, keepBytes: 2500, areCopied: true });

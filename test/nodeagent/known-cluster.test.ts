@@ -1,4 +1,4 @@
-/** An API server that was started on the wrong store must not cost a node its tasks. */
+/** A node must not lose its tasks because an API server was started on the wrong store. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** As the node's agent sees it after each of its starts. */
+/** Runs the cluster identity check as a newly started agent does, and returns the error reason, if any. */
 function confirm(at: number, hasTasks: boolean): Promise<string | undefined> {
   const client = clusters[at]!.clientAs({ name: 'system:node:n1', groups });
   const confirmed = new KnownCluster(client, directory).confirm(hasTasks);
@@ -31,7 +31,7 @@ function confirm(at: number, hasTasks: boolean): Promise<string | undefined> {
   );
 }
 
-it('a node with tasks stays with the cluster they are of; without tasks it goes where it is sent', async () => {
+it('a node with tasks rejects a different cluster, and a node without tasks accepts it', async () => {
   expect(await confirm(0, true)).toBeUndefined();
   expect(await confirm(1, true)).toBe('Conflict');
   expect(await confirm(0, true)).toBeUndefined();

@@ -24,23 +24,23 @@ describe('containerLimits', () => {
     });
   });
 
-  it('limits only pids when nothing is asked for', () => {
+  it('limits only pids when no resources are set', () => {
     expect(limitsOf({})).toEqual({ cpuShares: 2, pids: 1024, oomScoreAdj: 1000 });
   });
 
-  it('lets the guaranteed die last and the greedy first', () => {
+  it('sets OOM scores so that Guaranteed containers are killed last', () => {
     const all = { cpu: '1', memory: '512Mi' };
     expect(limitsOf({ requests: all, limits: all }).oomScoreAdj).toBe(-997);
     expect(limitsOf({ requests: { memory: '512Mi' } }).oomScoreAdj).toBe(500);
   });
 
-  it('never asks for a quota the kernel refuses', () => {
+  it("never sets a CPU quota below the kernel's minimum", () => {
     expect(cpuQuotaMicros(1)).toBe(1000);
   });
 });
 
 describe('taskLimits', () => {
-  it('adds up containers, and has no limit where one of them has none', () => {
+  it('sums container limits, and has no limit if any container has none', () => {
     const limited = limitsOf({ limits: { cpu: '1', memory: '1Mi' } });
     const free = limitsOf({ limits: { memory: '2Mi' } });
     expect(taskLimits([limited, free])).toEqual({ cpuShares: 4, memoryBytes: 3 * 1024 ** 2, pids: 2048 });
@@ -61,13 +61,13 @@ describe('qosClass', () => {
     expect(qosClass({ containers })).toBe(qos);
   });
 
-  it('of the whole task decides over each container', () => {
+  it('of the task determines the OOM score of each container', () => {
     expect(containerLimits(guaranteed, gibibyte, 'Burstable').oomScoreAdj).toBe(500);
   });
 });
 
 describe('wholeTaskLimits', () => {
-  it('are those of the largest init container where that is more', () => {
+  it("use the largest init container's limit if that is higher", () => {
     const memory = (amount: string) => container({ resources: { limits: { memory: amount } } });
     const limits = wholeTaskLimits(
       { containers: [memory('1Mi')], initContainers: [memory('3Mi')] },
@@ -76,7 +76,7 @@ describe('wholeTaskLimits', () => {
     expect(limits.memoryBytes).toBe(3 * 1024 ** 2);
   });
 
-  it('are none where one of them has none', () => {
+  it('are unlimited if any container is unlimited', () => {
     const limited = container({ resources: { limits: { memory: '1Mi' } } });
     expect(
       wholeTaskLimits({ containers: [limited], initContainers: [container()] }, gibibyte).memoryBytes,

@@ -10,7 +10,7 @@ import { LocalVolumes } from '../../nodeagent/volumes/local-volumes.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { patience } from '../kit/eventually.ts';
 
-it('a deleted volume that cannot be let go holds up no other', async () => {
+it("a failure to remove one deleted volume's finalizer does not block the others", async () => {
   const { client } = new FakeCluster(systemClock);
   const metadata = { finalizers: [localVolumeFinalizer], deletionTimestamp: '2030-01-01T00:00:00Z' };
   const spec = { nodeName: 'n1', persistentVolumeReclaimPolicy: 'Retain', local: { path: '/x' } };

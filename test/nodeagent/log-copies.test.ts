@@ -16,7 +16,7 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true }));
 
 it.each([1, 2, 3, 4])(
-  'have every line once, whatever is rotated, restarted or refused meanwhile (seed %i)',
+  'the archive has every line exactly once, despite rotations, restarts and failed uploads (seed %i)',
   async (seed) => {
     const random = seededRandom(seed);
     const node = new LoggingNode(directory);
@@ -32,7 +32,7 @@ it.each([1, 2, 3, 4])(
     let copier = node.copier(intoArchive(unreliable));
     for (let step = 0, rotations = 0; step < 100; step++) {
       const dice = random.next();
-      // Not more than files are kept between two copies that went well.
+      // Between two successful copies, rotate no more often than the number of files retained.
       if (dice < 0.6) node.write();
       else if (dice < 0.7 && rotations++ < 4) node.rotate();
       else if (dice < 0.75) copier = node.copier(intoArchive(unreliable));
@@ -50,7 +50,7 @@ it.each([1, 2, 3, 4])(
   },
 );
 
-it('are read by time, by number of lines, by words, and with times', async () => {
+it('archived logs support since, tail, grep and timestamps', async () => {
   const node = new LoggingNode(directory);
   const copier = node.copier();
   for (let line = 0; line < 20; line++) {
@@ -67,7 +67,7 @@ it('are read by time, by number of lines, by words, and with times', async () =>
   await expect(node.read({}, true)).rejects.toThrow('no archived log');
 });
 
-it('go on behind the last line that was copied when the file with it is gone', async () => {
+it("archiving continues after the last copied line when that line's file has been rotated away", async () => {
   const node = new LoggingNode(directory);
   for (let line = 0; line < 3; line++) node.write();
   await node.copier().copy();
@@ -79,7 +79,7 @@ it('go on behind the last line that was copied when the file with it is gone', a
   expect(await node.read()).toEqual(['line 0', 'line 1', 'line 2', ...node.written.slice(4)]);
 });
 
-it('are made of all logs, also beside files that a power cut left empty', async () => {
+it('archiving tolerates state files that a power failure left empty', async () => {
   const node = new LoggingNode(directory);
   node.write();
   mkdirSync(join(node.logDirectory, 'another'));
@@ -90,7 +90,7 @@ it('are made of all logs, also beside files that a power cut left empty', async 
   expect(await node.read()).toEqual(['line 0']);
 });
 
-it('are read from a byte on, as the log itself', async () => {
+it('archived logs can be read from a byte offset, like live logs', async () => {
   const node = new LoggingNode(directory);
   for (let line = 0; line < 3; line++) {
     node.write();
@@ -107,7 +107,7 @@ it('are read from a byte on, as the log itself', async () => {
   expect(await read(21, 100)).toBe('');
 });
 
-it('are of tasks only, whatever a path says', async () => {
+it('reading an archived log rejects a path that does not name a task', async () => {
   const node = new LoggingNode(directory);
   const stranger = { ...owner, namespace: '..' };
   await expect(copiedLog(node.archive, stranger, { previous: false })).rejects.toThrow(

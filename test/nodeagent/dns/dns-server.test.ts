@@ -1,4 +1,4 @@
-/** The DNS server on loopback, asked by node's resolver and by strangers. */
+/** Tests the DNS server on loopback, with Node's resolver and with hand-built queries as clients. */
 import { createSocket } from 'node:dgram';
 import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
@@ -55,7 +55,7 @@ beforeAll(async () => {
     logger: silentLogger,
   });
   upstreamPort = await upstream.listen('127.0.0.1', 0);
-  // The first resolver is dead: nobody listens on the discard port.
+  // The first upstream resolver is down: nothing listens on the discard port.
   server = serverOver([9, upstreamPort]);
   port = await server.listen('127.0.0.1', 0);
 });
@@ -82,8 +82,8 @@ async function exchange(message: Buffer): Promise<Buffer> {
 const queryOf = (name: string, more: Packet = {}): Buffer =>
   encode({ type: 'query', id: 7, flags: 0x0100, questions: [{ type: 'A', name, class: 'IN' }], ...more });
 
-describe('a resolver', () => {
-  test('finds services, and learns that others do not exist', async () => {
+describe('a DNS client', () => {
+  test('resolves services, and gets NXDOMAIN for unknown ones', async () => {
     expect(await resolver().resolve4('web.default.svc.dev')).toEqual(['10.96.0.7']);
     await expect(resolver().resolve4('nobody.default.svc.dev')).rejects.toMatchObject({ code: 'ENOTFOUND' });
     await expect(resolver().resolve6('web.default.svc.dev')).rejects.toMatchObject({ code: 'ENODATA' });
@@ -93,16 +93,16 @@ describe('a resolver', () => {
     expect(await resolver().reverse('10.96.0.7')).toEqual(['web.default.svc.dev']);
   });
 
-  test('gets a long answer whole: truncated over UDP, then over TCP', async () => {
+  test('gets a long response in full over TCP after it is truncated over UDP', async () => {
     expect(await resolver().resolve4('many.default.svc.dev')).toHaveLength(90);
   });
 
-  test('gets the answers of the next resolver when the first is dead', async () => {
+  test('gets a response from the next upstream resolver when the first is down', async () => {
     expect(await resolver().resolve4('up.any.svc.example')).toEqual(['192.0.2.1']);
   });
 });
 
-test('a resolver that refuses, or fails, does not speak for the next one; when all do, that is said', async () => {
+test('the forwarder tries the next resolver after a refusal, and returns the refusal if none is left', async () => {
   const refusing = createSocket('udp4');
   refusing.on('message', (query, from) => {
     const answer = Buffer.from(query);
@@ -126,7 +126,7 @@ test('a resolver that refuses, or fails, does not speak for the next one; when a
 });
 
 describe('over UDP', () => {
-  test('an answer is never longer than the asker takes', async () => {
+  test('a response never exceeds the size that the client accepts', async () => {
     const plain = decode(await exchange(queryOf('many.default.svc.dev')));
     expect(plain).toMatchObject({ id: 7, flag_tc: true, answers: [] });
     const opt = { type: 'OPT', name: '.', udpPayloadSize: 4096, flags: 0, options: [] } as const;
@@ -135,14 +135,14 @@ describe('over UDP', () => {
     expect(decode(answer).additionals).toMatchObject([{ type: 'OPT', udpPayloadSize: 1232 }]);
   });
 
-  test('a resolver that no datagram can be sent to costs no time, and the agent nothing', async () => {
-    // A broadcast address is refused on every machine, as one without a route is on some.
+  test('the forwarder skips an unroutable resolver immediately, without crashing', async () => {
+    // Sending to the broadcast address fails on every machine. An unroutable address fails only on some.
     const resolvers = () => [{ address: '255.255.255.255', port: 53 }];
     const forwarder = new Forwarder({ resolvers, clock: new VirtualClock() });
     expect(await forwarder.ask(queryOf('example.org'), 'udp')).toBeUndefined();
   });
 
-  test('a query from port 0, which nobody can answer, is told of and harms nobody', async () => {
+  test('the server logs a warning for a query from port 0 and keeps running', async () => {
     const warn = vi.fn();
     const forwarder = new Forwarder({ resolvers: () => [], clock: systemClock });
     const own = new DnsServer({ zone, forwarder, isOwn, logger: { ...silentLogger, warn } });
@@ -155,7 +155,7 @@ describe('over UDP', () => {
     await own.close();
   });
 
-  test('a failure is said when no resolver answers', async () => {
+  test('the server responds with SERVFAIL when no upstream resolver responds', async () => {
     const lonely = serverOver([9]);
     const lonelyPort = await lonely.listen('127.0.0.1', 0);
     const own = new Resolver({ timeout: 20_000, tries: 1 });
@@ -165,7 +165,7 @@ describe('over UDP', () => {
   });
 });
 
-describe('an alias', () => {
+describe('an ExternalName service', () => {
   const alias = (name: string, externalName: string) => service(name, { type: 'ExternalName', externalName });
   const known = namesOf(
     [
@@ -178,7 +178,7 @@ describe('an alias', () => {
     ],
     {},
   );
-  /** A resolver that answers over UDP, and over TCP, in these ways. */
+  /** Resolves `name` with a fake upstream resolver that returns the given UDP and TCP responses. */
   const answersOf = async (name: string, { udp, tcp }: Partial<Record<Transport, Packet>> = {}) => {
     const replies = { udp, tcp };
     const forwarder = {
@@ -194,7 +194,7 @@ describe('an alias', () => {
   };
   const address = { type: 'A', name: 'far.example', ttl: 5, data: '192.0.2.5' } as const;
 
-  test('is followed to its end, through others', async () => {
+  test('resolves through a chain of CNAMEs to an address', async () => {
     expect(await answersOf('near')).toEqual({
       code: 0,
       answers: ['second.default.svc.cluster.local', 'web.default.svc.cluster.local', '10.96.0.7'],
@@ -205,7 +205,7 @@ describe('an alias', () => {
     });
   });
 
-  test('is asked for over TCP when the answer was cut off', async () => {
+  test('is resolved over TCP when the UDP response is truncated', async () => {
     const cut = { flags: TRUNCATED_RESPONSE };
     expect((await answersOf('far', { udp: cut, tcp: { answers: [address] } })).answers).toContain(
       '192.0.2.5',
@@ -213,7 +213,7 @@ describe('an alias', () => {
     expect((await answersOf('far', { udp: cut })).code).toBe(2);
   });
 
-  test('of a name that fails, or of itself, is a failure; of one that does not exist, none exists', async () => {
+  test('returns SERVFAIL for a failing or circular target, and NXDOMAIN for a missing one', async () => {
     expect((await answersOf('far', { udp: { flags: 2 } })).code).toBe(2);
     expect((await answersOf('far')).code).toBe(2);
     expect((await answersOf('circle')).code).toBe(2);
@@ -222,7 +222,7 @@ describe('an alias', () => {
   });
 });
 
-test('strangers get no answer', async () => {
+test('the server ignores clients outside the node and its task network', async () => {
   const isOurs = ownAddresses(['192.0.2.1'], () => ['10.88.1.0/24']);
   expect(['127.0.0.1', '192.0.2.1', '10.88.1.9'].map(isOurs)).toEqual([true, true, true]);
   expect(['192.0.2.2', '10.88.2.9', ''].map(isOurs)).toEqual([false, false, false]);
@@ -238,7 +238,7 @@ test('strangers get no answer', async () => {
   await strict.close();
 });
 
-test('over TCP queries may come in pieces, and several on one connection', async () => {
+test('the server accepts fragmented and pipelined queries over TCP', async () => {
   const socket = connect(port, '127.0.0.1');
   const answers: Buffer[] = [];
   const frames = new FrameReader();
@@ -253,10 +253,10 @@ test('over TCP queries may come in pieces, and several on one connection', async
   socket.destroy();
 });
 
-describe('garbage', () => {
+describe('a malformed message', () => {
   const answering = { zone, forwarder: new Forwarder({ resolvers: () => [], clock: systemClock }) };
 
-  test('never makes it throw, and gets an error code or nothing', async () => {
+  test('never makes the server throw, and gets an error code or no response', async () => {
     const random = seededRandom(7);
     const byte = (): number => Math.floor(random.next() * 256);
     for (let round = 0; round < 20_000; round++) {
@@ -283,7 +283,7 @@ describe('garbage', () => {
       1,
     ],
     ['an update', Buffer.from('000728000001000000000000', 'hex'), 4],
-  ])('%s is answered as the protocol says', async (_name, message, code) => {
+  ])('is handled as the protocol specifies: %s', async (_name, message, code) => {
     const answer = await answerMessage(answering, message, 'udp');
     expect(answer && answer[3]! & 0xf).toBe(code);
   });

@@ -1,4 +1,4 @@
-/** Services and endpoints as plain objects, for tests of what is made of them. */
+/** Builds Services and EndpointSlices as plain objects for the DNS and networking tests. */
 import { jobNameLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import type { EndpointSlice, Service } from '../../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts';
@@ -41,7 +41,7 @@ export function namesOf(
   };
 }
 
-/** As the endpoints controller labels them: by whose they are. */
+/** Labels each slice with the name of its owner, as the endpoints controller does. */
 function labelled(slices: Readonly<Record<string, EndpointSlice[]>>, label: string): EndpointSlice[] {
   return Object.entries(slices).flatMap(([name, each]) =>
     each.map((slice) => ({ ...slice, metadata: { ...slice.metadata, labels: { [label]: name } } })),

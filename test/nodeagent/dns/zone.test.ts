@@ -30,21 +30,21 @@ function data(answer: ZoneAnswer | undefined): unknown[] {
 
 describe('the name of a service', () => {
   test.each(['web.default.svc.dev', 'WEB.Default.svc.DEV.', 'web.default.svc.cluster.local'])(
-    'leads to its address: %s',
+    'resolves to its cluster IP: %s',
     (name) => {
       const answer = ask('A', name);
       expect(data(answer)).toEqual(['10.96.0.7']);
-      // As it was asked: resolvers compare.
+      // The response repeats the name exactly as queried, because resolvers compare the two.
       expect(answer?.answers[0]?.name).toBe(name);
     },
   );
 
-  test('leads to the ready endpoints of a headless one, and where addresses of services lead nowhere', () => {
+  test('resolves to the ready endpoints if the service is headless or the node has no virtual IPs', () => {
     expect(data(ask('A', 'headless.default.svc.dev'))).toEqual(['10.0.0.1', '10.0.0.2']);
     expect(data(ask('A', 'web.default.svc.dev', false))).toEqual(['10.0.0.1', '10.0.0.2']);
   });
 
-  test('has IPv6 addresses where somebody has written such endpoints, and none for names among them', () => {
+  test('has AAAA records for IPv6 endpoints, and ignores endpoints that are host names', () => {
     const written = ['fd00::7', 'db.example'].map((each) => slice([{ addresses: [each] }]));
     const known = namesOf([service('db', { clusterIP: 'None' })], { db: [slice(endpoints), ...written] });
     const asked = (type: string, name = 'db.default.svc.dev') => data(ask(type, name, true, known));
@@ -53,7 +53,7 @@ describe('the name of a service', () => {
     expect(asked('AAAA', 'fd00--7.db.default.svc.dev')).toEqual(['fd00::7']);
   });
 
-  test('leads to both addresses of one that has two, and to the same port at each', () => {
+  test('resolves to both addresses of a dual-stack service, with one SRV record', () => {
     const dual = service('dual', { clusterIP: '10.96.0.8', clusterIPs: ['10.96.0.8', 'fd96::8'] });
     const known = namesOf([dual], {});
     const asked = (type: string, name = 'dual.default.svc.dev') => ask(type, name, true, known);
@@ -68,7 +68,7 @@ describe('the name of a service', () => {
     expect(asked('PTR', 'x.ip6.arpa')).toBeUndefined();
   });
 
-  test('has a record for every port: of the service, or of each endpoint with its host name', () => {
+  test('has SRV records for the service, or for each endpoint if the service is headless', () => {
     expect(ask('SRV', '_http._tcp.web.default.svc.dev')?.answers).toMatchObject([
       { type: 'SRV', data: { port: 80, target: 'web.default.svc.dev' } },
     ]);
@@ -87,27 +87,27 @@ describe('the name of a service', () => {
     expect(headless?.additionals.map(({ type }) => type)).toEqual(['A', 'A']);
   });
 
-  test('has its endpoints below it, by host name and by address', () => {
+  test('has a subdomain for each endpoint, by host name and by address', () => {
     expect(data(ask('A', 'web-1.web.default.svc.dev'))).toEqual(['10.0.0.2']);
     expect(data(ask('A', '10-0-0-1.web.default.svc.dev'))).toEqual(['10.0.0.1']);
     expect(ask('A', 'web-7.web.default.svc.dev')?.code).toBe('NXDOMAIN');
   });
 
-  test('of an alias is that of another', () => {
+  test('is a CNAME for an ExternalName service', () => {
     expect(ask('A', 'far.default.svc.dev')).toMatchObject({
       answers: [{ type: 'CNAME', data: 'db.example.org' }],
       alias: 'db.example.org',
     });
   });
 
-  test('is found from its address', () => {
+  test('is returned by a reverse lookup of its cluster IP', () => {
     expect(data(ask('PTR', '7.0.96.10.in-addr.arpa'))).toEqual(['web.default.svc.dev']);
     expect(ask('PTR', '8.0.96.10.in-addr.arpa')).toBeUndefined();
   });
 });
 
 describe('the name of a task', () => {
-  test('is its index in its job; its ports are there too', () => {
+  test("is its index under its job's name, and has SRV records for its ports", () => {
     expect(data(ask('A', '0.job.default.task.dev'))).toEqual(['10.0.0.9']);
     expect(data(ask('A', 'job.default.task.dev'))).toEqual(['10.0.0.9']);
     expect(ask('SRV', '_http._tcp.0.job.default.task.dev')?.answers).toMatchObject([
@@ -116,7 +116,7 @@ describe('the name of a task', () => {
     const second = { ...slice([{ addresses: ['fd88::9'], hostname: '0' }]), addressType: 'IPv6' as const };
     const asked = (type: string, slices: EndpointSlice[]) =>
       data(ask(type, '0.job.default.task.dev', true, namesOf([], {}, { job: slices })));
-    // Its programs may listen on IPv4 alone.
+    // A dual-stack task gets no AAAA record, because its programs may listen on IPv4 only.
     expect(asked('AAAA', [slice([{ addresses: ['10.0.0.9'], hostname: '0' }]), second])).toEqual([]);
     expect(asked('AAAA', [second])).toEqual(['fd88::9']);
     for (const name of ['1.job.default.task.dev', '0.other.default.task.dev', '0.job.elsewhere.task.dev'])
@@ -125,7 +125,7 @@ describe('the name of a task', () => {
 });
 
 describe('an address', () => {
-  test('is called as its services call it, or else its job; one that is not ready by nobody', () => {
+  test('reverse-resolves to its service names, or else its job name, and only if it is ready', () => {
     expect(data(ask('PTR', '1.0.0.10.in-addr.arpa'))).toEqual([
       'web-0.headless.default.svc.dev',
       'web-0.web.default.svc.dev',
@@ -134,7 +134,7 @@ describe('an address', () => {
     expect(ask('PTR', '3.0.0.10.in-addr.arpa')).toBeUndefined();
   });
 
-  test('has a name that says it', () => {
+  test('has a pod name that encodes it', () => {
     expect(data(ask('A', '10-88-1-6.default.pod.dev'))).toEqual(['10.88.1.6']);
     expect(ask('A', '10-88-1-600.default.pod.dev')?.code).toBe('NXDOMAIN');
     expect(data(ask('AAAA', 'fd88-0-0-1--6.default.pod.dev'))).toEqual(['fd88:0:0:1::6']);
@@ -142,20 +142,21 @@ describe('an address', () => {
   });
 });
 
-describe('a cell that is called like a domain of the internet', () => {
+describe('a cluster that is named like a public domain', () => {
   test.each(['dev', 'go.dev', 'us-docker.pkg.dev', 'svc.dev', 'www.task.dev'])(
-    'takes no name from it: %s is for other resolvers',
+    'does not shadow the domain: %s is forwarded upstream',
     (name) => expect(ask('A', name)).toBeUndefined(),
   );
 
-  test('gives nobody outside the names of what was here', () => {
+  test('does not leak the names of deleted services to upstream resolvers', () => {
     expect(ask('A', 'gone.default.svc.dev')?.code).toBe('NXDOMAIN');
   });
 });
 
-describe('no answer', () => {
+describe('a query without records', () => {
   test.each([
-    // musl looks no further when a name exists without an address: `nas` is also asked for as nas.svc.cluster.local.
+    // musl stops searching when a name exists but has no address, and it also looks up `nas` as
+    // nas.svc.cluster.local.
     ['NXDOMAIN', 'A', 'nas.svc.cluster.local'],
     ['NXDOMAIN', 'A', 'nobody.default.svc.dev'],
     ['NXDOMAIN', 'A', 'web.elsewhere.svc.dev'],
@@ -169,18 +170,18 @@ describe('no answer', () => {
     ['NOERROR', 'A', 'default.svc.dev'],
     ['NOERROR', 'A', 'svc.cluster.local'],
     ['NOERROR', 'A', 'cluster.local'],
-  ])('is %s to %s %s, and says how long that is so', (code, type, name) => {
+  ])('gets %s for %s %s, with a negative caching TTL', (code, type, name) => {
     const answer = ask(type, name);
     expect(answer).toMatchObject({ code, answers: [] });
     expect(answer?.authorities).toMatchObject([{ type: 'SOA', data: { minimum: 5 } }]);
   });
 
-  test('is given about names of others', () => {
+  test('is left to upstream resolvers if the name is outside the zone', () => {
     for (const name of ['example.org', 'notdev', 'web.default.svc.dev.org', ''])
       expect(ask('A', name)).toBeUndefined();
   });
 
-  test('is a failure, not a denial, while nothing is known', () => {
+  test('gets SERVFAIL rather than NXDOMAIN until services have been loaded', () => {
     expect(ask('A', 'web.default.svc.dev', true, { ...names, isKnown: false })?.code).toBe('SERVFAIL');
   });
 });

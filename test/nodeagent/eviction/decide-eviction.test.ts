@@ -32,7 +32,7 @@ const free = (mebibytes: number) => ({
   'memory.available': { available: mebibytes * mebibyte, capacity: 1000 * mebibyte },
 });
 
-describe('who goes first', () => {
+describe('eviction order', () => {
   const memory = (used: number, requested: number, priority = 100_000): Partial<Candidate> => ({
     priority,
     memoryBytes: used * mebibyte,
@@ -45,13 +45,21 @@ describe('who goes first', () => {
       'best batch prod',
     ],
     ['monitoring last', { mon: memory(9, 0, 300_000), prod: memory(1, 2, 200_000) }, 'prod mon'],
-    ['in a band, who is over its request', { over: memory(20, 10), under: memory(500, 600) }, 'over under'],
+    [
+      'within a band, tasks above their request first',
+      { over: memory(20, 10), under: memory(500, 600) },
+      'over under',
+    ],
     [
       'of those, the lower priority',
       { high: memory(900, 0, 150_000), low: memory(20, 10, 100_000) },
       'low high',
     ],
-    ['then who is furthest over', { some: memory(30, 10), more: memory(400, 300) }, 'more some'],
+    [
+      'then the task furthest above its request',
+      { some: memory(30, 10), more: memory(400, 300) },
+      'more some',
+    ],
     ['equals by their uid', { b: memory(1, 0), a: memory(1, 0) }, 'a b'],
   ])('%s', (_rule, tasks, order) => {
     const all = Object.entries(tasks).map(([uid, changes]) => candidate(uid, changes));
@@ -62,7 +70,7 @@ describe('who goes first', () => {
     ).toBe(order);
   });
 
-  it('by disk, files and processes for the signals of these', () => {
+  it('ranks by disk, inode or process usage for the corresponding signal', () => {
     const tasks = [
       candidate('disk', { diskBytes: 9, inodes: 1, processes: 1 }),
       candidate('files', { diskBytes: 1, inodes: 9, processes: 2 }),
@@ -75,7 +83,7 @@ describe('who goes first', () => {
 });
 
 describe('an eviction', () => {
-  it('by a hard threshold has no grace, and says what was short', () => {
+  it('by a hard threshold has no grace period, and names the resource that is low', () => {
     const tasks = [candidate('a', { memoryBytes: 64 * mebibyte, requestedMemoryBytes: 32 * mebibyte })];
     const { evict, pressures } = decideEviction(view({ tasks }), noMemory);
     expect(evict).toEqual({
@@ -87,11 +95,11 @@ describe('an eviction', () => {
     expect([...pressures.keys()]).toEqual(['MemoryPressure']);
   });
 
-  it('waits for the end of the one before', () => {
+  it('waits until the previously evicted task has terminated', () => {
     expect(decideEviction(view({ leaving: 'at once' }), noMemory).evict).toBeUndefined();
   });
 
-  it('by a hard threshold does not wait for a grace, and takes it from whose turn it is', () => {
+  it('by a hard threshold cuts short the grace period of a terminating task that ranks first', () => {
     const tasks = [
       candidate('leaving', { isEnding: true, memoryBytes: 9 * mebibyte }),
       candidate('staying', { memoryBytes: 5 * mebibyte }),
@@ -107,7 +115,7 @@ describe('an eviction', () => {
     expect(decideEviction(view({ tasks, thresholds, leaving: 'in time' }), noMemory).evict).toBeUndefined();
   });
 
-  it('by a hard threshold comes before one by a soft threshold of something else', () => {
+  it('by a hard threshold precedes one by a soft threshold on another signal', () => {
     const thresholds = parseThresholds({
       ...nothing,
       hard: 'pid.available<10%',
@@ -119,7 +127,7 @@ describe('an eviction', () => {
     expect(evict?.message).toMatch(/low on pid\.available/);
   });
 
-  it('by a soft threshold comes after its grace, and leaves the task its own', () => {
+  it("by a soft threshold waits for the threshold's grace period, and keeps the task's grace period", () => {
     const thresholds = parseThresholds({
       ...nothing,
       soft: 'memory.available<20%',
@@ -135,7 +143,7 @@ describe('an eviction', () => {
     expect(again.evict).toBeUndefined();
   });
 
-  it('goes on until the minimum is reclaimed', () => {
+  it('continues until the minimum reclaim is reached', () => {
     const thresholds = parseThresholds({
       ...nothing,
       hard: 'memory.available<100Mi',
@@ -147,7 +155,7 @@ describe('an eviction', () => {
     expect(decideEviction(view({ thresholds, observations: free(150) }), memory).evict).toBeUndefined();
   });
 
-  it('for want of disk comes only after what nobody needs was removed', () => {
+  it('for disk pressure happens only after garbage collection', () => {
     const thresholds = parseThresholds({ ...nothing, hard: 'nodefs.available<10%' });
     const observations = { 'nodefs.available': { available: 5, capacity: 100 } };
     const disk = { thresholds, observations };
@@ -158,7 +166,7 @@ describe('an eviction', () => {
     expect(evict?.message).toMatch(/low on nodefs\.available: .* less than 10%/);
   });
 
-  it('for want of memory does not wait for the disk', () => {
+  it('for memory pressure does not wait for disk garbage collection', () => {
     const thresholds = parseThresholds({ ...nothing, hard: 'memory.available<100Mi,nodefs.available<10%' });
     const observations = { ...free(50), 'nodefs.available': { available: 5, capacity: 100 } };
     const decision = decideEviction(view({ thresholds, observations }), noMemory);
@@ -166,8 +174,8 @@ describe('an eviction', () => {
   });
 });
 
-describe('a pressure', () => {
-  it('is told for a while after it was last seen', () => {
+describe('a pressure condition', () => {
+  it('stays set for the transition period after it was last observed', () => {
     const { memory } = decideEviction(view(), noMemory);
     const past = { observations: free(900) };
     expect(decideEviction(view({ ...past, nowMs: 200_000 }), memory).pressures.size).toBe(1);
@@ -177,11 +185,11 @@ describe('a pressure', () => {
 
 describe('thresholds', () => {
   it.each([
-    ['no signal of ours', { hard: 'cpu.available<5%' }, /eviction-hard: "cpu\.available<5%"/],
+    ['an unknown signal', { hard: 'cpu.available<5%' }, /eviction-hard: "cpu\.available<5%"/],
     ['no amount', { hard: 'memory.available<much' }, /eviction-hard/],
     ['a soft one without grace', { soft: 'memory.available<1Gi' }, /eviction-soft-grace-period must specify/],
-    ['a grace that is no time', { softGrace: 'memory.available=soon' }, /eviction-soft-grace-period/],
-  ])('with %s are refused', (_what, flags, message) => {
+    ['an invalid grace period', { softGrace: 'memory.available=soon' }, /eviction-soft-grace-period/],
+  ])('with %s are rejected', (_what, flags, message) => {
     expect(() => parseThresholds({ ...nothing, ...flags })).toThrow(message);
   });
 });

@@ -16,7 +16,10 @@ const thresholds = parseThresholds({
   minimumReclaim: '',
 });
 
-/** A node with the tasks `names`, of which each uses more than the next. What is evicted ends only by `end`. */
+/**
+ * Creates an evictor for the tasks in `names`, in descending order of usage. Evicted tasks are marked as
+ * stopping but never exit.
+ */
 function nodeOf(names: string[], available: Partial<Record<Signal, number>>) {
   const clock = new VirtualClock();
   const records = names.map((uid) => record(task(), { uid }, { life: running }));
@@ -63,14 +66,14 @@ function nodeOf(names: string[], available: Partial<Record<Signal, number>>) {
 }
 
 describe('the evictor', () => {
-  it('ends tasks for want of memory though one ends already, with a day of grace', async () => {
+  it("evicts for memory pressure even if a task is already terminating with a day's grace period", async () => {
     const { evictor, evicted, records } = nodeOf(['deleted', 'other'], { 'memory.available': 50 });
     records[0]!.stop = { sinceMs: 0, graceSeconds: 86_400 };
     await evictor.turn();
     expect(evicted).toEqual(['deleted']);
   });
 
-  it('goes on to the next task when one that was killed does not end', async () => {
+  it('moves on to the next task when a killed task does not exit', async () => {
     const { clock, evictor, evicted } = nodeOf(['stuck', 'other'], { 'memory.available': 50 });
     await evictor.turn();
     await clock.advance(29_000);
@@ -81,13 +84,13 @@ describe('the evictor', () => {
     expect(evicted).toEqual(['stuck', 'other']);
   });
 
-  it('ends a task for want of memory while it is still measured who fills the disk', async () => {
+  it('evicts for memory pressure while disk usage is still being measured', async () => {
     const { evictor, evicted } = nodeOf(['a'], { 'memory.available': 50, 'nodefs.available': 50 });
     await evictor.turn();
     expect(evicted).toEqual(['a']);
   });
 
-  it('ends nobody for want of disk before that is measured', async () => {
+  it('does not evict for disk pressure until disk usage is measured', async () => {
     const { clock, evictor, evicted, endMeasuring } = nodeOf(['a'], { 'nodefs.available': 50 });
     await evictor.turn();
     await evictor.turn();

@@ -7,7 +7,10 @@ import { record, task } from '../../kit/nodeagent-objects.ts';
 
 const startMs = Date.UTC(2030, 0, 1);
 
-/** An agent whose tasks end `lifeSeconds` after they are told to, and no later than they may. */
+/**
+ * A fake agent whose tasks exit `lifeSeconds` after they are stopped, or at their deadline if that is
+ * earlier.
+ */
 class Agent {
   readonly clock = new VirtualClock(startMs);
   readonly log: string[] = [];
@@ -54,7 +57,7 @@ class Agent {
 }
 
 describe('a node that shuts down', () => {
-  it('refuses tasks, is not ready, and ends band after band, each within its share of the time left', async () => {
+  it('rejects new tasks, reports not ready, and stops each priority band within its share of the remaining time', async () => {
     const agent = new Agent(30);
     agent.add('monitor', 300_000, 1);
     agent.add('web', 200_000, 100);
@@ -77,7 +80,7 @@ describe('a node that shuts down', () => {
     ]);
   });
 
-  it('is over when the deadline is, though a task cannot be killed and the API server does not answer', async () => {
+  it('finishes after the deadline even if a task cannot be killed and the API server does not respond', async () => {
     const agent = new Agent(10);
     agent.hasReportedEnds = false;
     agent.add('web', 200_000, 100);
@@ -93,7 +96,7 @@ describe('a node that shuts down', () => {
     await agent.shutdown.whenDone();
   });
 
-  it('begins once, however often it is told', async () => {
+  it('starts only one shutdown, however often it is requested', async () => {
     const agent = new Agent(10);
     agent.add('web', 200_000, 1);
     const first = agent.shutdown.begin();
@@ -103,7 +106,7 @@ describe('a node that shuts down', () => {
     expect(agent.log.filter((line) => line.includes('web within'))).toHaveLength(1);
   });
 
-  it('has nothing to wait for when nobody has shut it down', async () => {
+  it('does not wait if no shutdown has begun', async () => {
     await new Agent(10).shutdown.whenDone();
   });
 });

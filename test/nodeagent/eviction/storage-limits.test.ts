@@ -15,7 +15,7 @@ interface Case {
   containers?: Container[];
   initContainers?: Container[];
   sizeLimit?: string;
-  /** Mebibytes in the volume, in the first container's files and logs. */
+  /** Usage in MiB of the volume, and of the first container's root file system and logs. */
   volume?: number;
   rootfs?: number;
   logs?: number;
@@ -35,26 +35,26 @@ function usage({ sizeLimit, volume = 0, rootfs = 0, logs = 0, ...containers }: C
 describe('a task', () => {
   const limited = [container('main', '10Mi')];
   it.each<[string, Case, string | undefined]>([
-    ['without limits stays', { volume: 9000, rootfs: 9000, logs: 9000 }, undefined],
-    ['with as much in a volume as it may have stays', { sizeLimit: '10Mi', volume: 10 }, undefined],
+    ['without limits is not evicted', { volume: 9000, rootfs: 9000, logs: 9000 }, undefined],
+    ['at its volume limit is not evicted', { sizeLimit: '10Mi', volume: 10 }, undefined],
     [
-      'with more in a volume goes',
+      'above its volume limit is evicted',
       { sizeLimit: '10Mi', volume: 11 },
       'Usage of EmptyDir volume "data" exceeds the limit "10Mi": 11Mi',
     ],
-    ['with as much in all as it may have stays', { containers: limited, volume: 5, rootfs: 5 }, undefined],
+    ['at its total limit is not evicted', { containers: limited, volume: 5, rootfs: 5 }, undefined],
     [
-      'with more in its volumes and containers goes',
+      'above its total limit is evicted',
       { containers: limited, volume: 5, rootfs: 5, logs: 1 },
       'Task ephemeral local storage usage exceeds the total limit of containers 10Mi: 11Mi',
     ],
     [
-      'with more in one container than that may have goes',
+      'with one container above its limit is evicted',
       { containers: [...limited, container('other', '90Mi')], rootfs: 8, logs: 4 },
       'Container main exceeded its local ephemeral storage limit "10Mi": 12Mi',
     ],
     [
-      'may have what its init containers may, when that is more',
+      'may use the limit of an init container if that is higher',
       { initContainers: [container('first', '90Mi')], containers: [container('main')], volume: 80 },
       undefined,
     ],

@@ -31,8 +31,8 @@ const ended = (changes: Partial<TaskRecord>, termination: object): TaskRecord =>
     },
   });
 
-describe('a handed task', () => {
-  it('is launched once its executor listens, and once', () => {
+describe('a task that runs in an executor', () => {
+  it('is launched exactly once, after its executor subscribes', () => {
     const one = handed('one');
     expect(decide([one], { isListening: () => false })).toEqual([{ do: 'wait' }]);
     expect(decide([one])).toEqual([{ do: 'launch', executor: executorUid, tasks: [one] }]);
@@ -40,7 +40,7 @@ describe('a handed task', () => {
     expect(decide([one])).toEqual([{ do: 'wait' }]);
   });
 
-  it('is not handed to an executor of another framework that has the same name', () => {
+  it("is not sent to another framework's executor with the same name", () => {
     const one = handed('one');
     const owner = {
       apiVersion: 'gantry.dev/v1',
@@ -53,7 +53,7 @@ describe('a handed task', () => {
     expect(decide([one])).toEqual([{ do: 'wait' }]);
   });
 
-  it('waits until its executor has room for it', () => {
+  it('waits until its executor has been resized to fit it', () => {
     const small = record(
       executorTask,
       {},
@@ -62,7 +62,7 @@ describe('a handed task', () => {
     expect(decide([handed('one')], { records: [small] })).toEqual([{ do: 'wait' }]);
   });
 
-  it('waits for all of its group, which is launched at once', () => {
+  it('waits for its whole task group, which is launched together', () => {
     const group = { name: 'pair', size: 2 };
     const [one, two] = [handed('one', { group }), handed('two', { group })];
     expect(decide([one])).toEqual([{ do: 'wait' }]);
@@ -77,25 +77,25 @@ describe('a handed task', () => {
     ]);
   });
 
-  it('is killed through its executor, again when it is to end sooner', () => {
+  it('is killed through its executor, and again if its grace period is shortened', () => {
     const one = { ...handed('one'), handedTo: executorUid, stopWithin: 30 };
     expect(decide([one])).toMatchObject([{ do: 'kill', within: 30 }]);
     expect(decide([{ ...one, killedWithin: 30 }])).toEqual([{ do: 'wait' }]);
     expect(decide([{ ...one, stopWithin: 1, killedWithin: 30 }])).toMatchObject([{ do: 'kill', within: 1 }]);
   });
 
-  it('killed before its executor heard of it never gets there', () => {
+  it('is never sent to its executor if it is killed before launch', () => {
     const verdict = { state: 'TASK_KILLED', reason: 'REASON_TASK_KILLED_DURING_LAUNCH' };
     expect(decide([{ ...handed('one'), stopWithin: 1 }])).toMatchObject([{ do: 'end', verdict }]);
   });
 
-  it('is lost when no executor of that name comes', () => {
+  it('is lost if no executor with that name appears in time', () => {
     expect(decide([handed('one')], { records: [] })).toEqual([{ do: 'wait' }]);
     const lost = decide([handed('one')], { records: [], nowMs: patienceMs });
     expect(lost).toMatchObject([{ do: 'end', verdict: { state: 'TASK_LOST' } }]);
   });
 
-  it('is not for another executor that has taken the name', () => {
+  it('is lost if a new executor has taken over the name', () => {
     const one = { ...handed('one'), handedTo: 'uid of one before' };
     expect(decide([one])).toMatchObject([{ do: 'end', verdict: { state: 'TASK_LOST' } }]);
   });
@@ -110,7 +110,7 @@ describe('a handed task', () => {
     ],
     ['with its machine', {}, { isInterruption: true }, 'TASK_LOST', 'REASON_AGENT_REMOVED'],
     ['by itself', {}, {}, 'TASK_FAILED', 'REASON_EXECUTOR_TERMINATED'],
-    ['for want of memory', {}, { reason: 'OOMKilled' }, 'TASK_FAILED', 'REASON_CONTAINER_LIMITATION_MEMORY'],
+    ['out of memory', {}, { reason: 'OOMKilled' }, 'TASK_FAILED', 'REASON_CONTAINER_LIMITATION_MEMORY'],
     [
       'because it was told to',
       { stop: { sinceMs: 1, graceSeconds: 5 } },
@@ -119,7 +119,7 @@ describe('a handed task', () => {
       'REASON_EXECUTOR_TERMINATED',
     ],
     [
-      'for others',
+      'by eviction',
       { eviction: { reason: 'Evicted', message: '' } },
       {},
       'TASK_LOST',
@@ -132,12 +132,12 @@ describe('a handed task', () => {
       'TASK_FAILED',
       'REASON_EXECUTOR_REGISTRATION_TIMEOUT',
     ],
-  ] as const)('whose executor ended %s is over', (_how, changes, end, state, reason) => {
+  ] as const)('terminates if its executor exited %s', (_how, changes, end, state, reason) => {
     const records = [ended(changes, end)];
     expect(decide([handed('one')], { records })).toMatchObject([{ do: 'end', verdict: { state, reason } }]);
   });
 
-  it('takes an update once, and none after its end', () => {
+  it('records each status update once, and none after a terminal one', () => {
     const one = handed('one');
     const status = { task_id: { value: 'id-one' }, state: 'TASK_RUNNING' as const, uuid: 'a' };
     for (const next of [

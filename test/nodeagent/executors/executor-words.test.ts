@@ -20,10 +20,10 @@ const status = {
   uuid: Buffer.alloc(16).toString('base64'),
 };
 
-describe('a call of an executor', () => {
+describe('an executor API call', () => {
   const problem = (call: object) => callProblem({ ...ids, ...call }, { executorId: 'e', frameworkId: 'f' });
 
-  it('is taken when it says what it must', () => {
+  it('is accepted when it has the required fields', () => {
     for (const call of [
       { type: 'SUBSCRIBE' },
       { type: 'UPDATE', update: { status } },
@@ -46,12 +46,12 @@ describe('a call of an executor', () => {
     ],
     [{ type: 'MESSAGE' }, /'message'/],
     [{ type: 'LAUNCH' }, /Unknown/],
-  ])('%j is refused', (call, why) => {
+  ])('%j is rejected', (call, why) => {
     expect(problem(call)).toMatch(why);
   });
 });
 
-it('an executor has room for what its tasks ask for, as far as it is limited itself', () => {
+it("an executor's resources grow by those of its tasks, with limits only where it has its own", () => {
   const own = { requests: { cpu: '100m', memory: '32Mi' }, limits: { memory: '32Mi' } };
   const executor = task({ spec: { containers: [container({ resources: own })] } });
   const guest = task({
@@ -68,14 +68,14 @@ it('an executor has room for what its tasks ask for, as far as it is limited its
   expect(withRoomFor(executor, [])).toBe(executor);
 });
 
-it('executors of one machine have addresses of their own', () => {
+it('each executor on a machine gets its own loopback address', () => {
   const addresses = ['a', 'b', 'c'].map((uid) => endpointFor(uid, 0));
   expect(new Set(addresses.map(({ address }) => address)).size).toBe(3);
   for (const { address, port } of addresses)
     expect(`${address}:${port}`).toMatch(/^127\.\d+\.\d+\.\d+:5051$/);
 });
 
-it('an executor finds its agent in its environment, and other tasks find nothing', () => {
+it("only executors get the agent's endpoint in their environment", () => {
   const executorOf = { framework: '{"id":{"value":"f"}}', info: '{"executor_id":{"value":"e"}}' };
   const endpoint = { address: '127.130.0.1', port: 5051, token: 'secret' };
   const place = { node: 'n1', directory: '/sandbox' };
@@ -92,7 +92,7 @@ it('an executor finds its agent in its environment, and other tasks find nothing
   expect(executorVariables(record(), place)).toEqual({});
 });
 
-it('what an executor says is the status of its task', () => {
+it("an executor's status updates determine its task's status", () => {
   const handed = newHandedTask(task({ spec: { executor: { task: 'e', info: '{}' } } }), 0);
   const of = (said: object[]) =>
     handedStatus({ ...handed, said: said as never }, { phase: 'Pending' }, { address: 'a', nowMs: 0 });
@@ -106,7 +106,7 @@ it('what an executor says is the status of its task', () => {
   });
 });
 
-it('the latest listener hears messages, those of late included', () => {
+it('the latest listener receives messages, including those queued before it subscribed', () => {
   const box = new MessageBox();
   const heard: string[] = [];
   box.put('early');
@@ -118,13 +118,13 @@ it('the latest listener hears messages, those of late included', () => {
   expect(heard).toEqual(['early', 'now', 'later']);
 });
 
-describe('the other end of a connection', () => {
-  it('is written as the kernel does', () => {
+describe('the peer of a connection', () => {
+  it('is formatted as in /proc/net/tcp', () => {
     expect(endText('127.0.0.1', 5051)).toBe('0100007F:13BB');
     expect(endText('::ffff:127.0.0.1', 80)).toBe('0100007F:0050');
   });
 
-  it('belongs to the process that has made it', needs(linux), async () => {
+  it('is attributed to the process that opened the connection', needs(linux), async () => {
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const { port } = server.address() as AddressInfo;

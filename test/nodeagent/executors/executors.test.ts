@@ -28,7 +28,7 @@ describe('the executors of a node', needs(linux), () => {
   let executors: Executors;
   const made: Executors[] = [];
 
-  /** An agent, which forgets all that is not on disk. */
+  /** Simulates an agent restart: the new instance knows only what is on disk. */
   function start(): Executors {
     const options = { node: { name: 'n1', cgroupParent: '/x' }, rootDirectory, evict: () => {} };
     const next = new Executors({
@@ -65,7 +65,7 @@ describe('the executors of a node', needs(linux), () => {
     });
   }
 
-  /** Gives the types of the events that come. */
+  /** Subscribes as the executor and returns a live list of the event types received. */
   async function subscribe(subscribe?: object): Promise<string[]> {
     const { body } = await call({ type: 'SUBSCRIBE', ...(subscribe ? { subscribe } : {}) });
     const heard: string[] = [];
@@ -79,7 +79,7 @@ describe('the executors of a node', needs(linux), () => {
 
   const launches = (heard: string[]) => heard.filter((type) => type === 'LAUNCH').length;
 
-  it('have another address when one is taken', async () => {
+  it('get another address if the first is in use', async () => {
     const { address, port } = endpointFor('executor', 0);
     const other = createServer();
     await new Promise<void>((resolve) => other.listen(port, address, resolve));
@@ -88,7 +88,7 @@ describe('the executors of a node', needs(linux), () => {
     await new Promise((resolve) => other.close(resolve));
   });
 
-  it('are handed a task once, and again only when they say that they never got it', async () => {
+  it('receive a task once, and again only if they report that they never got it', async () => {
     await executors.open(executor);
     executors.follow([guest]);
     const first = await subscribe({});
@@ -105,7 +105,7 @@ describe('the executors of a node', needs(linux), () => {
     await eventually('it is given up', () => executors.get('guest')?.said[0]?.state === 'TASK_LOST');
   });
 
-  it('keep what was said over the end of an agent', async () => {
+  it('keep their status updates across an agent restart', async () => {
     await executors.open(executor);
     executors.follow([guest]);
     await eventually(

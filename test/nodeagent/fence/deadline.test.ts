@@ -1,4 +1,7 @@
-/** Guarantee R4 as arithmetic: the node's clock against the control plane's, whatever the messages do. */
+/**
+ * Checks the arithmetic behind guarantee R4: a node kills its at-most-once tasks before the control plane
+ * considers it unreachable, despite clock drift and delayed or lost messages.
+ */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Lease } from '../../../api/kinds/resources.ts';
@@ -28,7 +31,7 @@ test.each<[string, Deadline, number, string, boolean]>([
   expect(hasPassed(given, { seconds, bootId: boot })).toBe(expected);
 });
 
-test('a deadline is read as it was written', () => {
+test('a deadline survives formatting and parsing', () => {
   expect(parseDeadline(formatDeadline(deadline(100)))).toEqual(deadline(100));
 });
 
@@ -36,12 +39,12 @@ test.each([
   [20, 1014],
   [40, 1030],
   [10, 1006],
-])('with a lease of %i s, renewed at 1000 s, it is %i', (lease, expected) => {
+])('with a lease of %i s renewed at 1000 s, the deadline is %i', (lease, expected) => {
   expect(deadlineSeconds(1000.9, lease)).toBe(expected);
 });
 
 interface Renewal {
-  /** Seconds of true time since the one before was sent. */
+  /** Real time in seconds since the previous renewal was sent. */
   afterSeconds: number;
   toServerSeconds: number;
   toAgentSeconds: number;
@@ -60,7 +63,10 @@ const renewals = fc.array(
 const rate = fc.double({ min: 0.9, max: 1.1, noNaN: true });
 const stepSeconds = 0.05;
 
-/** True times at which the guard kills, and at which the control plane gives the node up. */
+/**
+ * Simulates the renewals, and returns the real times at which the fence guard kills tasks and the control
+ * plane considers the node unreachable.
+ */
 function play(
   history: readonly Renewal[],
   { leaseSeconds, nodeRate, planeRate }: { leaseSeconds: number; nodeRate: number; planeRate: number },
@@ -77,7 +83,7 @@ function play(
   for (let now = 0; ; now += stepSeconds) {
     const answered = sent.filter(({ fate, answeredAt }) => fate === 'answered' && answeredAt <= now).at(-1);
     if (answered) current = Math.max(current, deadlineSeconds(answered.sentAt * nodeRate, leaseSeconds));
-    // Killing comes last: a whole second of the guard's sleep, and half a second of work.
+    // Assume the slowest kill: the guard sleeps for a full second and then needs half a second.
     const looked = { seconds: now * nodeRate - 1.5, bootId };
     if (killedAt === undefined && hasPassed(deadline(current), looked)) killedAt = now;
     const seen = sent.filter(({ fate, seenAt }) => fate !== 'lost' && seenAt <= now).length;
@@ -89,8 +95,8 @@ function play(
   }
 }
 
-describe('a node and a control plane whose clocks are each wrong by up to a tenth', () => {
-  test('the guard has killed before the node is given up, however renewals are delayed and lost', () => {
+describe('with node and control plane clocks that each drift by up to 10%', () => {
+  test('the guard kills tasks before the node is considered unreachable, despite delayed and lost renewals', () => {
     const leases = fc.constantFrom(10, 20, 40, 60);
     fc.assert(
       fc.property(renewals, leases, rate, rate, (history, leaseSeconds, nodeRate, planeRate) => {

@@ -1,4 +1,4 @@
-/** Which cache a `gantry-fetch` container gets. */
+/** Tests which cache directory a `gantry-fetch` container gets. */
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -38,7 +38,10 @@ async function recreate(name: string): Promise<Task> {
   return createNamespaceWithTask(name);
 }
 
-/** Each call stands for a restarted agent: only the directory is shared. */
+/**
+ * Returns the cache directory mounted for `task`. Each call simulates a restarted agent, so only the state on
+ * disk carries over.
+ */
 async function cacheOf(task: Task, options = ['--cache']): Promise<string | undefined> {
   const command = ['gantry-fetch', ...options, 'https://example.com/tools.tgz'];
   const fetchCaches = new FetchCaches({ rootDirectory, client, clock });

@@ -55,14 +55,14 @@ function run(...words: string[]): Promise<void> {
   return fetchFiles(fileWishes(words), { directory: sandbox, tell: (message) => void told.push(message) });
 }
 
-/** A program, and a link to it. */
+/** Archive entries for an executable and a symbolic link to it. */
 const program = [
   { path: 'bin/', mode: 0o40755, text: '' },
   { path: 'bin/run', mode: 0o100755, text: '#!/bin/sh\n' },
   { path: 'bin/start', mode: 0o120777, text: 'run' },
 ];
 
-/** The same. */
+/** Returns a tar archive with the same entries as `program`, created with the tar flags `how`. */
 function packed(how: string): Buffer {
   const source = join(directory, 'source');
   mkdirSync(join(source, 'bin'), { recursive: true });
@@ -73,14 +73,14 @@ function packed(how: string): Buffer {
 }
 
 describe('files for a task', () => {
-  it('are fetched by the names of their addresses, or by others', async () => {
+  it('are named after their URL unless --output is given', async () => {
     await run(`http://${address}/plain?version=2`, '--output=etc/moved', `http://${address}/moved`);
     expect(readFileSync(join(sandbox, 'plain'), 'utf8')).toBe('text');
     expect(readFileSync(join(sandbox, 'etc/moved'), 'utf8')).toBe('text');
     expect(statSync(join(sandbox, 'plain')).mode & 0o111).toBe(0);
   });
 
-  it('can be programs, and files that are there', async () => {
+  it('can be copied from a local path and made executable', async () => {
     writeFileSync(join(directory, 'tool'), 'echo');
     await run('--executable', join(directory, 'tool'));
     expect(statSync(join(sandbox, 'tool')).mode & 0o777).toBe(0o755);
@@ -92,7 +92,7 @@ describe('files for a task', () => {
     ['a.tar.bz2', () => packed('cjf')],
     ['a.txz', () => packed('cJf')],
     ['a.zip', () => zipOf(program)],
-  ])('are unpacked, as %s', async (name, archive) => {
+  ])('are extracted from %s', async (name, archive) => {
     files.set(`/${name}`, archive());
     await run('--extract', `http://${address}/${name}`, `http://${address}/plain`);
     expect(readdirSync(sandbox).sort()).toEqual([name, 'bin', 'plain']);
@@ -100,13 +100,13 @@ describe('files for a task', () => {
     expect(statSync(join(sandbox, 'bin/run')).mode & 0o777).toBe(0o755);
   });
 
-  it('are unpacked alone, when they are no archive', async () => {
+  it('are decompressed if they are a single compressed file', async () => {
     files.set('/words.gz', gzipSync('words'));
     await run('--extract', `http://${address}/words.gz`);
     expect(readFileSync(join(sandbox, 'words'), 'utf8')).toBe('words');
   });
 
-  it('stay where they belong, whatever an archive says', async () => {
+  it('are never extracted outside the working directory', async () => {
     const source = join(directory, 'bad');
     mkdirSync(source);
     symlinkSync(directory, join(source, 'out'));
@@ -122,12 +122,12 @@ describe('files for a task', () => {
   it.each([
     ['missing', /^cannot fetch http:.*\/missing: the server responded with 404/],
     ['cut', /^cannot fetch http:/],
-  ])('that cannot be had whole are not there at all: %s', async (name, message) => {
+  ])('are not left behind when the download fails: %s', async (name, message) => {
     await expect(run(`http://${address}/${name}`)).rejects.toThrow(message);
     expect(readdirSync(sandbox)).toEqual([]);
   });
 
-  it('can need a login, which nobody is told', async () => {
+  it('can use credentials in the URL, which errors do not reveal', async () => {
     await run(`http://ada:pass%20word@${address}/secret`);
     expect(readFileSync(join(sandbox, 'secret'), 'utf8')).toBe('hush');
     await expect(run(`http://ada:wrong@${address}/secret`)).rejects.toThrow(
@@ -135,7 +135,7 @@ describe('files for a task', () => {
     );
   });
 
-  it('are fetched once where they may be kept, until there is no room', async () => {
+  it('are downloaded once with --cache, and evicted when the cache is full', async () => {
     const clock = new VirtualClock();
     const cache = join(directory, 'cache');
     mkdirSync(cache);
@@ -153,7 +153,7 @@ describe('files for a task', () => {
     files.set('/other.gz', gzipSync('other'));
     await fetchKept('other.gz');
     expect(readdirSync(cache)).toHaveLength(1);
-    // Of a packed one that is kept elsewhere, only the content comes.
+    // For a cached archive, only the extracted content goes into the working directory.
     expect(readdirSync(sandbox).sort()).toEqual(['other', 'plain']);
   });
 
@@ -161,7 +161,7 @@ describe('files for a task', () => {
     [['hdfs://names/a'], 'cannot fetch hdfs://names/a: only http://, https:// and absolute paths'],
     [['--output=../a', '/etc/a'], 'must be a relative path inside the working directory'],
     [['--rename', '/a'], 'unknown option --rename'],
-  ])('are refused in plain words: %j', (words, message) => {
+  ])('are rejected with a clear error: %j', (words, message) => {
     expect(() => fileWishes(words)).toThrow(message);
   });
 });
@@ -172,7 +172,7 @@ interface Zipped {
   text: string;
 }
 
-/** As Info-ZIP packs on Unix, with modes and links. */
+/** Builds a zip archive as Info-ZIP does on Unix, with file modes and symbolic links. */
 function zipOf(entries: readonly Zipped[]): Buffer {
   const parts: Buffer[] = [];
   const directory = entries.map(({ path, mode, text }) => {

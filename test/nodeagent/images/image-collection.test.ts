@@ -1,4 +1,6 @@
-/** A store with two images, of which one has lost its manifest as a power failure may leave a file: empty. */
+/**
+ * Tests an image store with two images. One has an empty manifest file, as a power failure can leave behind.
+ */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -30,14 +32,14 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-test('an image whose manifest is damaged is collected like any other, and keeps none of them', async () => {
+test('an image with a corrupt manifest is garbage-collected and does not block the collection of others', async () => {
   const nowMs = Date.now() + 1000;
   const { removed } = await collectImages(directory, { nowMs, inUse: async () => new Set(), minAgeMs: 0 });
   expect(removed.flatMap(({ names }) => names).sort()).toEqual(['damaged', 'whole']);
   expect(readdirSync(join(directory, 'blobs', 'sha256'))).toEqual([]);
 });
 
-test('other nodes get what whole images are made of though there is a damaged one', async () => {
+test('the node serves the blobs of intact images to peers despite a corrupt image', async () => {
   const server = httpServer();
   new BlobUploads(directory).serve(server);
   expect((await server.inject(`/blobs/${config.digest}`)).body).toBe('{}');

@@ -14,7 +14,7 @@ describe('commandLine', () => {
     ['args', { args: ['a'] }, ['/entry', 'a']],
     ['command', { command: ['c'] }, ['c']],
     ['both', { command: ['c'], args: ['a'] }, ['c', 'a']],
-  ])('with %s follows the table of Kubernetes', (_case, words, expected) => {
+  ])('with %s combines entrypoint and arguments as Kubernetes does', (_case, words, expected) => {
     const { command: _default, ...rest } = container();
     expect(commandLine({ ...rest, ...words }, image)).toEqual(expected);
   });
@@ -28,16 +28,16 @@ describe('userOf', () => {
     return rootfs;
   }
 
-  it('is root when nobody says otherwise', async () => {
+  it('defaults to root', async () => {
     expect(await userOf({}, {}, undefined)).toEqual({ uid: 0, gid: 0 });
   });
 
-  it("takes numbers of the image, and the task's over them", async () => {
+  it("uses the image's numeric user unless the task sets runAsUser", async () => {
     expect(await userOf({}, { User: '7:8' }, undefined)).toEqual({ uid: 7, gid: 8 });
     expect(await userOf({ runAsUser: 9 }, { User: '7:8' }, undefined)).toEqual({ uid: 9, gid: 0 });
   });
 
-  it("is in the groups that the image's files put him in", async () => {
+  it("looks up the user and its groups in the image's /etc/passwd and /etc/group", async () => {
     const rootfs = imageRoot();
     writeFileSync(join(rootfs, 'etc/passwd'), 'root:x:0:0::/:\ndb:x:70:71::/:\n');
     writeFileSync(join(rootfs, 'etc/group'), 'root:x:0:\ndb:x:71:\ncerts:x:80:web,db\nweb:x:90:web\n');
@@ -47,7 +47,7 @@ describe('userOf', () => {
     expect(await groupsOf(db, rootfs)).toEqual([80]);
   });
 
-  it("follows the image's links inside the image", async () => {
+  it('resolves symbolic links within the image root', async () => {
     const rootfs = imageRoot();
     mkdirSync(join(rootfs, 'usr/share'), { recursive: true });
     writeFileSync(join(rootfs, 'usr/share/accounts'), 'db:x:70:71::/:\n');
@@ -61,13 +61,13 @@ describe('userOf', () => {
     ['a pipe that nobody writes to', (passwd) => execFileSync('mkfifo', [passwd])],
     ['a link to itself', (passwd) => symlinkSync('passwd', passwd)],
     ['larger than any list of users', (passwd) => writeFileSync(passwd, `${'\n'.repeat(2 ** 21)}root:x:0:0`)],
-  ])('knows no name when the list of users is %s', async (_what, make) => {
+  ])('resolves no user name if /etc/passwd is %s', async (_what, make) => {
     const rootfs = imageRoot();
     make(join(rootfs, 'etc/passwd'));
     expect(await userOf({}, { User: 'root' }, rootfs)).toBeUndefined();
   });
 
-  it('does not know a name that is in no file', async () => {
+  it('returns undefined for an unknown user name', async () => {
     expect(await userOf({}, { User: 'ghost' }, '/nonexistent')).toBeUndefined();
   });
 });

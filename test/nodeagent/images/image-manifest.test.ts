@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { parseManifest } from '../../../nodeagent/images/image-manifest.ts';
 
-it('an image whose configuration is too large to be read is refused', () => {
+it('an image with an oversized configuration is rejected', () => {
   const manifestWith = (size: number): Buffer => {
     const config = { mediaType: 'config', digest: `sha256:${'0'.repeat(64)}`, size };
     return Buffer.from(JSON.stringify({ config, layers: [] }));

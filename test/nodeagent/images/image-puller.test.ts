@@ -5,13 +5,13 @@ import { expect, test } from 'vitest';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { ImagePuller } from '../../../nodeagent/images/image-puller.ts';
 
-test('an image that could not be pulled is tried again in time though the clock was set back', async () => {
+test('a failed pull is retried on time even if the clock was set back', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-puller-'));
   const clock = new VirtualClock();
   const puller = new ImagePuller({ directory, clock });
   let failed: () => void = () => {};
   const failure = new Promise<void>((resolve) => (failed = resolve));
-  // Nobody listens there.
+  // Nothing listens on port 9, so the pull fails.
   const wish = { owner: 'web', image: '127.0.0.1:9/web', logins: async () => [], onEvent: () => {} };
   const ask = () => puller.ensure({ ...wish, wake: () => failed() });
   try {

@@ -1,4 +1,4 @@
-/** Indexes as registries have them: with and without platforms, in one another, made for other machines. */
+/** Tests resolving image indexes: with and without platforms, nested, and for other architectures. */
 import { describe, expect, it } from 'vitest';
 import { parseReference } from '../../../api/kinds/tasks/image-reference.ts';
 import { type Descriptor, sha256 } from '../../../nodeagent/images/image-manifest.ts';
@@ -40,11 +40,11 @@ async function resolve(index: object, registries: Registries = noRegistries, hos
   return (await manifestOf(await resolveImage(name, options), signal)).digest;
 }
 
-describe('of an index', () => {
+describe('an image index', () => {
   const here = architecture();
   const other = here === 's390x' ? 'amd64' : 's390x';
 
-  it('whose entries have no platform, the configurations tell which is for this machine', async () => {
+  it("without platforms is resolved by the architecture in each image's configuration", async () => {
     const [wrong, right] = [imageFor(other), imageFor(here)];
     expect(await resolve({ manifests: [wrong, right] })).toBe(right.digest);
     const silent = imageFor(undefined);
@@ -52,14 +52,14 @@ describe('of an index', () => {
     await expect(resolve({ manifests: [wrong] })).rejects.toThrow(`only for linux/${other}`);
   });
 
-  it('that names another, the one for this machine is found', async () => {
+  it('that contains another index resolves to the image for this machine', async () => {
     const right = imageFor(here, 'inner');
     const inner = put({ manifests: [{ ...right, platform: { os: 'linux', architecture: here } }] });
     expect(await resolve({ manifests: [inner] })).toBe(right.digest);
   });
 });
 
-it('of a mirror and a registry that both refuse, both are heard', async () => {
+it('the error includes both failures if the mirror and the registry both fail', async () => {
   const registries = registriesOf({ mirrors: { '127.0.0.1:9': { endpoint: ['http://127.0.0.1:10'] } } });
   const problem = /127\.0\.0\.1:10: .*ECONNREFUSED.*; 127\.0\.0\.1:9: .*ECONNREFUSED/;
   await expect(resolve({}, registries, '127.0.0.1:9')).rejects.toThrow(problem);

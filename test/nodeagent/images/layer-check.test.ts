@@ -1,4 +1,4 @@
-/** Layers that would do harm if they were unpacked. */
+/** Tests the check that rejects image layers that are unsafe to unpack. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -32,7 +32,7 @@ describe('a layer', () => {
   };
   const end = Buffer.alloc(1024);
 
-  it('with files, links, directories and set-user-id programs is fine', async () => {
+  it('with files, links, directories and setuid programs is accepted', async () => {
     const tar = Buffer.concat([
       entry({ path: 'bin/', type: '5' }),
       entry({ path: 'bin/su', mode: 0o4755 }, 'su'),
@@ -57,7 +57,7 @@ describe('a layer', () => {
     ['a character device', { path: 'mem', type: '3' }, /"mem" is a device/],
     ['a sparse file', { type: 'S' }, /sparse file/],
     ['a kind nobody knows', { type: 'Z' }, /unknown type/],
-  ])('with %s is refused', async (_case, header, problem) => {
+  ])('with %s is rejected', async (_case, header, problem) => {
     await expect(check(Buffer.concat([entry(header), end]))).rejects.toThrow(problem);
   });
 
@@ -87,7 +87,7 @@ describe('a layer', () => {
     await expect(check(Buffer.concat([...blocks, end]))).rejects.toThrow(problem);
   });
 
-  it('that is a bomb is refused, by its size and by its number of files', async () => {
+  it('that is a decompression bomb is rejected by size and by file count', async () => {
     const zeros = gzipSync(Buffer.concat([entry({ size: 8 << 20 }), Buffer.alloc(8 << 20), end]));
     const limits = { maxBytes: 1 << 20, maxEntries: 100 };
     await expect(check(zeros, limits)).rejects.toThrow('unpacks to more than 1Mi');
@@ -95,7 +95,7 @@ describe('a layer', () => {
     await expect(check(many, limits)).rejects.toThrow('more than 100 files');
   });
 
-  it('that is broken or cut off is refused', async () => {
+  it('that is corrupt or truncated is rejected', async () => {
     await expect(check(Buffer.from('no archive'.repeat(100)))).rejects.toThrow('broken');
     await expect(check(gzipSync(end).subarray(0, 20))).rejects.toThrow('invalid image layer');
     await expect(check(entry({ size: 1000 }, ''))).rejects.toThrow('truncated');

@@ -16,7 +16,7 @@ const v3 = `${v2} avx avx2 bmi1 bmi2 f16c fma abm movbe xsave`;
 const machine = (name: string, flags = ''): ReturnType<typeof platformsHere> =>
   platformsHere(name, () => `processor\t: 0\nflags\t\t: fpu ${flags}\n`);
 
-describe('of an image for many machines', () => {
+describe('with a multi-platform image', () => {
   const made = [
     'linux/amd64/v3',
     'linux/amd64',
@@ -32,16 +32,16 @@ describe('of an image for many machines', () => {
     ['an amd64 of level 3', machine('amd64', v3), 'linux/amd64/v3'],
     ['an arm64', machine('arm64'), 'linux/arm64/v8'],
     ['an arm', machine('arm'), 'linux/arm/v7'],
-  ])('%s runs the best that its processor can', (_case, here, best) => {
+  ])('%s picks the best variant that its CPU supports', (_case, here, best) => {
     expect(nameOf(manifestsForHere(made.map(entry), here)[0]!)).toBe(best);
   });
 
-  it('those without a platform come last', () => {
+  it('manifests without a platform rank last', () => {
     const found = manifestsForHere(['', 'linux/amd64', 'linux/s390x'].map(entry), machine('amd64'));
     expect(found.map(nameOf)).toEqual(['linux/amd64', '']);
   });
 
-  it('none for this machine is an error that says what there is', () => {
+  it('the error lists the available platforms if none matches', () => {
     const others = ['linux/s390x', 'windows/amd64', 'linux/amd64/v4', 'unknown/unknown'].map(entry);
     expect(() => manifestsForHere(others, machine('amd64', v3))).toThrow(
       /not available for linux\/\S+, only for linux\/s390x, windows\/amd64, linux\/amd64\/v4$/,

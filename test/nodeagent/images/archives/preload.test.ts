@@ -5,7 +5,7 @@ import { expect, it, vi } from 'vitest';
 import { silentLogger } from '../../../../lib/logger.ts';
 import { preloadImages } from '../../../../nodeagent/images/archives/preload.ts';
 
-it('a link to an archive that is gone is told of, and holds up no agent', async () => {
+it("a dangling link to an archive logs a warning and does not block the agent's start", async () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-preload-'));
   const [images, archives] = [join(directory, 'images'), join(directory, 'archives')];
   mkdirSync(archives);

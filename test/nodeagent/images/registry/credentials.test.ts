@@ -11,7 +11,7 @@ describe('a pull secret', () => {
       Buffer.from(login.auth ?? '', 'base64').toString(),
     );
 
-  it('gives the logins of a registry, the most specific first, and no others', () => {
+  it('returns only the logins that match the registry, most specific first', () => {
     const auths = {
       'https://index.docker.io/v1/': { auth: auth('hub:p') },
       'localhost:5000': { auth: auth('local:p') },
@@ -37,7 +37,7 @@ describe('a pull secret', () => {
     ['Registry.Example.com', 'registry.example.com/a', true],
     ['[::1]:5000', '[::1]:5000/a', true],
     [`${'*a'.repeat(100)}b.com`, `${'a'.repeat(200)}.com/a`, false],
-  ])('for %s, when the image is %s: %s', (host, image, isFor) => {
+  ])('for %s matches the image %s: %s', (host, image, isFor) => {
     expect(loginsFor({ [host]: { auth: auth('u:p') } }, image)).toEqual(isFor ? ['u:p'] : []);
   });
 
@@ -49,7 +49,7 @@ describe('a pull secret', () => {
       'user:password',
     ],
     ['with zeros at its end', auth('u:p\0\0'), 'u:p'],
-  ])('is read with an auth %s', (_how, written, login) => {
+  ])('accepts an auth value %s', (_how, written, login) => {
     expect(loginsFor({ r: { auth: written } }, 'r.example/a')).toEqual([]);
     expect(loginsFor({ 'r.example': { auth: written } }, 'r.example/a')).toEqual([login]);
   });
@@ -62,7 +62,7 @@ describe('a pull secret', () => {
     ]);
   });
 
-  it('in the old form is the table of logins itself', () => {
+  it('may use the legacy .dockercfg format', () => {
     expect(loginsInSecret(JSON.stringify({ 'r.example': { auth: auth('u:p') } }))).toHaveLength(1);
   });
 
@@ -74,12 +74,12 @@ describe('a pull secret', () => {
     ['{"auths": {"r.example": {"auth": "bm8gY29sb24="}}}', 'auths[r.example] has an invalid "auth" value'],
     ['{"auths": {"r.example": {}}, "credsStore": "desktop"}', 'credential store "desktop"'],
     ['{"credHelpers": {"r.example": "ecr-login"}}', 'credential store "ecr-login"'],
-  ])('%j is refused', (text, problem) => {
+  ])('%j is rejected', (text, problem) => {
     expect(() => loginsInSecret(text)).toThrow(problem);
   });
 });
 
-it('a Docker configuration names the programs that keep its logins', () => {
+it('parses the credential helpers of a Docker configuration', () => {
   const text = JSON.stringify({ auths: {}, credHelpers: { 'r.example': 'ecr-login' }, credsStore: 'pass' });
   expect(parseDockerConfig(text)).toEqual({
     logins: [],

@@ -1,4 +1,4 @@
-/** Blobs over lines that break. */
+/** Tests blob downloads over unreliable connections. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { get, type IncomingMessage, type RequestListener } from 'node:http';
@@ -35,7 +35,7 @@ async function download(
   return { path, asked };
 }
 
-/** Sends no more than 100,000 bytes at a time, and breaks off. */
+/** A registry that drops the connection after 100,000 new bytes. */
 const breaking =
   (knowsRanges: boolean): RequestListener =>
   ({ headers }, response) => {
@@ -50,19 +50,19 @@ const breaking =
   };
 let turns = 0;
 
-it('go on where the line broke, as often as it brings something', async () => {
+it('a download resumes after a dropped connection as long as it makes progress', async () => {
   const { path, asked } = await download(breaking(true));
   expect(readFileSync(path).equals(content)).toBe(true);
   expect(asked.length).toBeGreaterThanOrEqual(3);
   expect(asked).toEqual([...asked].sort((one, other) => one - other));
 });
 
-it('come whole also from a registry that begins anew each time', async () => {
+it('a download completes even if the registry does not support ranges', async () => {
   turns = 0;
   expect(readFileSync((await download(breaking(false))).path).equals(content)).toBe(true);
 });
 
-it('go on with what an earlier pull has brought', async () => {
+it('a download resumes from the partial file of an earlier pull', async () => {
   const path = emptyPath();
   writeFileSync(path, content.subarray(0, 200_000));
   const { asked } = await download(breaking(true), path);
@@ -70,7 +70,7 @@ it('go on with what an earlier pull has brought', async () => {
   expect(readFileSync(path).equals(content)).toBe(true);
 });
 
-it('are given up when several tries bring nothing, and what came is kept', async () => {
+it('a download fails after several attempts without progress, and keeps the partial file', async () => {
   const path = emptyPath();
   let tries = 0;
   const failing: RequestListener = (request, response) =>
@@ -80,7 +80,7 @@ it('are given up when several tries bring nothing, and what came is kept', async
   expect(readFileSync(path).length).toBeGreaterThan(0);
 });
 
-it('that are not what their digest says leave nothing', async () => {
+it('a download that does not match its digest is deleted', async () => {
   for (const wrong of [randomBytes(blob.size), Buffer.concat([content, content]), content.subarray(1)]) {
     const path = emptyPath();
     const listener: RequestListener = ({ headers }, response) =>

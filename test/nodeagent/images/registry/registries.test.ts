@@ -14,7 +14,7 @@ import {
 const urls = (registries: Registries, image: string): string[] =>
   endpointsOf(registries, parseReference(image)!).map(({ url, repository }) => `${url}/${repository}`);
 
-/** As k3s documents it, with all its fields. */
+/** A registries file with every field that k3s documents. */
 const yaml = `
 mirrors:
   docker.io:
@@ -73,13 +73,13 @@ describe('the registries file', () => {
     expect(settingsFor(registries, 'quay.example')).toEqual({});
   });
 
-  it('says nothing of a registry without an entry', () => {
+  it('leaves a registry without an entry at its defaults', () => {
     expect(urls(registriesOf(null), 'registry.example/a')).toEqual(['https://registry.example/v2/a']);
     expect(urls(registriesOf(''), '[::1]:5000/a')).toEqual(['https://[::1]:5000/v2/a']);
     expect(settingsFor(registriesOf({}), 'registry.example')).toBeUndefined();
   });
 
-  it('is warned of where it has fields that nobody knows', () => {
+  it('produces warnings for unknown fields', () => {
     const { warnings } = registriesOf({ mirror: {}, configs: { a: { tls: { cafile: 'x' } } } });
     expect(warnings).toEqual([
       'mirror is an unknown field and was ignored: did you mean mirrors?',
@@ -101,7 +101,7 @@ describe('the registries file', () => {
       'insecure_skip_verify must be true or false',
     ],
     [{ configs: { a: { auth: { auth: 'bm8gY29sb24=' } } } }, 'configs[a].auth has an invalid "auth" value'],
-  ])('that says %j is refused with the place', (content, problem) => {
+  ])('with %j is rejected, and the error names the field', (content, problem) => {
     expect(() => registriesOf(content)).toThrow(problem);
   });
 });

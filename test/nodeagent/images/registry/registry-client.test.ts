@@ -1,4 +1,4 @@
-/** What registries want to know before they give something, and where they send who asks. */
+/** Tests the registry client's authentication, redirects and TLS. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -20,7 +20,7 @@ import { listening } from '../../../kit/listening.ts';
 const { signal } = new AbortController();
 const base64 = (login: string): string => Buffer.from(login).toString('base64');
 
-/** Asks the registry at `host`, as a node whose registries file says `file`. */
+/** Fetches a manifest from the registry at `host`, with `file` as the node's registries file. */
 async function manifestFrom(
   host: string,
   {
@@ -45,7 +45,7 @@ describe('a token', () => {
     ['tokens alone', ['Bearer']],
     ['tokens or passwords, as Gitea does', ['Bearer', 'Basic']],
     ['passwords or tokens', ['Basic', 'Bearer']],
-  ])('is given to nobody in particular by a registry that takes %s', async (_case, schemes) => {
+  ])('is obtained anonymously from a registry that accepts %s', async (_case, schemes) => {
     const host = await listening(({ url, headers }, response) => {
       if (url?.startsWith('/token')) return response.end(JSON.stringify({ token: 'for-all' }));
       if (headers.authorization === 'Bearer for-all') return response.end('{}');
@@ -61,7 +61,10 @@ describe('a token', () => {
     expect(await manifestFrom(host)).toBe('{}');
   });
 
-  /** A registry that takes only `token`; its service answers `give`. */
+  /**
+   * Starts a registry that accepts only the bearer token "good". Its token service responds with the result
+   * of `give`.
+   */
   const asking = (
     challenge: string,
     give: (request: IncomingMessage, url: URL) => Promise<object> | object,
@@ -80,14 +83,14 @@ describe('a token', () => {
       'repository:mapped/app:pull',
     ],
     ['the repository, when none is asked for', 'service="r"', 'repository:team/app:pull'],
-  ])('is for %s', async (_case, challenge, scope) => {
+  ])('is requested for %s', async (_case, challenge, scope) => {
     const host = await asking(challenge, (_request, { searchParams }) => ({
       token: searchParams.get('scope') === scope && searchParams.get('service') === 'r' ? 'good' : 'bad',
     }));
     expect(await manifestFrom(host)).toBe('{}');
   });
 
-  it('is had for an identity token as OAuth has it', async () => {
+  it('is obtained for an identity token with an OAuth refresh grant', async () => {
     const host = await asking('service="r"', async (request) => {
       const form = new URLSearchParams(await text(request));
       const isRight = form.get('grant_type') === 'refresh_token' && form.get('refresh_token') === 'id';
@@ -96,13 +99,13 @@ describe('a token', () => {
     expect(await manifestFrom(host, { login: { identityToken: 'id' } })).toBe('{}');
   });
 
-  it('that the login has already is shown as it is', async () => {
+  it('that is part of the login is sent unchanged', async () => {
     const host = await asking('service="r"', () => ({}));
     expect(await manifestFrom(host, { login: { registryToken: 'good' } })).toBe('{}');
   });
 });
 
-it('a login is shown by each of several requests that are refused at once', async () => {
+it('concurrent requests that get a 401 are each retried with credentials', async () => {
   const waiting: ServerResponse[] = [];
   const host = await listening(({ headers }, response) => {
     if (headers.authorization) return response.end('{}');
@@ -118,7 +121,7 @@ it('a login is shown by each of several requests that are refused at once', asyn
 });
 
 describe('a redirect', () => {
-  /** What reached the place it leads to. */
+  /** Follows a redirect and returns the request headers that its target received. */
   const follow = async (reference: string, login: Omit<Credential, 'scope'>) => {
     const seen: IncomingMessage['headers'][] = [];
     const elsewhere = await listening(({ headers }, response) => {
@@ -133,13 +136,13 @@ describe('a redirect', () => {
     return seen[0]!;
   };
 
-  it('is followed with what is accepted, as registry.k8s.io needs it, and without the login', async () => {
+  it('keeps the Accept header, which registry.k8s.io needs, and drops the credentials', async () => {
     const headers = await follow('1', { auth: base64('u:p') });
     expect(headers.accept).toContain('application/vnd.oci.image.index.v1+json');
     expect(headers.authorization).toBeUndefined();
   });
 
-  it('to a place that asks for a token gets one there', async () => {
+  it('to a host that requires a token gets a token from that host', async () => {
     const elsewhere = await listening(({ url, headers }, response) => {
       if (url === '/token?scope=s') return response.end('{"token": "there"}');
       if (headers.authorization === 'Bearer there') return response.end('{}');
@@ -151,7 +154,7 @@ describe('a redirect', () => {
     expect(await manifestFrom(host)).toBe('{}');
   });
 
-  it('without end is given up', async () => {
+  it('loop fails after 10 redirects', async () => {
     const host = await listening(({ url = '' }, response) =>
       response.writeHead(302, { location: url }).end(),
     );
@@ -176,7 +179,7 @@ describe('certificates', () => {
   });
   const open: RequestListener = (_request, response) => void response.end('{}');
 
-  it('of an authority of its own hold for the token service that a registry names, and for its storage', async () => {
+  it("from a registry's custom CA are also trusted for its token service and storage", async () => {
     const storage = await listening(open, pair);
     const service = await listening((_request, response) => response.end('{"token": "t"}'), pair);
     const host = await listening(({ headers, url }, response) => {
@@ -189,7 +192,7 @@ describe('certificates', () => {
     await expect(manifestFrom(host, { file: strict })).rejects.toThrow(/certificate/);
   });
 
-  it('of the node itself are shown to a registry that wants one', async () => {
+  it('of the node are presented to a registry that requires a client certificate', async () => {
     const host = await listening(open, {
       ...pair,
       ca: authority.certPem,
@@ -205,7 +208,7 @@ describe('certificates', () => {
     await expect(manifestFrom(host)).rejects.toThrow();
   });
 
-  it('that the machine trusts are trusted', async () => {
+  it('in the system trust store are trusted', async () => {
     const host = await listening(open, pair);
     const strict = { configs: { [host]: { tls: { insecure_skip_verify: false } } } };
     const before = process.env['SSL_CERT_FILE'];
@@ -217,12 +220,12 @@ describe('certificates', () => {
     expect(await manifestFrom(host, { file: strict })).toBe('{}');
   });
 
-  it('are asked of no registry of this machine, which may also speak plain HTTP', async () => {
+  it('are not verified for a loopback registry, which may also use plain HTTP', async () => {
     expect(await manifestFrom(await listening(open, pair))).toBe('{}');
     expect(await manifestFrom(await listening(open))).toBe('{}');
   });
 
-  it('are insisted on where the registries file says so', async () => {
+  it('are verified if the registries file requires it', async () => {
     const host = await listening(open);
     const file = { configs: { [host]: { tls: { insecure_skip_verify: false } } } };
     await expect(manifestFrom(host, { file })).rejects.toMatchObject({ reason: 'ServiceUnavailable' });
@@ -230,14 +233,14 @@ describe('certificates', () => {
 });
 
 describe('a manifest', () => {
-  it('asked for by digest is refused when it is another, whatever the algorithm', async () => {
+  it('requested by digest is rejected if the content does not match, for any algorithm', async () => {
     const host = await listening((_request, response) => response.end('{}'));
     expect(await manifestFrom(host, { reference: sha256(Buffer.from('{}')) })).toBe('{}');
     for (const reference of [sha256(Buffer.from('other')), `sha512:${'a'.repeat(128)}`])
       await expect(manifestFrom(host, { reference })).rejects.toThrow('corrupt');
   });
 
-  it('of a mirror is asked for in the name of the registry that the mirror stands for', async () => {
+  it('is requested from a mirror with the upstream registry in the ns parameter', async () => {
     const asked: string[] = [];
     const host = await listening(({ url = '' }, response) => {
       asked.push(url);
