@@ -1,6 +1,7 @@
 /**
- * What Kubernetes' conformance tests do, tried on the API server and the controllers together. Each row is a behaviour that
- * clients rely on; `kubernetes/` compares whole workloads.
+ * Checks behaviour that the Kubernetes conformance tests cover, on the API server and the controllers
+ * together. Each case is one behaviour that clients rely on. The tests in `kubernetes/` compare whole
+ * workloads.
  */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { ConfigMap, Deployment, Namespace, ReplicaSet } from '../../api/kinds/resources.ts';
@@ -34,7 +35,7 @@ async function finalize(client: Client, name: string, finalizers: string[]): Pro
 
 const behaviours: [string, (client: Client) => Promise<void>][] = [
   [
-    'pods that a Deployment leaves behind stay as many as they are, and are those of the next one',
+    'the orphaned pods of a Deployment are not duplicated, and a recreated Deployment adopts them',
     async (client) => {
       const metadata = { namespace: 'default', name: 'left' };
       const labels = { app: 'left' };
@@ -44,7 +45,8 @@ const behaviours: [string, (client: Client) => Promise<void>][] = [
       const settled = async (deployments: number) => {
         await vi.waitFor(async () => expect(await plane.taskNames()).toEqual(pods), patience);
         const [version] = (await client.list(ReplicaSet, { namespace: 'default' })).items;
-        // What it would make is made when its change has been seen.
+        // Touch the ReplicaSet, then wait for the pod of a second one. By then the controller has seen the
+        // change and would have created any extra pods.
         const body = { metadata: { annotations: { seen: String(deployments) } } };
         await client.patch(ReplicaSet, version!.metadata, { type: 'merge', body });
         await client.create(ReplicaSet, {
@@ -69,7 +71,7 @@ const behaviours: [string, (client: Client) => Promise<void>][] = [
     },
   ],
   [
-    'every namespace has the root certificate, again when somebody deletes or changes it',
+    'the root CA ConfigMap of a namespace is restored when it is deleted or changed',
     async (client) => {
       const key = { namespace: 'default', name: 'kube-root-ca.crt' };
       const isThere = () =>

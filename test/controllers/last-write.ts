@@ -1,4 +1,7 @@
-/** When an object was last written. The store's own revision also moves by measurements. */
+/**
+ * Returns the revision of the latest write to an API object. The store's own revision is unsuitable, because
+ * writing metrics also advances it.
+ */
 import { allUnder } from '../../api/server/objects/all-under.ts';
 import { progressKey, registryPrefix } from '../../api/server/objects/keys.ts';
 import type { Store } from '../../api/store/store.ts';

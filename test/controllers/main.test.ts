@@ -1,4 +1,4 @@
-/** The controllers as processes, against the real API server over TLS. */
+/** Runs the controllers as separate processes, against the real API server over TLS. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -48,7 +48,7 @@ async function expectLeader(identity: string): Promise<void> {
   }, patience);
 }
 
-test('one candidate leads; when it is told to end, the next one goes on', async () => {
+test('one candidate is the leader, and the next takes over after it gets SIGTERM', async () => {
   const first = startCandidate('first');
   await expectLeader('first');
   startCandidate('second');
@@ -66,21 +66,21 @@ test('one candidate leads; when it is told to end, the next one goes on', async 
   await vi.waitFor(async () => expect(await plane.taskNames()).toEqual(['web-0-0', 'web-1-0']), patience);
 });
 
-test('controllers that were not chosen leave their kinds to others', async () => {
+test('controllers that --controllers disables do not run', async () => {
   startProcess('--kubeconfig', join(directory, 'kubeconfig'), '--controllers', '*,-job,-node-lifecycle');
   const template = { spec: { containers: [{ name: 'main', command: ['sleep', '1d'] }] } };
   await plane.client.create(Job, {
     metadata: { ...web },
     spec: { type: 'Service', replicas: 1, template } as never,
   });
-  // What another controller makes of a new namespace shows that they run.
+  // The default ServiceAccount of a new namespace proves that the other controllers are running.
   await plane.client.create(Namespace, { metadata: { name: 'new' } });
   const account = { namespace: 'new', name: 'default' };
   await vi.waitFor(() => plane.client.get(ServiceAccount, account), patience);
   expect(await plane.taskNames()).toEqual([]);
 });
 
-test('a controller that there is not is refused by name', async () => {
+test('an unknown controller name is rejected', async () => {
   const child = startProcess('--kubeconfig', 'none', '--controllers', '*,-deployments');
   let said = '';
   child.stderr?.on('data', (text: Buffer) => {
@@ -90,7 +90,7 @@ test('a controller that there is not is refused by name', async () => {
   expect(said).toContain("unknown controller 'deployments'; valid values are job, ");
 });
 
-test('without a kubeconfig it says what is missing and ends with 1', async () => {
+test('without --kubeconfig the process reports the missing flag and exits with 1', async () => {
   const child = startProcess();
   let said = '';
   child.stderr?.on('data', (text: Buffer) => {

@@ -1,4 +1,4 @@
-/** Controllers that lead again, as after a renewal that came too late. */
+/** Tests controllers that regain leadership, for example after a late lease renewal. */
 import { expect, test } from 'vitest';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ownerReference } from '../../api/meta/object-meta.ts';
@@ -10,7 +10,7 @@ import { ControlPlane } from './control-plane.ts';
 
 const namespace = 'default';
 
-test('the next term goes on with the caches of the last one, and with what has changed in between', async () => {
+test("a new leadership term reuses the previous term's caches and sees the changes made in between", async () => {
   const plane = await ControlPlane.start();
   const reading = new FaultyClient(plane.client);
   const shared = new SharedInformers({ client: reading.client, logger: silentLogger });

@@ -1,4 +1,4 @@
-/** The job controller on the real API server: what a user sees, and what survives a controller killed between two writes. */
+/** Tests the job controller against the real API server, including crashes between two writes. */
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Event, Job, PriorityClass, Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
@@ -41,7 +41,7 @@ async function expectStatus(status: Partial<Job['status']>): Promise<void> {
 }
 
 describe('a service', () => {
-  test('gets its tasks, with owner, labels and index, and reports how it is', async () => {
+  test('gets tasks with an owner, labels and an index, and reports its status', async () => {
     plane.startControllers();
     const job = await createJob({ type: 'Service', replicas: 2 });
     await expectTasks('web-0-0', 'web-1-0');
@@ -61,7 +61,7 @@ describe('a service', () => {
     expect(isConditionTrue(status.conditions, 'Available')).toBe(true);
   });
 
-  test('says in events what was created', async () => {
+  test('records an event for the tasks that it creates', async () => {
     plane.startControllers();
     await createJob({ type: 'Service', replicas: 2 });
     await vi.waitFor(async () => {
@@ -71,7 +71,7 @@ describe('a service', () => {
     }, patience);
   });
 
-  test('rolls over to a new template one task at a time', async () => {
+  test('rolls out a new template one task at a time', async () => {
     plane.startControllers();
     await createJob({ type: 'Service', replicas: 2 });
     await expectTasks('web-0-0', 'web-1-0');
@@ -90,13 +90,14 @@ describe('a service', () => {
     await expectStatus({ phase: 'Running', readyReplicas: 2, updatedReplicas: 2 });
   });
 
-  test('writes nothing more once it is as wanted', async () => {
+  test('causes no more writes once it reaches the desired state', async () => {
     plane.startControllers();
     await createJob({ type: 'Service', replicas: 2 });
     await expectTasks('web-0-0', 'web-1-0');
     await plane.report(['web-0-0', 'web-1-0'], 'Running');
     await expectStatus({ readyReplicas: 2 });
-    // On a busy machine the last wanted write may still be under way; a controller that never rests never gets here.
+    // On a busy machine the last legitimate write may still be in flight, so retry. A controller that keeps
+    // writing never passes.
     await vi.waitFor(async () => {
       const before = await plane.client.get(Job, web);
       await sleep(systemClock, 500);
@@ -105,7 +106,7 @@ describe('a service', () => {
     }, patience);
   });
 
-  test('made anew under its old name does not take over the tasks of the one before', async () => {
+  test('that is recreated with the same name does not adopt the tasks of its predecessor', async () => {
     plane.startControllers();
     await createJob({ type: 'Service', replicas: 1 });
     await expectTasks('web-0-0');
@@ -123,7 +124,7 @@ describe('a service', () => {
   });
 });
 
-describe('a batch', () => {
+describe('a batch job', () => {
   test('completes when every index has succeeded, and keeps its tasks', async () => {
     plane.startControllers();
     await createJob({ completions: 3, parallelism: 2 });
@@ -135,7 +136,7 @@ describe('a batch', () => {
     await expectTasks('web-0-0', 'web-1-0', 'web-2-0');
   });
 
-  test('fails past its backoff limit and ends what runs', async () => {
+  test('fails when it exceeds backoffLimit, and deletes its remaining tasks', async () => {
     plane.startControllers();
     await createJob({ completions: 2, backoffLimit: 0 });
     await expectTasks('web-0-0', 'web-1-0');
@@ -144,7 +145,7 @@ describe('a batch', () => {
     await expectTasks('web-0-0');
   });
 
-  test('goes with all its tasks when its time to live is over', async () => {
+  test('is deleted with all its tasks when its TTL expires', async () => {
     plane.startControllers();
     await createJob({ completions: 1, ttlSecondsAfterFinished: 0 });
     await expectTasks('web-0-0');
@@ -154,7 +155,10 @@ describe('a batch', () => {
   });
 });
 
-/** Kills the controllers at their nth call about tasks; a second life dies there too, if it gets that far. */
+/**
+ * Crashes the controllers at their nth Task API call, then restarts them with the same fault, which they may
+ * or may not reach again.
+ */
 async function withCrashes(fault: Fault, nth: number): Promise<void> {
   const lives: FaultyClient[] = [];
   const wrap = (client: Client): Client => {
@@ -170,7 +174,7 @@ async function withCrashes(fault: Fault, nth: number): Promise<void> {
   await plane.stopControllers();
 }
 
-/** Call 1 and 2 are the informer's list and watch, 3 the live read, then come the writes. */
+/** Calls 1 and 2 are the informer's list and watch, call 3 is the live read, and the writes follow. */
 describe.each<[Fault, number]>([
   ['crashAfter', 3],
   ['crashBefore', 4],
@@ -178,8 +182,8 @@ describe.each<[Fault, number]>([
   ['crashBefore', 5],
   ['crashAfter', 5],
   ['crashAfter', 6],
-])('controllers killed (%s, call %i about tasks)', (fault, nth) => {
-  test('leave a new service as an undisturbed run does', async () => {
+])('controllers that crash (%s at Task API call %i)', (fault, nth) => {
+  test('still create all tasks of a new service', async () => {
     await createJob({ type: 'Service', replicas: 4 });
     await withCrashes(fault, nth);
     plane.startControllers();
@@ -187,7 +191,7 @@ describe.each<[Fault, number]>([
     await expectStatus({ replicas: 4, updatedReplicas: 4 });
   });
 
-  test('leave a service scaled down and updated at once as an undisturbed run does', async () => {
+  test('still converge on a service that was scaled down and updated together', async () => {
     plane.startControllers();
     await createJob({ type: 'Service', replicas: 4 });
     await expectTasks('web-0-0', 'web-1-0', 'web-2-0', 'web-3-0');
@@ -201,7 +205,9 @@ describe.each<[Fault, number]>([
   });
 });
 
-/** One turn over a cache that shows this job and these tasks, whatever there is. */
+/**
+ * Runs one reconcile with a cache that holds the given job and tasks, regardless of what the API server has.
+ */
 function turn(
   job: Job,
   tasks: Task[],
@@ -219,7 +225,7 @@ function turn(
   return reconcileJob(job, context as unknown as ReconcileContext, pacer);
 }
 
-describe('a service whose new tasks are refused', () => {
+describe('a service whose new tasks are rejected', () => {
   async function updateToMissingClass(update: Record<string, unknown>): Promise<void> {
     plane.startControllers();
     await createJob({ type: 'Service', replicas: 2, update });
@@ -230,7 +236,7 @@ describe('a service whose new tasks are refused', () => {
     await plane.client.patch(Job, web, { type: 'merge', body });
   }
 
-  test('says so in its status, until one is made', async () => {
+  test('reports ReplicaFailure until a task is created', async () => {
     await updateToMissingClass({});
     const failure = expect.objectContaining({
       type: 'ReplicaFailure',
@@ -247,7 +253,7 @@ describe('a service whose new tasks are refused', () => {
     await expectStatus({ updatedReplicas: 1, conditions: expect.not.arrayContaining([failure]) });
   });
 
-  test('goes back to the template before when that takes too long', async () => {
+  test('reverts to the previous template after the progress deadline', async () => {
     await updateToMissingClass({ progressDeadlineSeconds: 1, autoRevert: true });
     await vi.waitFor(async () => {
       const { spec } = await plane.client.get(Job, web);
@@ -256,7 +262,7 @@ describe('a service whose new tasks are refused', () => {
   });
 });
 
-test('a create that was held up makes no second copy of a task that may run at most once', async () => {
+test('a delayed create request does not duplicate an AtMostOnce task', async () => {
   await createJob({ runPolicy: 'AtMostOnce' });
   let arrive = async (): Promise<unknown> => undefined;
   const slow = interceptClient(plane.client, {
@@ -278,19 +284,19 @@ describe('tasks that are too large together for one transaction', () => {
   const metadata = { annotations: { large: 'x'.repeat(50_000) } };
   const large = { type: 'Service', replicas: 63, template: { metadata, spec: { containers } } };
 
-  test('are made one by one', async () => {
+  test('are created one by one', async () => {
     await turn(await createJob(large), [], new TurnPacer());
     expect(await plane.tasks()).toHaveLength(63);
   });
 
-  test('are made in several, if they may run at most once', async () => {
+  test('are created in several transactions if the job is AtMostOnce', async () => {
     plane.startControllers();
     await createJob({ ...large, runPolicy: 'AtMostOnce' });
     await expectStatus({ replicas: 63 });
   });
 });
 
-test('a lost task that is heard again just before it is deleted gets no second copy', async () => {
+test('a lost task that reports again just before its deletion is not duplicated', async () => {
   plane.startControllers();
   await createJob({ type: 'Service' });
   await expectTasks('web-0-0');
@@ -310,7 +316,7 @@ test('a lost task that is heard again just before it is deleted gets no second c
   expect(await plane.taskNames()).toEqual(['web-0-0']);
 });
 
-test('a cache that is behind the last write of the status causes no write that could only end in a conflict', async () => {
+test('the controller skips a status write that would conflict because its cache is stale', async () => {
   const job = await createJob({ type: 'Service', replicas: 1, suspend: true });
   const verbs: string[] = [];
   const client = interceptClient(plane.client, {
@@ -327,7 +333,7 @@ test('a cache that is behind the last write of the status causes no write that c
   expect(verbs).toEqual(['updateStatus']);
 });
 
-test('a job whose last status is gone, because the store was restored, is cared for all the same', async () => {
+test('a job is still reconciled after a restore of the store discards its latest status', async () => {
   const job = await createJob({ type: 'Service', replicas: 1 });
   const [pacer, clock] = [new TurnPacer(), new VirtualClock()];
   const restored = () => turn(job, [], pacer, plane.client, clock);
@@ -338,12 +344,12 @@ test('a job whose last status is gone, because the store was restored, is cared 
   expect(await plane.taskNames()).toEqual(['web-0-0']);
 });
 
-describe('a controller with an old view of the tasks', () => {
+describe('a controller with a stale task cache', () => {
   async function reconcileSeeing(tasks: Task[]): Promise<void> {
     await turn(await plane.client.get(Job, web), tasks, new TurnPacer());
   }
 
-  test('makes no second task beside one it does not see', async () => {
+  test('does not duplicate a task that is missing from the cache', async () => {
     plane.startControllers();
     await createJob({ type: 'Service', replicas: 1 });
     await expectTasks('web-0-0');
@@ -354,9 +360,9 @@ describe('a controller with an old view of the tasks', () => {
     expect(await plane.taskNames()).toEqual(['web-0-1']);
   });
 
-  test('makes the missing ones also where another controller was faster with some', async () => {
+  test('creates the missing tasks even if another controller already created the rest', async () => {
     const job = await createJob({ type: 'Service', replicas: 7 });
-    // The live read comes too early as well.
+    // Make the live read stale too.
     const client = interceptClient(plane.client, {
       call: async ({ verb, resource }, proceed) =>
         verb === 'list' && resource === Task ? ({ items: [] } as never) : proceed(),
@@ -370,7 +376,7 @@ describe('a controller with an old view of the tasks', () => {
     expect(tasks.map(({ metadata }) => metadata.uid)).toEqual(expect.arrayContaining(kept));
   });
 
-  test('deletes no task that has come back from a silent node', async () => {
+  test('does not delete a task whose node has become reachable again', async () => {
     plane.startControllers();
     await createJob({ type: 'Service', replicas: 1 });
     await expectTasks('web-0-0');

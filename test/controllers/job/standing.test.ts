@@ -9,7 +9,10 @@ const progressing = (status: 'True' | 'False', reason: string): Condition => ({
 });
 const isTrue = (type: string): Condition => ({ type, status: 'True' });
 
-/** What kstatus makes of it: Failed by `Stalled`, InProgress by `Reconciling`, else Current by `Ready`. */
+/**
+ * kstatus reports Failed if `Stalled` is true, InProgress if `Reconciling` is true, and otherwise Current
+ * based on `Ready`.
+ */
 it.each<[string, string, Condition[], string]>([
   [
     'a service whose tasks are all up to date',
@@ -20,13 +23,13 @@ it.each<[string, string, Condition[], string]>([
   ['an update under way', 'Updating', [progressing('True', 'TasksUpdating')], 'Ready=False Reconciling=True'],
   ['an update that waits to be promoted', 'Updating', [progressing('True', 'CanariesReady')], 'Ready=True'],
   [
-    'an update that makes no step',
+    'an update that makes no progress',
     'Updating',
     [progressing('False', 'ProgressDeadlineExceeded')],
     'Ready=False Stalled=True',
   ],
   [
-    'an update that was taken back',
+    'an update that was reverted',
     'Running',
     [progressing('True', 'NewTasksAvailable'), isTrue('Reverted')],
     'Ready=False Stalled=True',
@@ -36,7 +39,7 @@ it.each<[string, string, Condition[], string]>([
   ['a batch job that is done', 'Complete', [isTrue('Complete')], 'Ready=True'],
   ['a batch job that failed', 'Failed', [isTrue('Failed')], 'Ready=False Stalled=True'],
   ['a job that is suspended', 'Suspended', [isTrue('Suspended')], 'Ready=True'],
-  ['a job that its queue does not let in', 'Queued', [], 'Ready=False Reconciling=True'],
+  ['a job that its queue has not admitted', 'Queued', [], 'Ready=False Reconciling=True'],
 ])('%s', (_fact, phase, conditions, expected) => {
   const standing = standingConditions(phase, conditions);
   expect(standing.map(({ type, status }) => `${type}=${status}`).join(' ')).toBe(expected);

@@ -1,19 +1,21 @@
 /**
- * Job lifecycle scripts: readable text in, the controller's actions out. A script is blocks of
- * commands, each followed by `----` and what came of it; a blank line ends a block.
+ * Runs a job lifecycle script and returns it with the controller's actions filled in. A script consists of
+ * blocks that are separated by blank lines. Each block has commands, then `----`, then their output.
  *
- *   job type=Service replicas=3 update.maxSurge=1     a new world with one job
- *   set replicas=5                                    changes the spec; template=v2 changes the template
- *   promote                                           the update goes on after its canaries
- *   admit 2                                           its queue lets it have so many tasks
- *   nodes n1 n2=tainted n3=silent                     all nodes there are
- *   reconcile | settle                                one decision, or decisions until nothing is left to do
- *   run|fail|evict|succeed|silence|unready|crash <task> …   what nodes report; crash: a container is to be restarted
- *   end <task> …                                      the agent has stopped a task that was going
- *   delete <task> …                                   by hand
- *   leave <task> …                                    evicted, its stand-in first
- *   after 10s                                         time goes by
- *   show                                              the tasks and the status
+ *   job type=Service replicas=3 update.maxSurge=1   start over with a new job
+ *   set replicas=5            change the spec; template=v2 changes the template
+ *   promote                   continue the rollout after its canaries
+ *   admit 2                   set how many tasks the queue admits
+ *   nodes n1 n2=tainted n3=silent   set the list of nodes; silent means unreachable
+ *   reconcile | settle        reconcile once, or until nothing is left to do
+ *   run|fail|evict|succeed|silence|unready|crash <task> …
+ *                             report a task's state; silence: its node is unreachable;
+ *                             crash: a container exited and will be restarted
+ *   end <task> …              the node agent has stopped a terminating task
+ *   delete <task> …           delete a task manually
+ *   leave <task> …            evict a task, starting its replacement first
+ *   after 10s                 advance the clock
+ *   show                      print the tasks and the job's status
  */
 
 import type { Job, Node } from '../../../api/kinds/resources.ts';
@@ -80,7 +82,7 @@ function jobOf(words: string[]): Job {
   return { ...job, spec: specOf(job.spec, words) };
 }
 
-/** `n1`, `n1=tainted` or `n1=silent`. */
+/** Builds a node from `n1`, `n1=tainted` or `n1=silent` (unreachable). */
 export function nodeOf(word: string): Node {
   const [name = '', state] = word.split('=');
   const taints = state === 'tainted' ? [{ key: 'for', value: 'others', effect: 'NoSchedule' }] : [];
@@ -120,7 +122,7 @@ function show(world: World): string[] {
 function describeStatus({ spec, status }: Job): string {
   const { phase, nodes, readyReplicas, updatedReplicas, replicas, succeeded, failed, completedIndexes } =
     status;
-  // The others say it in other words (standing.test.ts).
+  // Omit the kstatus conditions, which are derived from the others and have their own tests.
   const own = (status.conditions ?? []).filter(({ type }) => !standingTypes.includes(type));
   const conditions = own.map((condition) => `${condition.type}=${condition.status}/${condition.reason}`);
   const counts =

@@ -1,4 +1,7 @@
-/** Runs every job script of test/controllers/transcripts. UPDATE=1 rewrites them: read the difference before you keep it. */
+/**
+ * Runs every job script in test/controllers/transcripts. With UPDATE=1 the scripts are rewritten; review the
+ * diff before you commit it.
+ */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { runTranscript } from './transcript.ts';
@@ -10,7 +13,7 @@ test('there are scripts to run', () => {
   expect(scripts.length).toBeGreaterThan(5);
 });
 
-test.each(scripts)('%s comes out as written', (name) => {
+test.each(scripts)('%s produces the recorded output', (name) => {
   const file = new URL(name, folder);
   const written = readFileSync(file, 'utf8');
   const actual = runTranscript(written.trimEnd());

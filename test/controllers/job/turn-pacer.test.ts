@@ -3,14 +3,14 @@ import { TurnPacer } from '../../../controllers/job/turn-pacer.ts';
 
 const key = 'default/web';
 
-test('a job that had no turn yet, and a small one, may take its turn at once', () => {
+test('a new or small job is reconciled without delay', () => {
   const pacer = new TurnPacer();
   expect(pacer.pauseMs(key, 0)).toBe(0);
   pacer.note(key, { tasks: 10, isQuiet: false, isFruitless: false, nowMs: 0 });
   expect(pacer.pauseMs(key, 0)).toBe(0);
 });
 
-test('a job whose tasks start writes its status a few times a second', () => {
+test("status writes are limited to a few per second while a job's tasks start", () => {
   const pacer = new TurnPacer();
   pacer.note(key, { tasks: 20, isQuiet: true, isFruitless: false, nowMs: 1000 });
   expect(pacer.pauseMs(key, 1000)).toBe(50);
@@ -18,7 +18,7 @@ test('a job whose tasks start writes its status a few times a second', () => {
   expect(pacer.pauseMs(key, 2000)).toBe(250);
 });
 
-test('the changes of a large job are gathered', () => {
+test('changes to a large job are batched', () => {
   const pacer = new TurnPacer();
   pacer.note(key, { tasks: 3000, isQuiet: false, isFruitless: false, nowMs: 1000 });
   expect(pacer.pauseMs(key, 1000)).toBe(150);
@@ -26,7 +26,7 @@ test('the changes of a large job are gathered', () => {
   expect(pacer.pauseMs('default/other', 1000)).toBe(0);
 });
 
-test('live reads that find nothing to do grow rarer, down to one in 640 ms, until one finds something', () => {
+test('live reads that find nothing to do back off to 640 ms, and the backoff resets when one finds work', () => {
   const pacer = new TurnPacer();
   const pauses = Array.from({ length: 7 }, () => {
     pacer.note(key, { tasks: 10, isQuiet: false, isFruitless: true, nowMs: 1000 });

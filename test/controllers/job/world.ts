@@ -1,7 +1,7 @@
 /**
- * A world of one job: the tasks that exist, what nodes do to them, and a controller that carries out
- * decisions one write at a time and can be killed between two. Deletion follows the API: a bound task
- * that is not over only gets its deletionTimestamp; anything else goes at once.
+ * Simulates one job: its tasks, what nodes report about them, and a controller that applies decisions one
+ * write at a time and can crash between two writes. Deletion works as in the API server: a bound task that
+ * has not finished only gets a deletionTimestamp, and any other task is removed immediately.
  */
 
 import { isLeaving, whyNoStandIn } from '../../../api/kinds/disruptions/stand-in.ts';
@@ -51,9 +51,9 @@ export class World {
   job: Job;
   nowMs = startMs;
   nodes: readonly Node[] = [];
-  /** Replaced, never changed, by every write: an old map is an old view. */
+  /** Every write replaces the map instead of mutating it, so an old map serves as a stale cache. */
   tasks: Snapshot = new Map();
-  /** Writes that changed something, in order, as a person would say them. */
+  /** Readable descriptions of the writes that changed something, in order. */
   readonly journal: string[] = [];
   #uids = 0;
 
@@ -65,7 +65,10 @@ export class World {
     return decideJob(this.job, { tasks: [...view.values()], nodes: this.nodes }, this.nowMs);
   }
 
-  /** What reconcile.ts does: a cached view says whether to act, the live one what to do. `writes`: killed after so many. */
+  /**
+   * Mirrors reconcile.ts: the cached `view` decides whether to act, and the live state decides what to do.
+   * The controller crashes after `writes` writes.
+   */
   reconcile({ view = this.tasks, writes = Number.POSITIVE_INFINITY } = {}): Action[] {
     const expected = this.decide(view);
     if (expected.actions.length === 0 && !givesBack(this.job, expected.status)) {
@@ -78,7 +81,7 @@ export class World {
     const single = actions.filter((action) => !reserved.some((one) => one === action));
     for (const action of single.slice(0, writes)) this.write(action);
     if (writes <= single.length) return actions;
-    // One transaction.
+    // The AtMostOnce creates and the status update form one transaction.
     const highestAttempt = Math.max(...reserved.map(({ attempt }) => attempt));
     for (const action of reserved) this.write(action);
     this.job = { ...this.job, status: reserved.length === 0 ? status : { ...status, highestAttempt } };
@@ -104,7 +107,7 @@ export class World {
 
   #create(action: Extract<Action, { type: 'create' }>): void {
     const name = taskName(this.job, action.index, action.attempt);
-    // The API says AlreadyExists.
+    // The API server would respond with AlreadyExists.
     if (this.tasks.has(name)) return;
     const draft = draftOf(this.job, action);
     const task = {
@@ -139,7 +142,10 @@ export class World {
     this.tasks = new Map(this.tasks).set(task.metadata.name, task);
   }
 
-  /** The node agent, or the node lifecycle controller, reports a phase. Impossible reports are dropped, as the API does. */
+  /**
+   * Reports a task's phase, as the node agent or the node lifecycle controller does. Reports for missing or
+   * finished tasks are dropped, as in the API server.
+   */
   report(
     name: string,
     phase: Task['status']['phase'],
@@ -173,7 +179,7 @@ export class World {
     });
   }
 
-  /** As the API server does with an eviction whose stand-in is to come first. */
+  /** Evicts a task as the API server does when the replacement must start first. */
   leave(name: string): void {
     const task = this.tasks.get(name);
     if (!task || !isServing(task) || whyNoStandIn(this.job) !== undefined) {
@@ -186,7 +192,7 @@ export class World {
     this.put({ ...task, status: { ...task.status, conditions } });
   }
 
-  /** Its container has ended, and will be started again. */
+  /** Reports that the task's container has exited and will be restarted. */
   crash(name: string): void {
     this.report(name, 'Running', { ready: false });
     const task = this.tasks.get(name)!;
@@ -194,7 +200,7 @@ export class World {
     this.put({ ...task, status: { ...task.status, containerStatuses } } as Task);
   }
 
-  /** Changes the spec, as an apply does. */
+  /** Changes the spec and increments the generation, as `gantry apply` does. */
   apply(change: (spec: Job['spec']) => Job['spec']): void {
     const { metadata, spec } = this.job;
     this.job = {
@@ -204,13 +210,13 @@ export class World {
     };
   }
 
-  /** As `gantry rollout promote` does. */
+  /** Promotes the canaries, as `gantry rollout promote` does. */
   promote(): void {
     const annotations = { [promotedTemplateAnnotation]: this.job.status.templateHash ?? '' };
     this.job = { ...this.job, metadata: { ...this.job.metadata, annotations } };
   }
 
-  /** As the queue controller does: its queue lets it have so many tasks. */
+  /** Admits the given number of tasks, as the queue controller does. */
   admit(tasks: number): void {
     const { status } = this.job;
     const held = Math.max(tasks, status.admission?.held ?? 0);
@@ -224,7 +230,7 @@ export class World {
   }
 }
 
-/** A template that differs from every other `version`. */
+/** Returns a template that is unique to `version`. */
 export function templateOf(version: string): Job['spec']['template'] {
   const containers = [{ name: 'main', resources: {} }];
   return {

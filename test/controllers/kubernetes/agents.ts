@@ -1,8 +1,11 @@
 /**
- * Nodes whose agents run nothing, but tell of each pod what its image stands for:
+ * Simulated node agents. They run nothing and report each pod's status according to its image name:
  *
- *   runs      ready at once          never-ready   runs, and never gets ready
- *   missing   cannot be pulled       succeeds, fails   end with 0, with 1
+ *   runs          becomes ready immediately
+ *   never-ready   runs but never becomes ready
+ *   missing       the image cannot be pulled
+ *   succeeds      exits with code 0
+ *   fails         exits with code 1
  */
 import { Node, Task } from '../../../api/kinds/resources.ts';
 import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
@@ -13,7 +16,9 @@ import { controller } from '../../../client/controller.ts';
 
 type Status = Task['status'];
 
-/** Again soon: a node that is heard again tells anew. */
+/**
+ * The retry interval for pods on an unreachable node, so that they are reported again soon after it recovers.
+ */
 const silentMs = 500;
 
 export const agentsOf = (isSilent: (node: string) => boolean) =>
@@ -36,7 +41,7 @@ export const agentsOf = (isSilent: (node: string) => boolean) =>
       return undefined;
     });
 
-/** Undefined when there is nothing new to tell. */
+/** Returns the task's next status, or undefined if nothing has changed. */
 function reported({ spec, status }: Task, now: string): Status | undefined {
   const image = spec.containers[0]?.image ?? '';
   if (image === 'missing') return undefined;

@@ -1,4 +1,4 @@
-/** Every pod uses 100m cpu and 64Mi (usage.ts). */
+/** HorizontalPodAutoscaler scenarios. Every pod uses 100m CPU and 64Mi of memory (see usage.ts). */
 import { type Scenario, type Stage, template } from './scenario.ts';
 
 const selector = { matchLabels: { app: 'web' } };
@@ -64,7 +64,7 @@ export const autoscalers: readonly Scenario[] = [
     },
   },
   {
-    name: 'by a metric that nobody has',
+    name: 'with a metric that does not exist',
     run: async (stage) => {
       const target = { type: 'AverageValue', averageValue: '1' };
       await scale(stage, 1, {

@@ -56,7 +56,8 @@ export const batchJobs: readonly Scenario[] = [
   {
     name: 'past its deadline',
     run: async (stage) => {
-      // Long enough for its pod to be made on a busy machine: only then has one failed.
+      // The deadline must leave time to create the pod on a busy machine. Otherwise the Job counts no failed
+      // pod.
       await create(stage, 'runs', { activeDeadlineSeconds: 10 });
       await ends(stage, 'Failed');
     },

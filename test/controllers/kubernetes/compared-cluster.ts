@@ -1,6 +1,6 @@
 /**
- * A cluster whose workloads are looked after by Gantry's controllers, or by Kubernetes' own kube-controller-manager. API
- * server, scheduler and all else are Gantry's in both.
+ * A cluster whose workloads are managed either by Gantry's controllers or by the real
+ * kube-controller-manager. The API server, the scheduler and everything else are Gantry's in both cases.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -21,7 +21,7 @@ import { usageOf } from './usage.ts';
 export type Keeper = 'gantry' | 'kubernetes';
 
 const program = 'kube-controller-manager';
-/** By whom a workload is kept: Gantry's name for the controller, and Kubernetes'. */
+/** Maps the name of each of Gantry's workload controllers to the name of its Kubernetes counterpart. */
 const keptByEither: Record<string, string> = {
   deployment: 'deployment',
   'replica-set': 'replicaset',
@@ -35,12 +35,15 @@ const keptByEither: Record<string, string> = {
   'garbage-collector': 'garbagecollector',
 };
 
-/** Where nodes fall silent: who finds out, and what becomes of their pods. */
+/** The same mapping for the controllers that detect unreachable nodes and evict their pods. */
 const ofNodes: Record<string, string> = {
   'node-lifecycle': 'node-lifecycle-controller',
   'taint-eviction': 'taint-eviction-controller',
 };
-/** Nobody hears of the others' nodes, and nobody misses them. */
+/**
+ * The lease renewal interval in clusters that lose nodes. Other clusters use long leases and never renew
+ * them.
+ */
 const renewMs = 1000;
 export const silentAfterSeconds = 10;
 
@@ -59,7 +62,9 @@ export class ComparedCluster {
     this.client = plane.client;
   }
 
-  /** `losesNodes`: they are listened for, and `silence` makes one unheard. */
+  /**
+   * Starts a cluster. With `losesNodes`, nodes have short leases that are renewed until `silence` is called.
+   */
   static async start(keeper: Keeper, { losesNodes = false } = {}): Promise<ComparedCluster> {
     let client: Client | undefined;
     const nodeClient = usageOf(() => client);
@@ -83,7 +88,7 @@ export class ComparedCluster {
     await rm(this.#directory, { recursive: true, force: true });
   }
 
-  /** Neither its lease nor its pods are told of any more. */
+  /** Makes a node unreachable: it stops renewing its lease and reporting its pods. */
   silence(node: string): void {
     this.#silent.add(node);
   }
@@ -95,7 +100,7 @@ export class ComparedCluster {
   async #addNode(name: string, losesNodes: boolean): Promise<void> {
     await this.#plane.addNode(name, { leaseDurationSeconds: losesNodes ? silentAfterSeconds : 3600 });
     const addresses = [{ type: 'InternalIP', address: name }];
-    // All scenarios share the nodes, and leave their pods there.
+    // All scenarios share the nodes and leave their pods running, so the nodes need a high pod capacity.
     const room = { pods: '1000' };
     const body = {
       status: {

@@ -1,9 +1,12 @@
-/** Their time came at the beginning of this year, so that nobody waits for a minute to begin. */
+/**
+ * CronJob scenarios. The schedules were due at the start of this year, so that no test has to wait for the
+ * next minute.
+ */
 import { type Scenario, type Stage, template } from './scenario.ts';
 
 const year = new Date().getUTCFullYear();
 const schedule = (day: number): string => `0 0 ${day} 1 *`;
-/** Of the one that is due on that day of January. */
+/** Returns the name of the Job that is due on the given day of January. */
 const jobName = (day: number): string => `web-${Date.UTC(year, 0, day) / 60_000}`;
 
 const jobOf = (image: string) => {
@@ -17,7 +20,10 @@ const create = async (stage: Stage, image: string, spec: object = {}): Promise<v
   await stage.create('BatchCronJob', 'web', { spec: all });
   await stage.patchStatus('BatchCronJob', 'web', { lastScheduleTime: `${year - 1}-06-01T00:00:00Z` });
 };
-/** Kubernetes looks at a changed schedule when its next time comes, and at any other change at once. */
+/**
+ * Changes the schedule, then an annotation. Kubernetes acts on a schedule change only at the next scheduled
+ * time, but on any other change immediately.
+ */
 const reschedule = async (stage: Stage, day: number): Promise<void> => {
   await change(stage, { schedule: schedule(day) });
   await stage.patch('BatchCronJob', 'web', { metadata: { annotations: { day: String(day) } } });
@@ -26,13 +32,13 @@ const start = async (stage: Stage, image: string, spec?: object): Promise<void> 
   await create(stage, image, spec);
   await change(stage, { suspend: false });
 };
-/** The time of the next one comes while the first runs. */
+/** Makes a second run due while the first Job is still running. */
 const twice = (concurrencyPolicy: string) => async (stage: Stage) => {
   await start(stage, 'runs', { concurrencyPolicy });
   await stage.until('BatchJob', jobName(1), { active: 1, ready: 1 });
   await reschedule(stage, 2);
 };
-/** One after the other. */
+/** Runs four Jobs in sequence, waiting for each to reach the condition `type`. */
 const severalTimes = async (stage: Stage, image: string, type: string, spec: object): Promise<void> => {
   await start(stage, image, spec);
   await stage.untilCondition('BatchJob', jobName(1), type);

@@ -2,7 +2,7 @@ import { type Scenario, type Stage, template } from './scenario.ts';
 
 const selector = { matchLabels: { app: 'web' } };
 
-/** There are three nodes. */
+/** Waits until `count` pods are desired and available. The cluster has three nodes. */
 const settled = (stage: Stage, count = 3) =>
   stage.until('DaemonSet', 'web', { desiredNumberScheduled: count, numberAvailable: count });
 const create = async (stage: Stage, spec: object = {}, count = 3): Promise<void> => {

@@ -15,17 +15,17 @@ const evictOne = async (stage: Stage): Promise<string | undefined> => {
 };
 
 export const disruptions: readonly Scenario[] = [
-  { name: 'a budget with a fewest', run: (stage) => protect(stage, { minAvailable: 2 }) },
-  { name: 'with a fewest in percent', run: (stage) => protect(stage, { minAvailable: '50%' }) },
-  { name: 'with a most', run: (stage) => protect(stage, { maxUnavailable: 1 }) },
-  { name: 'with a most in percent', run: (stage) => protect(stage, { maxUnavailable: '10%' }) },
+  { name: 'a budget with minAvailable', run: (stage) => protect(stage, { minAvailable: 2 }) },
+  { name: 'with minAvailable in percent', run: (stage) => protect(stage, { minAvailable: '50%' }) },
+  { name: 'with maxUnavailable', run: (stage) => protect(stage, { maxUnavailable: 1 }) },
+  { name: 'with maxUnavailable in percent', run: (stage) => protect(stage, { maxUnavailable: '10%' }) },
   { name: 'whose pods never get ready', run: (stage) => protect(stage, { minAvailable: 1 }, 'never-ready') },
   {
     name: 'for no pods',
     run: (stage) => stage.create('PodDisruptionBudget', 'web', { spec: { selector, minAvailable: 1 } }),
   },
   {
-    name: 'for pods that nobody keeps',
+    name: 'for pods without a controller',
     run: async (stage) => {
       await stage.create('Pod', 'web', template('runs'));
       await stage.create('PodDisruptionBudget', 'few', { spec: { selector, minAvailable: 1 } });
@@ -33,14 +33,14 @@ export const disruptions: readonly Scenario[] = [
     },
   },
   {
-    name: 'that spares none',
+    name: 'that allows no eviction',
     run: async (stage) => {
       await protect(stage, { maxUnavailable: 0 });
       expect(await evictOne(stage)).toBe('TooManyRequests');
     },
   },
   {
-    name: 'that spares one',
+    name: 'that allows one eviction',
     run: async (stage) => {
       await protect(stage, { minAvailable: 2 });
       await stage.until('PodDisruptionBudget', 'web', { disruptionsAllowed: 1 });

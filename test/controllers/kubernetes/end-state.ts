@@ -1,4 +1,7 @@
-/** What a scenario ends in: the workloads and pods of a namespace, without what differs from one run to the next. */
+/**
+ * Captures the final state of a scenario: the workloads and pods of a namespace, without the fields that vary
+ * between runs.
+ */
 import { type KindNames, names } from '../../../api/kinds/names.ts';
 import { resource } from '../../../api/kinds/resources.ts';
 import type { AnyObject, KubeObject } from '../../../api/meta/object-meta.ts';
@@ -20,13 +23,16 @@ const workloads = [
 ];
 
 export interface EndState {
-  /** By kind and name. */
+  /** The workloads, keyed by kind and name. */
   workloads: Record<string, unknown>;
-  /** Their names are chosen in another way here, but for those that are to stay: these are in a label too. */
+  /**
+   * The pods, without their names, because Gantry generates names differently. The stable names of
+   * StatefulSet pods still appear in a label.
+   */
   pods: string[];
 }
 
-/** Kubernetes' autoscaler never says which generation it has seen. */
+/** Kubernetes' autoscaler never sets observedGeneration. */
 const observes = (kind: string): boolean => kind !== 'HorizontalPodAutoscaler';
 
 export async function endStateOf(client: Client, namespace: string): Promise<EndState> {
@@ -52,7 +58,7 @@ export async function endStateOf(client: Client, namespace: string): Promise<End
 const staysCalled = ({ labels = {} }: AnyObject['metadata']): boolean =>
   labels['statefulset.kubernetes.io/pod-name'] !== undefined;
 
-/** Hashes are made in another way here: what counts is that each stands for its version. */
+/** Replaces each template hash with its revision number, because Gantry computes hashes differently. */
 function withRevisions(text: string, objects: readonly AnyObject[]): string {
   let renamed = text;
   for (const object of objects) {

@@ -1,6 +1,6 @@
 /**
- * What becomes of workloads whose node falls silent, with Gantry's controllers and with Kubernetes' own. Needs
- * kube-controller-manager.
+ * Compares how Gantry's controllers and Kubernetes' controllers handle workloads on an unreachable node.
+ * Requires kube-controller-manager.
  */
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
@@ -14,7 +14,7 @@ import { type Scenario, Stage, template } from './scenario.ts';
 
 const lost = 'n3';
 const selector = { matchLabels: { app: 'web' } };
-/** Of pods that leave a silent node so soon. */
+/** Returns a pod template that tolerates an unreachable or not-ready node for the given number of seconds. */
 const patient = (tolerationSeconds: number) => {
   const { metadata, spec } = template('runs');
   const toleration = { operator: 'Exists', effect: 'NoExecute', tolerationSeconds };
@@ -26,13 +26,13 @@ const patient = (tolerationSeconds: number) => {
 };
 
 interface LossScenario extends Scenario {
-  /** What it comes to when the node is lost. */
+  /** Waits for the expected state after the node is lost. */
   after: (stage: Stage) => Promise<unknown>;
 }
 
 const scenarios: readonly LossScenario[] = [
   {
-    name: 'a Deployment is made whole elsewhere, when its pods have waited as long as they say',
+    name: 'a Deployment replaces its pods on other nodes when their toleration expires',
     run: async (stage) => {
       await stage.create('Deployment', 'web', { spec: { replicas: 2, selector, template: patient(1) } });
       await stage.until('Deployment', 'web', { availableReplicas: 2 });
@@ -48,7 +48,7 @@ const scenarios: readonly LossScenario[] = [
     },
   },
   {
-    name: 'a Deployment whose pods are more patient waits',
+    name: 'a Deployment whose pods have a long toleration waits',
     run: async (stage) => {
       await stage.create('Deployment', 'web', { spec: { replicas: 2, selector, template: patient(3600) } });
       await stage.until('Deployment', 'web', { availableReplicas: 2 });
@@ -116,7 +116,8 @@ describe('when a node is lost', needs(program('kube-controller-manager')), () =>
       await everywhere(({ client }) => after(new Stage(client, namespace)));
       if (differs !== undefined) return;
       await vi.waitFor(async () => {
-        // A pod that nobody hears of is Unknown here, and stays until its node says what became of it.
+        // Compare only the workloads. In Gantry, a pod on an unreachable node is Unknown and remains until
+        // its node reports on it.
         const states = clusters.map(async ({ client }) => (await endStateOf(client, namespace)).workloads);
         const [ours, theirs] = await Promise.all(states);
         expect(ours).toEqual(theirs);

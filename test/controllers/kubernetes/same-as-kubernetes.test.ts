@@ -1,6 +1,6 @@
 /**
- * What Gantry's controllers make of Kubernetes' workloads is what Kubernetes' own make of them: the same scenarios, once
- * with each, end in the same objects. Needs kube-controller-manager.
+ * Runs each scenario once with Gantry's controllers and once with Kubernetes' controllers, and checks that
+ * both produce the same objects. Requires kube-controller-manager.
  */
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
@@ -30,27 +30,33 @@ const scenarios = [
   ...autoscalers,
 ];
 
-describe('workloads end as with kube-controller-manager', needs(program('kube-controller-manager')), () => {
-  let clusters: ComparedCluster[];
-  beforeAll(async () => {
-    clusters = await Promise.all([ComparedCluster.start('gantry'), ComparedCluster.start('kubernetes')]);
-  });
-  afterAll(() => Promise.all(clusters.map((cluster) => cluster.stop())));
+describe(
+  'workloads reach the same state as with kube-controller-manager',
+  needs(program('kube-controller-manager')),
+  () => {
+    let clusters: ComparedCluster[];
+    beforeAll(async () => {
+      clusters = await Promise.all([ComparedCluster.start('gantry'), ComparedCluster.start('kubernetes')]);
+    });
+    afterAll(() => Promise.all(clusters.map((cluster) => cluster.stop())));
 
-  it.concurrent.each(scenarios.map((scenario, at) => [scenario.name, scenario, `s${at}`] as const))(
-    '%s',
-    async (_name, { run, differs }, namespace) => {
-      await Promise.all(
-        clusters.map(async ({ client }) => {
-          await client.create(Namespace, { metadata: { name: namespace } });
-          await run(new Stage(client, namespace));
-        }),
-      );
-      if (differs !== undefined) return;
-      await vi.waitFor(async () => {
-        const [ours, theirs] = await Promise.all(clusters.map(({ client }) => endStateOf(client, namespace)));
-        expect(ours).toEqual(theirs);
-      }, patience);
-    },
-  );
-});
+    it.concurrent.each(scenarios.map((scenario, at) => [scenario.name, scenario, `s${at}`] as const))(
+      '%s',
+      async (_name, { run, differs }, namespace) => {
+        await Promise.all(
+          clusters.map(async ({ client }) => {
+            await client.create(Namespace, { metadata: { name: namespace } });
+            await run(new Stage(client, namespace));
+          }),
+        );
+        if (differs !== undefined) return;
+        await vi.waitFor(async () => {
+          const [ours, theirs] = await Promise.all(
+            clusters.map(({ client }) => endStateOf(client, namespace)),
+          );
+          expect(ours).toEqual(theirs);
+        }, patience);
+      },
+    );
+  },
+);

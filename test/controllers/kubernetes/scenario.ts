@@ -1,4 +1,6 @@
-/** What is done to the workloads of one namespace, with either's controllers. */
+/**
+ * A sequence of operations on the workloads of one namespace, which runs against either set of controllers.
+ */
 import { names } from '../../../api/kinds/names.ts';
 import { type Resource, resource } from '../../../api/kinds/resources.ts';
 import { asApiError } from '../../../api/meta/api-error.ts';
@@ -10,13 +12,13 @@ import { eventually } from '../../kit/eventually.ts';
 export interface Scenario {
   name: string;
   run: (stage: Stage) => Promise<unknown>;
-  /** What ends differently on purpose, and why; the end states are then not compared. */
+  /** Describes an intentional difference from Kubernetes. If set, the final states are not compared. */
   differs?: string;
 }
 
 type KindName = keyof typeof names;
 
-/** Of pods that do what `image` stands for. */
+/** Returns a pod template. `image` selects the simulated behaviour (see agents.ts). */
 export const template = (image: string) => ({
   metadata: { labels: { app: 'web' } },
   spec: { containers: [{ name: 'main', image }] },
@@ -48,7 +50,7 @@ export class Stage {
     return this.#client.patch(this.#kind(kind), this.#key(name), patch, { subresource: 'status' });
   }
 
-  /** As `kubectl drain` does it. Gives the reason when it is refused. */
+  /** Evicts a pod as `kubectl drain` does. Returns the error's reason if the eviction is rejected. */
   async evict(pod: AnyObject): Promise<string | undefined> {
     const { namespace, name } = pod.metadata;
     const body = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { namespace, name } };
@@ -75,13 +77,13 @@ export class Stage {
     );
   }
 
-  /** Waits for a status of the object's own generation that has these fields. */
+  /** Waits until the object's status reflects its current generation and has the given field values. */
   async until(kind: KindName, name: string, fields: Record<string, unknown>): Promise<AnyObject> {
     return eventually(`${kind} ${name} has ${JSON.stringify(fields)}`, async () => {
       const object = (await this.#client.get(this.#kind(kind), this.#key(name))) as AnyObject;
       const status = object.status as Record<string, unknown>;
       const { generation } = object.metadata;
-      // Jobs do not say which one.
+      // Jobs have no observedGeneration.
       const isSeen = (status['observedGeneration'] ?? generation) === generation;
       return isSeen && Object.entries(fields).every(([key, value]) => (status[key] ?? 0) === value) && object;
     });
@@ -94,7 +96,7 @@ export class Stage {
     });
   }
 
-  /** Waits until there are so many, besides those that are being deleted. */
+  /** Waits until `count` objects of the kind exist, not counting terminating ones. */
   untilThereAre(count: number, kind: KindName): Promise<unknown> {
     return eventually(`there are ${count} of ${kind}`, async () => {
       const there = (await this.all(kind)).filter(({ metadata }) => !metadata.deletionTimestamp);
@@ -102,7 +104,7 @@ export class Stage {
     });
   }
 
-  /** Waits until somebody has said this of an object in the namespace. */
+  /** Waits until the namespace has an event with the given reason. */
   untilEvent(reason: string): Promise<unknown> {
     return eventually(`an event with reason ${reason}`, async () =>
       (await this.all('Event')).some((event) => event['reason'] === reason),

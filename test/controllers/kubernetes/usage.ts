@@ -1,4 +1,4 @@
-/** What agents would measure: every container on their node uses as much as any other. */
+/** Simulates the usage that node agents report. Every container uses the same amount. */
 
 import { Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';

@@ -16,7 +16,7 @@ function service(name: string, spec: object = {}, status: object = {}): Service 
 const having = (address: string, node: string | undefined, each: Service): Service =>
   balanced(each, { addresses: address.split('+'), node }, 0);
 
-/** What becomes of each service: `address@node`, or why not. */
+/** Returns the outcome for each Service: `address@node`, `released`, or the reason why it waits. */
 function outcome(services: Service[], view: Partial<BalancerView> = {}): Record<string, string> {
   const steps = decideBalancing({
     services,
@@ -46,19 +46,19 @@ describe('the address of a load balancer', () => {
   test.each<[string, Service[], Partial<BalancerView>, Record<string, string>]>([
     ['is the first that is free', [service('a')], on('n1'), { a: '192.0.2.200@n1' }],
     [
-      'goes to who came first, and the others are told why they wait',
+      'goes to the oldest Service, and the others report why they wait',
       [service('aaa'), service('aa'), service('a')],
       on('n1'),
       { a: '192.0.2.200@n1', aa: '192.0.2.201@n1', aaa: expect.stringContaining('all addresses') as never },
     ],
     [
-      'is none that a machine has',
+      'is never the address of a node',
       [service('a')],
       { ...on('n1'), nodeAddresses: ['192.0.2.200'] },
       { a: '192.0.2.201@n1' },
     ],
     [
-      'is none that is only being given back',
+      'is not reused while it is being released',
       [
         service('a'),
         { ...having('192.0.2.200', 'n1', service('aa')), spec: { type: 'ClusterIP' } } as Service,
@@ -73,7 +73,7 @@ describe('the address of a load balancer', () => {
       { a: '192.0.2.201@n1' },
     ],
     [
-      'is none that was asked for and is not to be had',
+      'stays pending if the requested address is outside the pool',
       [service('a', { loadBalancerIP: '192.0.2.7' })],
       {},
       { a: 'spec.loadBalancerIP: 192.0.2.7 is not in the load balancer address pool' },
@@ -106,7 +106,7 @@ describe('the address of a load balancer', () => {
     expect(outcome(services, view)).toEqual(expected);
   });
 
-  it('waits for somebody to say which there are', () => {
+  it('stays pending until an address pool is configured', () => {
     expect(outcome([service('a')], { pool: undefined })['a']).toContain('--load-balancer-addresses');
   });
 });
@@ -151,13 +151,13 @@ describe('with IPv6', () => {
       { a: expect.stringContaining('ipFamilies') },
     ],
     [
-      'who prefers both does with the family that the pool has',
+      'PreferDualStack accepts the one family that the pool has',
       [having('192.0.2.200', 'n1', service('a', dual))],
       { pool: four },
       {},
     ],
     [
-      'who requires both keeps the one it has, and is told of the other',
+      'RequireDualStack keeps its address and reports the missing family',
       [having('192.0.2.200', 'n1', service('a', { ...dual, ipFamilyPolicy: 'RequireDualStack' }))],
       { pool: four },
       { a: expect.stringContaining('no IPv6 addresses') },
@@ -173,7 +173,7 @@ describe('with IPv6', () => {
   });
 });
 
-describe('the node that answers for an address', () => {
+describe('the node that announces an address', () => {
   const held = having('192.0.2.200', 'n2', service('a'));
 
   test.each<[string, Service, Partial<BalancerView>, Record<string, string>]>([
@@ -186,7 +186,7 @@ describe('the node that answers for an address', () => {
       { a: '192.0.2.200@undefined' },
     ],
     [
-      'has an endpoint, where only its own are asked',
+      'has an endpoint if externalTrafficPolicy is Local',
       having('192.0.2.200', 'n2', service('a', { externalTrafficPolicy: 'Local' })),
       { endpointNodes: () => new Set(['n3']) },
       { a: '192.0.2.200@n3' },
@@ -202,8 +202,8 @@ describe('the node that answers for an address', () => {
   });
 });
 
-describe('addresses for load balancers', () => {
-  it('are ranges, from one to another or as networks without their ends', () => {
+describe('the load balancer address pool', () => {
+  it('accepts single addresses, ranges, and CIDRs without their first and last address', () => {
     expect(parsePool('10.0.0.7, 10.0.1.1-10.0.1.3,10.9.0.0/28')).toEqual([
       parseRange('10.0.0.7/32'),
       { base: parseRange('10.0.1.1/32').base, size: 3n },
@@ -219,7 +219,7 @@ describe('addresses for load balancers', () => {
     'fd00::1/64',
     '10.0.0.1/24',
     'none',
-  ])('are not %s', (text) => {
+  ])('rejects %s', (text) => {
     expect(() => parsePool(text)).toThrow(JSON.stringify(text));
   });
 });

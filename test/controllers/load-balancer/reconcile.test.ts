@@ -1,4 +1,7 @@
-/** The load balancer controller on the real API server: what a user sees, and who answers when a node is gone. */
+/**
+ * Tests the load balancer controller against the real API server, including which node announces an address
+ * after a node fails.
+ */
 import { beforeEach, expect, it, vi } from 'vitest';
 import { ConfigMap, EndpointSlice, Event, Lease, Node, Service } from '../../../api/kinds/resources.ts';
 import {
@@ -29,7 +32,7 @@ beforeEach(async () => {
   };
 });
 
-/** `refused`: a service whose status the API server does not take. */
+/** Starts the controller. The API server rejects status updates for the Service named `refused`. */
 async function run(pool?: string, refused?: string): Promise<void> {
   const { clock, random } = cluster;
   const client = cluster.clientAs(controllers);
@@ -59,7 +62,7 @@ const addressOf = async (name: string): Promise<string | undefined> =>
 const answering = async (): Promise<string | undefined> =>
   (await cluster.client.get(Service, at('web'))).metadata.annotations?.[answeringNodeAnnotation];
 
-/** Says that the node lives, and answers for addresses. */
+/** Renews the node's Lease, with the annotations that mark the node as able to announce addresses. */
 async function renew(name: string): Promise<void> {
   const metadata = {
     namespace: 'kube-node-lease',
@@ -115,7 +118,7 @@ async function addNode(name: string): Promise<void> {
   await renew(name);
 }
 
-it('a service without addresses to choose from waits, an event says why, and a record of the cluster helps', async () => {
+it('without an address pool a Service stays pending with an event, until the pool ConfigMap is created', async () => {
   await run();
   await expose('web');
   const [event] = await cluster.until(async () => {
@@ -130,7 +133,7 @@ it('a service without addresses to choose from waits, an event says why, and a r
   await cluster.until(async () => (await addressOf('web')) === '192.0.2.7');
 });
 
-it('the status of a service says that the pool is used up, until it has an address or wants none', async () => {
+it('a Service reports that the pool is exhausted until it gets an address or stops being a LoadBalancer', async () => {
   await run('192.0.2.200');
   await expose('web');
   await cluster.until(() => addressOf('web'));
@@ -145,7 +148,7 @@ it('the status of a service says that the pool is used up, until it has an addre
   expect(await addressOf('shop')).toBe('192.0.2.200');
 });
 
-it('an event says that it is for want of endpoints that nobody answers', async () => {
+it('an event reports that no node announces the address because there is no ready endpoint', async () => {
   await addNode('n1');
   await run('192.0.2.200');
   await expose('web', { externalTrafficPolicy: 'Local' });
@@ -156,7 +159,7 @@ it('an event says that it is for want of endpoints that nobody answers', async (
   expect(event.message).toContain('has a ready endpoint');
 });
 
-it('no two services have one address, whoever writes it', async () => {
+it('the API server rejects an address that another Service already has', async () => {
   await run('192.0.2.200-192.0.2.201');
   await expose('web');
   await cluster.until(() => addressOf('web'));
@@ -169,7 +172,7 @@ it('no two services have one address, whoever writes it', async () => {
   await cluster.client.updateStatus(Service, same);
 });
 
-it('another node answers within seconds when the one that did is not heard, whatever is wrong with other services', async () => {
+it('another node announces the address within seconds of a node failure, even while another Service fails to update', async () => {
   for (const name of ['n1', 'n2']) await addNode(name);
   await run('192.0.2.200-192.0.2.201', 'bad');
   await expose('web');

@@ -1,4 +1,7 @@
-/** The network policy controllers on the real API server; the tests are the nodes' agents. */
+/**
+ * Tests the NetworkPolicy controllers against the real API server. The tests report task status in place of
+ * the node agents.
+ */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { EndpointSlice, Event, Namespace, NetworkPolicy, Task } from '../../../api/kinds/resources.ts';
 import { patience } from '../../kit/eventually.ts';
@@ -34,7 +37,7 @@ async function run(
 const allow = (name: string, spec: object): Promise<NetworkPolicy> =>
   plane.client.create(NetworkPolicy, { metadata: { namespace: 'default', name }, spec });
 
-/** Addresses of each slice, with its port. */
+/** Returns the addresses and ports of each EndpointSlice. */
 async function slices(): Promise<string[]> {
   const { items } = await plane.client.list(EndpointSlice, { namespace: 'kube-system' });
   return items
@@ -48,7 +51,7 @@ async function slices(): Promise<string[]> {
 const settle = (expected: string[]) =>
   vi.waitFor(async () => expect(await slices()).toEqual(expected), patience);
 
-test('a pod that waits for its network opens no door for all that run on its node', async () => {
+test("a pod that still has its node's address is not an allowed peer, which would admit everything on that node", async () => {
   await run('waiting', '10.0.0.1');
   await run('running', '10.64.0.1');
   for (const name of ['waiting', 'running']) {
@@ -59,7 +62,7 @@ test('a pod that waits for its network opens no door for all that run on its nod
   await settle(['10.64.0.1']);
 });
 
-test('pods that rules name by labels are in one group for all rules that name the same, for as long as one does', async () => {
+test('rules with the same pod selector share one peer group, which is deleted with the last rule', async () => {
   await run('a', '10.64.0.1');
   const web = { podSelector: { matchLabels: { app: 'web' } } };
   await allow('one', { ingress: [{ from: [web] }] });
@@ -77,7 +80,7 @@ test('pods that rules name by labels are in one group for all rules that name th
   await settle([]);
 });
 
-test('a namespace that gets other labels brings its pods into a group, and takes them out', async () => {
+test('relabeling a namespace adds its pods to a peer group or removes them', async () => {
   await plane.client.create(Namespace, { metadata: { name: 'shop' } });
   await run('a', '10.64.0.1', { namespace: 'shop' });
   await allow('p', { ingress: [{ from: [{ namespaceSelector: { matchLabels: { team: 'x' } } }] }] });
@@ -93,7 +96,7 @@ test('a namespace that gets other labels brings its pods into a group, and takes
   await settle([]);
 });
 
-test('a port that a rule for egress names stands with the number it has at each pod', async () => {
+test("a named port in an egress rule resolves to each pod's port number", async () => {
   await run('a', '10.64.0.1', { port: 80 });
   await run('b', '10.64.0.2', { port: 81 });
   await run('c', '10.64.0.3', { port: 80 });
@@ -101,7 +104,7 @@ test('a port that a rule for egress names stands with the number it has at each 
   await settle(['10.64.0.1 10.64.0.3 :80', '10.64.0.2 :81']);
 });
 
-test('a policy that selects tasks on the network of their node says so once', async () => {
+test('a policy that selects host-network tasks gets one SharedNetwork event', async () => {
   await run('a', '192.0.2.1', { hostNetwork: true });
   await allow('p', {});
   const events = async () => {

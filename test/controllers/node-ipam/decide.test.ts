@@ -6,7 +6,10 @@ import { decideRanges } from '../../../controllers/node-ipam/decide.ts';
 
 const cluster = readClusterRanges({ ...usualClusterRange, clusterCidr: '10.64.0.0/22' });
 
-/** `range`: what it says; `waits` for one, `uses` one that only the record has. */
+/**
+ * Builds a node. `range` is its podCIDR, `waits` if it is waiting for one, or `uses` if it uses a range that
+ * only the allocation record lists.
+ */
 function node(
   name: string,
   range: string | 'waits' | 'uses' | undefined,
@@ -32,7 +35,7 @@ const record = (name: string, range: string): NodeRange => ({
 
 const [a, b, c, d] = ['10.64.0.0/24', '10.64.1.0/24', '10.64.2.0/24', '10.64.3.0/24'] as const;
 
-/** What each node has then; those in brackets have been told now. */
+/** Returns each node's range or problem. Ranges in parentheses are newly assigned to the Node object. */
 function outcome(nodes: readonly Node[], recorded: readonly NodeRange[] = []): Record<string, string> {
   const { ranges, allotted, problems } = decideRanges(nodes, recorded, cluster);
   const told = new Set(allotted.map((each) => each.node.metadata.name));
@@ -44,24 +47,24 @@ function outcome(nodes: readonly Node[], recorded: readonly NodeRange[] = []): R
   };
 }
 
-describe('the part of a node', () => {
+describe('the pod CIDR of a node', () => {
   test.each<[string, Node[], NodeRange[], Record<string, string>]>([
     [
-      'is allotted to who waits, one after the other',
+      'is allocated to waiting nodes in order',
       [node('n1', 'waits'), node('n2', 'waits')],
       [],
       { n1: `(${a})`, n2: `(${b})` },
     ],
-    ['is not allotted to who does not ask', [node('n1', undefined)], [], {}],
+    ['is not allocated to a node that does not request one', [node('n1', undefined)], [], {}],
     ['stays as it is', [node('n1', b)], [record('n1', b)], { n1: b }],
     [
-      'is what the node brings',
+      'is the podCIDR that the node already has',
       [node('n1', '10.64.0.0/25'), node('n2', 'waits')],
       [],
       { n1: '10.64.0.0/25', n2: `(${b})` },
     ],
     [
-      'is nothing a node can take from others outside of the cluster, or from machines in it',
+      'is rejected if it is outside the cluster CIDR or contains a node address',
       [
         node('n1', '10.0.0.0/8'),
         node('n2', '203.0.113.0/24'),
@@ -84,23 +87,18 @@ describe('the part of a node', () => {
       { n1: b, n2: `(${c})` },
     ],
     [
-      'may be one that a node had that is gone, last of all',
+      'reuses the range of a deleted node last',
       [node('n1', b), node('n2', c), node('n3', d), node('n4', 'waits')],
       [record('n0', a)],
       { n1: b, n2: c, n3: d, n4: `(${a})` },
     ],
     [
-      'is the one on record, where the node was not told',
+      'is the recorded range if the Node has none',
       [node('n1', 'waits'), node('n2', 'uses')],
       [record('n2', c)],
       { n1: `(${d})`, n2: `(${c})` },
     ],
-    [
-      'is none that a machine has its own address in',
-      [node('n1', 'waits', '10.64.0.7')],
-      [],
-      { n1: `(${b})` },
-    ],
+    ['never contains a node address', [node('n1', 'waits', '10.64.0.7')], [], { n1: `(${b})` }],
     [
       'skips a larger range that a node brings',
       [node('n1', '10.64.0.0/23'), node('n2', 'waits')],
@@ -114,7 +112,7 @@ describe('the part of a node', () => {
       { n1: '10.64.0.0/22', n2: 'CIDRNotAvailable' },
     ],
     [
-      'counts for who was there first, when two bring the same',
+      'stays with the recorded node if two overlap',
       [node('n1', a), node('n2', '10.64.0.128/25')],
       [record('n2', '10.64.0.128/25')],
       { n2: '10.64.0.128/25', n1: 'CIDROverlaps' },
@@ -123,7 +121,7 @@ describe('the part of a node', () => {
     expect(outcome(nodes, recorded)).toEqual(expected);
   });
 
-  it('is one of each IP family that the cluster and the node have, and is not extended later', () => {
+  it('is allocated per IP family that the cluster and the node share, and is not extended later', () => {
     const flags = { ...usualClusterRange, clusterCidr: 'fd64::/48,10.64.0.0/22' };
     const clusters = readClusterRanges(flags);
     const dual = (name: string, range: string): Node => {
@@ -151,21 +149,21 @@ describe('the part of a node', () => {
     expect(stranger.problems.map(({ reason }) => reason)).toEqual(['CIDRNotAvailable']);
   });
 
-  it('waits until there is one of each IP family: a node keeps what it got', () => {
+  it('is not allocated until every IP family has a free range, because it cannot change later', () => {
     const clusters = readClusterRanges({ ...usualClusterRange, clusterCidr: '10.64.0.0/22,fd64::/48' });
     const second = { type: 'InternalIP', address: 'fd00::2' } as const;
     const waiting = node('n2', 'waits');
     waiting.status.addresses?.push(second);
     const plan = decideRanges([node('n1', '10.64.0.0/22'), waiting], [], clusters);
     expect(plan.allotted).toEqual([]);
-    // Its agent would take what is on record for all that it gets.
+    // No partial allocation is recorded, because the node agent would treat it as complete.
     expect(plan.ranges.map((each) => each.node)).toEqual(['n1']);
     expect(plan.problems.map(({ reason }) => reason)).toEqual(['CIDRNotAvailable']);
     const later = decideRanges([waiting], plan.ranges, clusters);
     expect(later.allotted).toMatchObject([{ ranges: [a, 'fd64::/64'] }]);
   });
 
-  it('never overlaps another one, however many come', () => {
+  it('is unique across a thousand nodes', () => {
     const many = Array.from({ length: 1000 }, (_, index) => node(`n${index}`, 'waits', '192.0.2.1'));
     const { ranges } = decideRanges(many, [], readClusterRanges(usualClusterRange));
     expect(new Set(ranges.map(({ range }) => range)).size).toBe(1000);
@@ -185,6 +183,6 @@ test.each([
   [{ nodeCidrMaskSize: '30' }, /and 29, but is 30/],
   [{ nodeCidrMaskSize: 'x' }, /--node-cidr-mask-size/],
   [{ clusterCidr: '10.0.0.0/8', nodeCidrMaskSize: '28' }, /more than 65536 node subnets/],
-])('%j is refused by the name of the flag', (given, message) => {
+])('%j is rejected with an error that names the flag', (given, message) => {
   expect(() => readClusterRanges({ ...usualClusterRange, ...given })).toThrow(message);
 });

@@ -1,4 +1,7 @@
-/** The node IPAM controller on the real API server; the tests are the nodes' agents. */
+/**
+ * Tests the node IPAM controller against the real API server. The tests report node status in place of the
+ * node agents.
+ */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ConfigMap, Node } from '../../../api/kinds/resources.ts';
 import { patience } from '../../kit/eventually.ts';
@@ -24,7 +27,7 @@ async function join(name: string, last: number): Promise<void> {
 const specOf = async (name: string) => (await plane.client.get(Node, { name })).spec;
 const recorded = async () => (await plane.client.get(ConfigMap, record)).data;
 
-test('nodes that join at once each get a part of their own, which is free again when they are gone', async () => {
+test('nodes that join concurrently get distinct pod CIDRs, which are released when the nodes are deleted', async () => {
   await Promise.all(['a', 'b', 'c'].map((name, index) => join(name, index + 1)));
   await vi.waitFor(async () => {
     const specs = await Promise.all(['a', 'b', 'c'].map(specOf));
@@ -38,7 +41,7 @@ test('nodes that join at once each get a part of their own, which is free again 
   await vi.waitFor(async () => expect(Object.keys((await recorded()) ?? {})).toEqual(['a', 'c']), patience);
 });
 
-test('the record is made again when somebody deletes it', async () => {
+test('the allocation ConfigMap is recreated when it is deleted', async () => {
   await join('a', 1);
   await vi.waitFor(recorded, patience);
   await plane.client.delete(ConfigMap, record);

@@ -9,8 +9,8 @@ const names = (count: number): string[] => Array.from({ length: count }, (_, ind
 const oneZone = (count: number): Fleet =>
   new Fleet(Object.fromEntries(names(count).map((name) => [name, ''])));
 
-describe('one node of three falls silent', () => {
-  test('it is marked after its lease duration, its task is given up a second later', () => {
+describe('when one of three nodes becomes unreachable', () => {
+  test('it is marked after its lease duration, and its task is declared lost a second later', () => {
     const fleet = oneZone(3);
     fleet.run(30);
     fleet.power(false, 'n1');
@@ -19,7 +19,7 @@ describe('one node of three falls silent', () => {
     expect(fleet.journal).toEqual(['45s n1 unreachable', '46s task-n1 unknown, given up']);
   });
 
-  test('it comes back: the taint goes, and its task is the agent’s to report', () => {
+  test('its taint is removed when it returns, and its agent reports the task again', () => {
     const fleet = oneZone(3);
     fleet.run(30);
     fleet.power(false, 'n1');
@@ -30,7 +30,7 @@ describe('one node of three falls silent', () => {
     expect(fleet.machine('n1').task?.status.phase).toBe('Running');
   });
 
-  test('a node that is silent for less than its lease loses nothing, however often', () => {
+  test('repeated outages that are shorter than its lease have no effect', () => {
     const fleet = oneZone(3);
     for (let round = 0; round < 20; round++) {
       fleet.power(false, 'n1');
@@ -42,8 +42,8 @@ describe('one node of three falls silent', () => {
   });
 });
 
-describe('many nodes fall silent', () => {
-  test('all of them: every node is marked, nothing is given up', () => {
+describe('when many nodes become unreachable', () => {
+  test('a total outage marks every node but declares no task lost', () => {
     const fleet = oneZone(3);
     fleet.run(30);
     fleet.power(false, 'n0', 'n1', 'n2');
@@ -52,7 +52,7 @@ describe('many nodes fall silent', () => {
     expect(fleet.givenUp).toEqual([]);
   });
 
-  test('what was given up is taken back when the rest goes too', () => {
+  test('tasks that were declared lost are reinstated if the remaining nodes fail too', () => {
     const fleet = oneZone(3);
     fleet.run(30);
     fleet.power(false, 'n0');
@@ -63,7 +63,7 @@ describe('many nodes fall silent', () => {
     expect(fleet.givenUp).toEqual([]);
   });
 
-  test('when the first node comes back, every other gets a whole new grace', () => {
+  test('the first node to return from a total outage restarts the grace period of the others', () => {
     const fleet = oneZone(3);
     fleet.run(30);
     fleet.power(false, 'n0', 'n1', 'n2');
@@ -77,7 +77,7 @@ describe('many nodes fall silent', () => {
     expect(fleet.journal.filter((line) => line.endsWith(' reachable'))).toHaveLength(3);
   });
 
-  test('a node that stays away after all were down is given up after its new grace', () => {
+  test('a node that stays down after a total outage is declared lost after its new grace period', () => {
     const fleet = oneZone(3);
     fleet.run(30);
     fleet.power(false, 'n0', 'n1', 'n2');
@@ -87,7 +87,7 @@ describe('many nodes fall silent', () => {
     expect(fleet.givenUp).toEqual(['n2']);
   });
 
-  test('under 55 % they are given up one in ten seconds', () => {
+  test('one node is declared lost every 10 s if less than 55% are down', () => {
     const fleet = oneZone(20);
     fleet.run(30);
     fleet.power(false, ...names(8));
@@ -103,7 +103,7 @@ describe('many nodes fall silent', () => {
     expect(fleet.givenUp).toHaveLength(8);
   });
 
-  test('from 55 % of a small zone nothing is given up any more', () => {
+  test('no node is declared lost if 55% or more of a small zone are down', () => {
     const fleet = oneZone(10);
     fleet.run(30);
     fleet.power(false, ...names(6));
@@ -111,7 +111,7 @@ describe('many nodes fall silent', () => {
     expect(fleet.givenUp).toEqual([]);
   });
 
-  test('from 55 % of a large zone they are given up one in a hundred seconds', () => {
+  test('one node is declared lost every 100 s if 55% or more of a large zone are down', () => {
     const fleet = oneZone(60);
     fleet.run(30);
     fleet.power(false, ...names(40));
@@ -120,7 +120,7 @@ describe('many nodes fall silent', () => {
     expect(fleet.givenUp.length).toBeLessThanOrEqual(5);
   });
 
-  test('a whole zone is given up at the normal rate while another lives', () => {
+  test('a whole zone is declared lost at the normal rate while another zone is healthy', () => {
     const fleet = new Fleet({ a1: 'a', a2: 'a', b1: 'b', b2: 'b' });
     fleet.run(30);
     fleet.power(false, 'a1', 'a2');
@@ -129,8 +129,8 @@ describe('many nodes fall silent', () => {
   });
 });
 
-describe('the controller itself was away', () => {
-  test('frozen for a minute, it gives every node a whole lease before it judges', () => {
+describe('after an outage of the controller', () => {
+  test('a controller that was frozen for a minute waits a full lease duration before it marks any node', () => {
     const fleet = oneZone(3);
     fleet.run(30);
     fleet.nowMs += 60_000;
@@ -140,7 +140,7 @@ describe('the controller itself was away', () => {
     expect(fleet.journal).toEqual([]);
   });
 
-  test('a new leader does not undo what is marked, nor give anything up before a whole lease', () => {
+  test('a new leader keeps the existing marks and declares no other node lost', () => {
     const fleet = oneZone(3);
     fleet.run(30);
     fleet.power(false, 'n1');
@@ -153,8 +153,8 @@ describe('the controller itself was away', () => {
   });
 });
 
-describe('a node object is deleted', () => {
-  test('what ran there is fenced, what was over stays', () => {
+describe('when a Node object is deleted', () => {
+  test('its running tasks are fenced and its finished tasks remain', () => {
     const fleet = oneZone(3);
     fleet.run(30);
     const task = fleet.removeNode('n1');
@@ -165,7 +165,7 @@ describe('a node object is deleted', () => {
     expect(fleet.journal).toHaveLength(1);
   });
 
-  test('what may run at most once stays while the lease is renewed, and a whole lease after', () => {
+  test('an AtMostOnce task is fenced only a full lease duration after the last renewal', () => {
     const task = {
       metadata: { name: 'once-0-0', uid: 'uid-once' },
       spec: { nodeName: 'n1', runPolicy: 'AtMostOnce' },
@@ -174,7 +174,7 @@ describe('a node object is deleted', () => {
     const fencedAt: number[] = [];
     let memory: Memory | undefined;
     for (let second = 0; second <= 120; second++) {
-      // Renewed every 5 s, for the last time at 60 s.
+      // The lease is renewed every 5 s, for the last time at 60 s.
       const renewTime = `${Math.min(60, Math.floor(second / 5) * 5)}`;
       const lease = { spec: { renewTime, leaseDurationSeconds: 20 } } as unknown as Lease;
       const view = {
@@ -203,7 +203,7 @@ test.each([
   expect(zoneStateOf(count, defaultRates)).toBe(state);
 });
 
-test('whatever nodes do, no more are given up than the rate allows, and none while all are down', () => {
+test('nodes are never declared lost faster than the rate limit, or while all nodes are down', () => {
   const outage = fc.record({ node: fc.nat(5), isUp: fc.boolean(), seconds: fc.nat(40) });
   fc.assert(
     fc.property(fc.array(outage, { maxLength: 30 }), (outages) => {

@@ -1,6 +1,6 @@
 /**
- * A fleet of nodes on a virtual clock: nodes renew their leases every 5 s while they are up, and
- * `decideNodes` looks once a second, as the loop does. Actions are carried out on the objects at once.
+ * Simulates nodes on a virtual clock. Nodes renew their leases every 5 s while they are up, and `decideNodes`
+ * runs once a second, as in the real loop. Its actions are applied to the objects immediately.
  */
 
 import { taints } from '../../../api/kinds/nodes/taints.ts';
@@ -21,7 +21,7 @@ export class Fleet {
   nowMs = 0;
   memory: Memory | undefined;
   readonly machines = new Map<string, Machine>();
-  /** `<seconds> <what>`: what the controller did, and when. */
+  /** The controller's actions, each as `<seconds> <action>`. */
   readonly journal: string[] = [];
 
   constructor(zones: Record<string, string>) {
@@ -56,7 +56,7 @@ export class Fleet {
     return machine;
   }
 
-  /** Takes the Node object away; the machine's task stays. */
+  /** Deletes the Node object and returns the machine's task, which still exists. */
   removeNode(name: string): Task | undefined {
     const { task } = this.machine(name);
     this.machines.delete(name);
@@ -75,7 +75,7 @@ export class Fleet {
     for (const machine of this.machines.values()) {
       if (!machine.isUp) continue;
       machine.renewals++;
-      // The agent reports its own state, and its task's, as soon as it is back.
+      // The node agent reports the status of the node and its task as soon as it is back.
       machine.node = withReady(machine.node, 'True');
       if (machine.task?.status.phase === 'Unknown') {
         machine.task = { ...machine.task, status: { phase: 'Running', conditions: [] } };

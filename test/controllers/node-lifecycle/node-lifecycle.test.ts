@@ -1,4 +1,7 @@
-/** Node loss on the real API server, with short leases: from the last heartbeat to the task's replacement. */
+/**
+ * Tests node loss against the real API server with short leases, from the last heartbeat to the replacement
+ * of the task.
+ */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Job, Lease, Node, Task } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
@@ -30,7 +33,7 @@ afterEach(async () => {
   await plane.stop();
 });
 
-test('a silent node is marked, its task replaced, and both are known again when it returns', async () => {
+test('an unreachable node is tainted and its task is replaced, and the taint is removed when it returns', async () => {
   beating = ['n2', 'n3'];
   await vi.waitFor(async () => {
     const node = await plane.client.get(Node, { name: 'n1' });
@@ -43,7 +46,7 @@ test('a silent node is marked, its task replaced, and both are known again when 
   await vi.waitFor(async () => expect(await plane.taskNames()).toEqual(['web-0-0', 'web-0-1']), patience);
   const [lost] = await plane.tasks();
   expect(lost?.status).toMatchObject({ phase: 'Unknown', reason: 'NodeLost' });
-  // It still holds its place on n1, until the agent says that it stopped.
+  // The lost task keeps its resources on n1 until the node agent confirms that it has stopped.
   expect(lost?.metadata.deletionTimestamp).toBeDefined();
   beating = ['n1', 'n2', 'n3'];
   await vi.waitFor(async () => {
@@ -51,7 +54,7 @@ test('a silent node is marked, its task replaced, and both are known again when 
   }, patience);
 });
 
-test('a node taken out of the cluster is fenced: its task goes at once and is made anew', async () => {
+test('deleting a Node fences it: its task is removed immediately and recreated', async () => {
   const before = await plane.client.get(Task, { namespace: 'default', name: 'web-0-0' });
   beating = ['n2', 'n3'];
   await plane.client.delete(Node, { name: 'n1' });
@@ -63,7 +66,7 @@ test('a node taken out of the cluster is fenced: its task goes at once and is ma
   }, patience);
 });
 
-test('the lease of a node that is gone is removed, unless its agent still renews it', async () => {
+test('the Lease of a deleted node is removed unless its agent still renews it', async () => {
   beating = ['n1', 'n2'];
   for (const name of ['n2', 'n3']) await plane.client.delete(Node, { name });
   await vi.waitFor(async () => {

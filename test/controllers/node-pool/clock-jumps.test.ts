@@ -6,7 +6,7 @@ import { VirtualClock } from '../../../lib/clock.ts';
 
 const dayMs = 86_400_000;
 
-/** A machine is awaited from now on, and the provider is asked again in a minute. */
+/** Returns a pool that starts waiting for a machine at `nowMs` and retries its provider a minute later. */
 function poolAt(nowMs: number): NodePool {
   const retryTime = timestamp(nowMs + 60_000);
   const machines = [{ id: 'a', phase: 'Arriving', since: timestamp(nowMs), retryTime }];
@@ -14,7 +14,7 @@ function poolAt(nowMs: number): NodePool {
 }
 
 it.each([-1, 1])(
-  'a machine is awaited, and a provider left alone, as long as without a jump of %i days',
+  'a clock jump of %i days changes neither the wait for a machine nor the provider backoff',
   async (days) => {
     const [jumps, clock] = [new ClockJumps(), new VirtualClock()];
     const pool = poolAt(clock.now());
@@ -23,7 +23,7 @@ it.each([-1, 1])(
     expect(jumps.follow(pool, clock).pool).toEqual(pool);
     clock.jump(days * dayMs);
     const moved = poolAt(clock.now() - 20_000);
-    // The first write of it fails.
+    // Simulate a failure of the first status write by not calling `kept`.
     expect(jumps.follow(pool, clock).pool).toEqual(moved);
     const second = jumps.follow(pool, clock);
     expect(second.pool).toEqual(moved);
@@ -32,7 +32,7 @@ it.each([-1, 1])(
   },
 );
 
-it('a clock that was set back while no controller ran holds nothing up for more than the longest pause', () => {
+it('a clock that was set back while no controller ran delays retries by at most the maximum backoff', () => {
   const clock = new VirtualClock();
   const { status } = new ClockJumps().follow(poolAt(clock.now() + dayMs), clock).pool;
   const retryTime = timestamp(clock.now() + 300_000);
