@@ -19,7 +19,7 @@ metadata: {name: web, labels: {tier: front}}
 spec: {type: Service, replicas: 2, template: {spec: {containers: [{name: main, command: [sleep, "1"]}]}}}
 `;
 
-/** The status changes often; nobody calls that a change. */
+/** Updates the job's status several times. History must not list status updates as changes. */
 async function reportStatus(): Promise<void> {
   for (const replicas of [1, 2, 3, 4, 5]) {
     const patch = { type: 'merge', body: { status: { replicas } } } as const;
@@ -34,7 +34,7 @@ const changesOf = async (name: string): Promise<string[]> => {
   return rows.map((row) => row.slice(column));
 };
 
-test('history shows each change of what people wrote, the newest first, with who made it', async () => {
+test('history lists each spec change with its author, newest first', async () => {
   await line.gantry('apply -f -', { stdin: manifest });
   await reportStatus();
   await line.gantry('scale job/web --replicas 5');
@@ -49,7 +49,7 @@ test('history shows each change of what people wrote, the newest first, with who
   expect(await changesOf('cm/a')).toEqual(['data.one: 1 → 2, data.two: none → 2', 'created']);
 });
 
-test('history keeps a change on one line, from where it begins, and tells Secrets by size', async () => {
+test('history shortens a change to one line, and shows only the sizes of Secret values', async () => {
   const { client } = line.cluster;
   const metadata = { namespace: 'default', name: 'long' };
   const text = `${'first line\n'.repeat(10)}end`;
@@ -68,12 +68,12 @@ test('history keeps a change on one line, from where it begins, and tells Secret
   );
 });
 
-test('undo to a version that is there already says so', async () => {
+test('undo reports when the object already matches the requested version', async () => {
   await line.gantry('apply -f -', { stdin: manifest });
   expect((await line.gantry('undo job/web --to v1')).out).toBe('job/web already matches that version\n');
 });
 
-test('undo takes back the last change, and again takes back that', async () => {
+test('undo reverts the last change, and a second undo reverts the first undo', async () => {
   await line.gantry('apply -f -', { stdin: manifest });
   await line.gantry('scale job/web --replicas 5');
   await reportStatus();
@@ -90,7 +90,7 @@ test('undo takes back the last change, and again takes back that', async () => {
   expect((await line.cluster.client.get(Job, key)).spec.replicas).toBe(2);
 });
 
-test('a change by a controller, who owns no fields, is said to be one of the cluster', async () => {
+test('history attributes a change by a controller to the cluster', async () => {
   await line.gantry('apply -f -', { stdin: manifest });
   const controllers = line.cluster.clientAs({
     name: 'system:gantry-controllers',
@@ -103,7 +103,7 @@ test('a change by a controller, who owns no fields, is said to be one of the clu
   );
 });
 
-test('undo brings back what was deleted', async () => {
+test('undo recreates a deleted object', async () => {
   await line.gantry('apply -f -', { stdin: manifest });
   await reportStatus();
   await line.gantry('delete job/web --cascade=background');
@@ -115,7 +115,7 @@ test('undo brings back what was deleted', async () => {
   });
 });
 
-test('what an object was made by is no change to undo, and the past can be read', async () => {
+test('undo refuses to revert a creation, and get --at reads past objects', async () => {
   await line.gantry('apply -f -', { stdin: manifest });
   const { metadata } = await line.cluster.client.get(Job, key);
   expect((await line.gantry('undo job/web')).err).toContain("use 'gantry delete' to undo that");
@@ -127,7 +127,7 @@ test('what an object was made by is no change to undo, and the past can be read'
   expect((await line.gantry(`get jobs -w ${past}`)).code).toBe(2);
 });
 
-test('what the store has forgotten is on record: who did what, and how it went', async () => {
+test('history and undo use recorded versions and rollout outcomes after compaction', async () => {
   const { store, client } = line.cluster;
   const metadata = { namespace: 'default', name: 'kept' };
   const kept = manifest.replace('name: web', 'name: kept');
@@ -155,7 +155,7 @@ test('what the store has forgotten is on record: who did what, and how it went',
   expect((await line.gantry('undo job/kept --to yesterday')).code).toBe(2);
 });
 
-test('what is not on record is remembered as long as the store does', async () => {
+test('kinds without recorded versions lose their history at compaction', async () => {
   const lease = { metadata: { namespace: 'default', name: 'short' }, spec: { holderIdentity: 'one' } };
   await line.cluster.client.create(Lease, lease);
   await line.gantry(['patch', 'lease', 'short', '-p', '{"spec":{"holderIdentity":"other"}}']);
@@ -170,14 +170,17 @@ test('what is not on record is remembered as long as the store does', async () =
   expect((await line.gantry('undo job/never-was')).code).toBe(1);
 });
 
-test.each(['history', 'undo', 'tree', 'trigger'])('%s of a type alone asks for a name', async (command) => {
-  expect(await line.gantry(`${command} jobs`)).toMatchObject({
-    code: 2,
-    err: expect.stringContaining('a name is missing: specify which jobs'),
-  });
-});
+test.each(['history', 'undo', 'tree', 'trigger'])(
+  '%s requires a name as well as a resource type',
+  async (command) => {
+    expect(await line.gantry(`${command} jobs`)).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('a name is missing: specify which jobs'),
+    });
+  },
+);
 
-test('a change is shown as it was made, without what others did to labels and annotations after that', async () => {
+test('history omits label and annotation edits that other clients made after a change', async () => {
   await line.gantry('apply -f -', { stdin: manifest });
   await line.cluster.clock.advance(2000);
   await line.gantry('apply -f -', { stdin: manifest.replace('replicas: 2', 'replicas: 3') });
@@ -189,7 +192,7 @@ test('a change is shown as it was made, without what others did to labels and an
   );
 });
 
-test('what waits for its end has a line in history, and cannot be undone until it is gone', async () => {
+test('history shows a pending deletion, and undo refuses until it finishes', async () => {
   const metadata = { namespace: 'default', name: 'held', finalizers: ['example.com/hold'] };
   await line.cluster.client.create(ConfigMap, { metadata });
   await line.gantry('delete cm/held --wait=false');
@@ -205,11 +208,11 @@ test('what waits for its end has a line in history, and cannot be undone until i
   expect((await line.gantry('undo cm/held')).out).toContain('created again');
 });
 
-test('of a job that follows its settings, history names them, and undo brings them back', async () => {
+test('history shows the ConfigMap versions that a job follows, and undo restores them', async () => {
   const { client } = line.cluster;
   const conf = { namespace: 'default', name: 'conf' };
   const first = await client.create(ConfigMap, { metadata: conf, data: { level: 'info' } });
-  // As the job controller writes it.
+  // The annotation that the job controller would write.
   const annotated = (revision = '', time = '') => ({
     metadata: { annotations: { 'gantry.dev/settings': `configmap/conf@${revision}@${time}` } },
   });
@@ -233,7 +236,7 @@ test('of a job that follows its settings, history names them, and undo brings th
   expect((await client.get(Job, key)).spec.template.metadata).toEqual(before.metadata);
 });
 
-test('undo to the version that a person wrote brings back the settings that it then ran with', async () => {
+test('undo to a version written by a user restores the ConfigMap that the version ran with', async () => {
   const { client } = line.cluster;
   const [job, conf] = [
     { namespace: 'default', name: 'shop' },
@@ -246,7 +249,7 @@ test('undo to the version that a person wrote brings back the settings that it t
     metadata: job,
     spec: { type: 'Service', update: { follow: 'settings' }, template },
   });
-  // As the job controller writes it.
+  // Annotates the template as the job controller would.
   const follow = ({ metadata }: ConfigMap) => {
     const annotations = {
       'gantry.dev/settings': `configmap/shop-conf@${metadata.resourceVersion}@2030-01-01T10:00:00Z`,
@@ -263,7 +266,7 @@ test('undo to the version that a person wrote brings back the settings that it t
   expect((await client.get(Job, job)).spec).toEqual(ran.spec);
 });
 
-test('a version that was replaced before it was judged is not said to have got stuck like the one before', async () => {
+test('a version replaced before its rollout has an outcome does not inherit the previous stall', async () => {
   const { client } = line.cluster;
   const job = { namespace: 'default', name: 'judged' };
   const template = { spec: { containers: [{ name: 'main', command: ['ls'] }] } };

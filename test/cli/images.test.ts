@@ -1,4 +1,4 @@
-/** Which nodes `gantry image` asks. The images themselves are in test/e2e/images.test.ts. */
+/** Tests which nodes `gantry image` queries. Image handling itself is tested in test/e2e/images.test.ts. */
 import { Readable } from 'node:stream';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Node } from '../../api/kinds/resources.ts';
@@ -40,7 +40,7 @@ async function list(node: string[] = []): Promise<{ out: string; err: string }> 
   return told;
 }
 
-test('images are those of all nodes that can answer: lost ones are named, simulated ones have none', async () => {
+test('image list warns about nodes that are not ready and skips simulated nodes', async () => {
   await createNode('n1', 'True');
   await createNode('n2', 'Unknown');
   await createNode('sim-1', 'True', false);

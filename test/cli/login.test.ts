@@ -1,4 +1,7 @@
-/** How people get in: `gantry login` with a real provider, and `gantry kubeconfig` for one of the team. */
+/**
+ * Tests user authentication: `gantry login` against a real OIDC provider, and `gantry kubeconfig` for a team
+ * member.
+ */
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -68,7 +71,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true });
 });
 
-/** With a person who reads what is printed. */
+/** Runs the CLI. `follow` acts as the user, and receives each login URL that the CLI prints. */
 async function gantry(words: string[], follow?: (address: string, text: string) => void, kubeconfig = file) {
   const ran = { code: -1, out: '', err: '' };
   ran.code = await runProgram(commandTable, ['--kubeconfig', kubeconfig, ...words], {
@@ -105,7 +108,7 @@ async function whoHas(identity: Partial<ClusterConfig>): Promise<unknown> {
 
 const tokenOf = (out: string): string => (JSON.parse(out) as { status: { token: string } }).status.token;
 
-it('logs a person in by a browser, and hands clients the token, renewed', async () => {
+it('login works through a browser, and credential gives clients the cached token', async () => {
   const ran = await gantry(['login'], (address) => void logInAs('anna', { address, ca: provider.ca }));
   expect(ran).toMatchObject({ code: 0 });
   const { login } = await loadConfigFile(file);
@@ -120,7 +123,7 @@ it('logs a person in by a browser, and hands clients the token, renewed', async 
   expect(await readFile(file, 'utf8')).not.toContain(tokenOf(first.out));
 });
 
-it('logs in by a code on another device', async () => {
+it('login --device uses the device code flow', async () => {
   const ran = await gantry(['login', '--device'], (address, text) => {
     const [, code = ''] = /code (\S+)/.exec(text) ?? [];
     void logInAs('ben', { address, code, ca: provider.ca });
@@ -128,13 +131,13 @@ it('logs in by a code on another device', async () => {
   expect(ran.code).toBe(0);
 });
 
-it('says what to do where nobody has logged in', async () => {
+it('credential tells a user who is not logged in to run gantry login', async () => {
   const ran = await gantry(['credential', '--issuer-url', provider.url, '--client-id', 'other']);
   expect(ran).toMatchObject({ code: 1, err: "error: the login has expired; run 'gantry login'\n" });
   expect((await gantry(['credential'])).err).toMatch('--issuer-url and --client-id are required');
 });
 
-it('makes a kubeconfig without secrets for people who log in', async () => {
+it('kubeconfig without a user name contains no credentials', async () => {
   const { out } = await gantry(['kubeconfig'], undefined, join(directory, 'admin'));
   const open = join(directory, 'open');
   await writeFile(open, out);
@@ -142,7 +145,7 @@ it('makes a kubeconfig without secrets for people who log in', async () => {
   expect({ server, ca, clientKey }).toEqual({ server: cluster.server, ca: cluster.ca });
 });
 
-it('makes a kubeconfig for a person, who is in the groups it names', async () => {
+it('kubeconfig issues a certificate for a user in the given groups', async () => {
   const words = ['kubeconfig', 'carla@example.com', '--group', 'team-a', '--expires', '1h'];
   const made = await gantry(words, undefined, join(directory, 'admin'));
   expect(made).toMatchObject({ code: 0, err: '' });
@@ -155,6 +158,6 @@ it('makes a kubeconfig for a person, who is in the groups it names', async () =>
   const almighty = [...words.slice(0, 2), '--group', 'system:masters'];
   expect((await gantry(almighty, undefined, join(directory, 'admin'))).err).toMatch(/system:masters/);
   expect((await gantry(['kubeconfig', 'carla', '--expires', '1m'])).err).toMatch('--expires: must be 10m');
-  // Whoever may not approve gets none.
+  // A user without permission to approve certificates cannot issue a kubeconfig.
   expect(await gantry(['kubeconfig', 'carla'], undefined, own)).toMatchObject({ code: 1 });
 });

@@ -34,7 +34,7 @@ async function makeTask(name: string, job: string, containers = ['main']): Promi
   for (const container of containers) line.logs.set(`${name}/${container}`, `${container} of ${name}\nbye\n`);
 }
 
-/** As the node agent does when the first container runs. */
+/** Reports the task as running, as the node agent does when its first container starts. */
 async function start(name: string): Promise<void> {
   const containerStatuses = [{ name: 'main', ready: true, restartCount: 0, state: { running: {} } }];
   const body = { status: { phase: 'Running', containerStatuses } };
@@ -47,7 +47,7 @@ async function start(name: string): Promise<void> {
 }
 
 describe('logs', () => {
-  it('a bare name is a task, or else a job; a job shows all its tasks that have started, in order, each line with its task', async () => {
+  it('resolves a bare name to a task or else a job, and prefixes the lines of each started task', async () => {
     await makeJob('etl');
     await makeTask('etl-10-0', 'etl');
     await makeTask('etl-2-0', 'etl');
@@ -71,7 +71,7 @@ describe('logs', () => {
     expect((await line.gantry('logs task/etl-2-0 --prefix')).out).toContain('[etl-2-0] bye');
   });
 
-  it('of several containers the first is shown, with a note, unless others are named', async () => {
+  it('defaults to the first container, with a notice, unless others are selected', async () => {
     await makeTask('two-0-0', 'two', ['main', 'side']);
     const first = await line.gantry('logs two-0-0');
     expect(first).toMatchObject({
@@ -83,14 +83,14 @@ describe('logs', () => {
     expect((await line.gantry('logs two-0-0 -c nope')).err).toContain('it has main, side');
   });
 
-  it('following waits for a task that has not started', async () => {
+  it('-f waits for a task that has not started', async () => {
     await makeTask('slow-0-0', 'slow');
     const { code, out, err } = await line.gantry('logs slow-0-0 -f', { onErr: () => void start('slow-0-0') });
     expect({ code, out }).toEqual({ code: 0, out: 'main of slow-0-0\nbye\n' });
     expect(err).toContain('waiting for slow-0-0 to start (Pending)');
   });
 
-  it('following a job takes in later tasks and ends with the job', async () => {
+  it('-f on a job includes new tasks and exits when the job finishes', async () => {
     await makeJob('etl');
     await makeTask('etl-0-0', 'etl');
     await start('etl-0-0');
@@ -115,7 +115,7 @@ describe('logs', () => {
     ['logs a/b/c', 2, /specify a task, job/],
     ['logs ../a', 1, /no resource type/],
     ['logs job/..', 1, /the name/],
-  ])('%s ends with %i', async (words, code, message) => {
+  ])('%s exits with code %i', async (words, code, message) => {
     expect(await line.gantry(words)).toMatchObject({ code, err: expect.stringMatching(message) });
   });
 });

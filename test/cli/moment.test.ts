@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { parseMoment } from '../../cli/history/moment.ts';
 
-/** A Thursday, in the time of this machine. */
+/** A Thursday, in the local time zone. */
 const now = new Date(2026, 11, 24, 15, 30, 0).getTime();
 
 it.each([
@@ -20,7 +20,7 @@ it.each([
   expect(parseMoment(text, '--from', now)).toBe(new Date(year, month, day, ...time).getTime());
 });
 
-it('takes RFC 3339, and refuses what is no moment', () => {
+it('accepts RFC 3339 and rejects invalid times', () => {
   expect(parseMoment('2026-12-24T02:00:00Z', '--from', now)).toBe(Date.UTC(2026, 11, 24, 2));
   for (const text of ['', '25:00', 'someday', 'yesterday 1', '12'])
     expect(() => parseMoment(text, '--from', now)).toThrow('--from: ');

@@ -1,4 +1,4 @@
-/** Two groups have cron jobs: whoever asks for Gantry's and has only Kubernetes' is told. */
+/** Two API groups have cron jobs. A user who lists Gantry's but has only batch/v1 ones gets a hint. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { BatchCronJob } from '../../api/kinds/resources.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
@@ -9,7 +9,7 @@ beforeAll(async () => {
 });
 afterAll(() => line.stop());
 
-test('get cronjobs tells of those of batch/v1, when there are any', async () => {
+test('get cronjobs mentions batch/v1 CronJobs if any exist', async () => {
   const nothing = 'No resources found in namespace default.\n';
   expect((await line.gantry('get cronjobs')).err).toBe(nothing);
   const containers = [{ name: 'main', image: 'busybox' }];

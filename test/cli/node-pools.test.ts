@@ -19,7 +19,7 @@ beforeAll(async () => {
 });
 afterAll(() => line.stop());
 
-it.each(['nodepool/big', 'nodepool big'])('why %s says how many machines it is to have', async (words) => {
+it.each(['nodepool/big', 'nodepool big'])('why %s shows the desired number of nodes', async (words) => {
   expect(await line.gantry(`why ${words}`)).toEqual({
     code: 0,
     out: 'node pool big has 0 of 2 desired nodes\nlast change: two tasks wait\n',
@@ -27,7 +27,7 @@ it.each(['nodepool/big', 'nodepool big'])('why %s says how many machines it is t
   });
 });
 
-it('scale says how many machines it has at least', async () => {
+it('scale sets the minimum size of a node pool', async () => {
   expect((await line.gantry('scale nodepool/big --replicas 2')).out).toBe('nodepool/big scaled\n');
   expect((await line.cluster.client.get(NodePool, { name: 'big' })).spec.min).toBe(2);
   expect((await line.gantry('scale nodepool/big --replicas 4')).err).toContain(
@@ -35,7 +35,7 @@ it('scale says how many machines it has at least', async () => {
   );
 });
 
-it('a pool is to have its min, also while the scheduler expects nothing of its provider', async () => {
+it('the desired size of a pool is at least spec.min, even when the scheduler requests no nodes', async () => {
   const patch = (body: Record<string, unknown>, options = {}) =>
     line.cluster.client.patch(NodePool, { name: 'big' }, { type: 'merge', body }, options);
   await patch({ spec: { min: 2 } });
@@ -45,11 +45,11 @@ it('a pool is to have its min, also while the scheduler expects nothing of its p
   expect((await line.gantry('get nodepools')).out).toMatch(/^big +0 +0 +0 +2 +2 +3 /m);
 });
 
-it('describe says when the provider is asked again', async () => {
+it('describe shows the time of the next provider retry', async () => {
   expect((await line.gantry('describe nodepool big')).out).toMatch(/^Next retry: +2030-01-01T00:05:00Z$/m);
 });
 
-it('why says what has become of a reservation, and when it would fit', async () => {
+it('why shows the state of a reservation and when it would fit', async () => {
   const { client } = line.cluster;
   const metadata = { namespace: 'default', name: 'night' };
   const made = await client.create(Reservation, { metadata, spec: { count: 4, resources: { cpu: '4' } } });

@@ -57,7 +57,7 @@ beforeAll(async () => {
 });
 afterAll(() => line.stop());
 
-it('shows who should request what, the highest gain first', async () => {
+it('shows the recommended requests, largest saving first', async () => {
   expect((await line.gantry('plan resize')).out.split('\n')).toEqual([
     'NAME              TASKS   CPU           MEMORY           FREES           MODE        WATCHED',
     'deployment/shop   2       1 → 310m      1024Mi → 512Mi   1380m, 1024Mi   Recommend   7d',
@@ -70,7 +70,7 @@ it('shows who should request what, the highest gain first', async () => {
   ]);
 });
 
-it('takes jobs by their names or those of their workloads', async () => {
+it('selects jobs by job name or workload name', async () => {
   expect((await line.gantry('plan resize deployment/shop')).out).toMatch(/^NAME.*\ndeployment\/shop .*\n\n/);
   const { jobs, frees } = JSON.parse((await line.gantry('plan resize small -o json')).out);
   expect(jobs).toMatchObject([{ name: 'small', requests: { cpu: '100m' }, target: { cpu: '200m' } }]);
@@ -81,13 +81,13 @@ it('takes jobs by their names or those of their workloads', async () => {
   });
 });
 
-it('describe tells of the recommendation', async () => {
+it('describe shows the recommendation', async () => {
   expect((await line.gantry('describe job small')).out).toMatch(
     /Vertical autoscaling:\n.*Mode: +Recommend\n/,
   );
 });
 
-it('says what more is needed, and recommends no other request of what a job is scaled by', async () => {
+it('reports increases, and keeps the requests that horizontal autoscaling depends on', async () => {
   expect((await line.gantry('plan resize small')).out).toContain(
     'In total, resizing takes 200m of cpu (2% of the cluster) and 128Mi of memory (1% of the cluster).',
   );

@@ -50,11 +50,11 @@ describe('durations', () => {
     expect(parseDuration(text, '--timeout')).toBe(ms);
   });
 
-  it.each(['', 'soon', '5x', '-3s', '1m 30s', 's'])('%j is no duration', (text) => {
+  it.each(['', 'soon', '5x', '-3s', '1m 30s', 's'])('rejects %j', (text) => {
     expect(() => parseDuration(text, '--timeout')).toThrow(UsageError);
   });
 
-  it('the age of what has no time is unknown', () => {
+  it('the age is unknown if the timestamp is missing or invalid', () => {
     expect(age(undefined, 0)).toBe('<unknown>');
     expect(age('yesterday', 0)).toBe('<unknown>');
     expect(age('1970-01-01T00:00:00Z', 5000)).toBe('5s');
@@ -62,7 +62,7 @@ describe('durations', () => {
 });
 
 describe('tables', () => {
-  it('columns are as wide as their widest cell plus three, and nothing follows the last', () => {
+  it('pads columns to the widest cell plus three, without trailing spaces', () => {
     expect(
       formatTable([
         ['NAME', 'AGE'],
@@ -81,7 +81,7 @@ describe('tables', () => {
     ).toBe('日本   x\nabcd   y\n');
   });
 
-  it('rows that come later line up with those above', () => {
+  it('aligns later rows with earlier ones', () => {
     let text = '';
     const writer = new TableWriter((line) => {
       text += line;
@@ -116,7 +116,7 @@ describe('tables', () => {
     expect(rowCells(columns, row, { ...view, wide: true, io })).toEqual(['web', '5s', 'two lines']);
   });
 
-  it('namespace, label columns, all labels and a prefix come where kubectl has them', () => {
+  it('places the namespace, label columns, labels and name prefix as kubectl does', () => {
     const view = {
       wide: false,
       namespaceColumn: true,
@@ -142,7 +142,7 @@ describe('tables', () => {
   });
 });
 
-describe('the output of the process', () => {
+describe('process output', () => {
   function written(isTTY: { stdout: boolean; stderr: boolean }) {
     const texts = { stdout: '', stderr: '' };
     const stream = (name: keyof typeof texts) => ({
@@ -178,7 +178,7 @@ describe('the output of the process', () => {
 describe('logs on a terminal', () => {
   const io = { isTerminal: true, colours: true, out: () => {}, err: () => {} };
 
-  it('keep their colours and nothing else that steers a terminal', () => {
+  it('keep their colours, but other control sequences are escaped', () => {
     const text = '\u001b[31mred\u001b[0m \u001b]0;title\u0007 \u001b[2J';
     expect(printableLog(text, io)).toBe('\u001b[31mred\u001b[0m \\u001b]0;title\\u0007 \\u001b[2J');
     expect(printableLog(text, { ...io, colours: false })).toBe('red \\u001b]0;title\\u0007 \\u001b[2J');
@@ -191,7 +191,7 @@ describe('--sort-by', () => {
     object: { apiVersion: 'v1', kind: 'X', metadata: { name: `n${at}` }, count },
   }));
 
-  it('numbers are ordered by size, absent ones first', () => {
+  it('sorts numbers numerically, with missing values first', () => {
     expect(sortRows(rows, '.count').map(({ object }) => object.count)).toEqual([undefined, 3, 7, 12]);
     expect(sortRows(rows, '{.metadata.name}').map(({ object }) => object.metadata.name)).toEqual([
       'n0',
@@ -201,7 +201,7 @@ describe('--sort-by', () => {
     ]);
   });
 
-  it('a field no object has is a mistake', () => {
+  it('rejects a field that no object has', () => {
     expect(() => sortRows(rows, '.spec.nothing')).toThrow(UsageError);
   });
 });
@@ -213,11 +213,11 @@ describe('-o', () => {
     ['yaml', { type: 'yaml' }],
     ['jsonpath={.a}', { type: 'jsonpath', template: '{.a}' }],
     ['custom-columns=A:.a', { type: 'custom-columns', template: 'A:.a' }],
-  ])('%s is understood', (text, format) => {
+  ])('accepts %s', (text, format) => {
     expect(parseOutputFormat(text)).toEqual(format);
   });
 
-  it('an unknown form names the known ones', () => {
+  it('lists the valid formats when given an unknown one', () => {
     expect(() => parseOutputFormat('xml')).toThrow(/expected wide, yaml, json, name/);
   });
 });

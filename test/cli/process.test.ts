@@ -14,7 +14,7 @@ const main = join(directory, 'cli/main.js');
 const kubeconfig = join(directory, 'kubeconfig');
 const contextCount = 20_000;
 
-/** The program as it is shipped, without the packages that only servers need. */
+/** Bundles the CLI as it is shipped, without the packages that only servers need. */
 beforeAll(async () => {
   await build({
     absWorkingDir: root,
@@ -53,7 +53,7 @@ function start(words: readonly string[]): ChildProcessByStdio<null, Readable, Re
   return spawn(process.execPath, [main, ...words], { env, stdio: ['ignore', 'pipe', 'pipe'] });
 }
 
-/** `closeAfterBytes`: the reader goes away after so much, as `head` does. */
+/** Collects the output and exit code. After `closeAfterBytes` bytes it closes stdout, as `head` does. */
 function endOf(child: ReturnType<typeof start>, closeAfterBytes = Infinity): Promise<Ended> {
   const ended: Ended = { code: null, out: '', err: '' };
   child.stdout.on('data', (chunk: Buffer) => {
@@ -69,7 +69,7 @@ function endOf(child: ReturnType<typeof start>, closeAfterBytes = Infinity): Pro
 }
 
 describe('the gantry process', () => {
-  it('help and version end well, a wrong call ends with 2, a failure with 1', async () => {
+  it('exits with 0 for help and version, 2 for a usage error and 1 for a failure', async () => {
     expect(await run(['--help'])).toMatchObject({ code: 0, err: '' });
     expect(await run(['--version'])).toMatchObject({ code: 0, out: expect.stringMatching(/^v\d/) });
     expect(await run(['gte'])).toMatchObject({ code: 2, err: expect.stringContaining('Did you mean get?') });
@@ -79,7 +79,7 @@ describe('the gantry process', () => {
     });
   });
 
-  it('a kubeconfig that is named and not there is said to be missing', async () => {
+  it('reports a --kubeconfig file that does not exist', async () => {
     expect(await run(['--kubeconfig', 'typo', 'get', 'jobs'])).toMatchObject({
       code: 2,
       err: expect.stringMatching(/^error: --kubeconfig: file "typo" does not exist\n/),
@@ -92,7 +92,7 @@ describe('the gantry process', () => {
     expect(out.trimEnd().split('\n')).toHaveLength(contextCount + 1);
   });
 
-  it.each(['SIGINT', 'SIGTERM'] as const)('ends at %s, whoever it waits for', async (signal) => {
+  it.each(['SIGINT', 'SIGTERM'] as const)('exits on %s while waiting for a server', async (signal) => {
     const silent = createServer();
     await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
     const { port } = silent.address() as AddressInfo;
@@ -110,13 +110,13 @@ describe('the gantry process', () => {
     const ended = endOf(child);
     const [asked] = (await once(silent, 'connection')) as [Socket];
     child.kill(signal);
-    // Without an end of its own, it would say after half a minute that nobody answers.
+    // If the CLI ignored the signal, it would report a timeout after 30 seconds.
     expect(await ended).toEqual({ code: 130, out: '', err: '' });
     asked.destroy();
     silent.close();
   });
 
-  it('ends silently when the reader goes away', async () => {
+  it('exits silently when its output pipe is closed', async () => {
     expect(await run(['config', 'get-contexts'], 1)).toMatchObject({ code: 0, err: '' });
   });
 });

@@ -1,4 +1,4 @@
-/** Queues as the command line shows them: what a manifest would get, and why a job waits. */
+/** Tests queues in the CLI: what a manifest would be admitted with, and why a job is waiting. */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -18,7 +18,7 @@ beforeAll(async () => {
 });
 afterAll(() => line.stop());
 
-test('plan places what the queues of the manifest would let in, and says how many tasks would wait', async () => {
+test('plan places the tasks that the queues would admit, and counts those that would wait', async () => {
   const { code, out } = await line.gantry('plan -f -', { stdin: manifest });
   expect(code).toBe(2);
   expect(out).toContain('10 of 10 new tasks would be placed, 13 would wait in their queue');
@@ -28,7 +28,7 @@ test('plan places what the queues of the manifest would let in, and says how man
   });
 });
 
-test('why explains a job that its queue does not let in', async () => {
+test('why explains a job that its queue does not admit', async () => {
   await line.gantry('apply -f -', { stdin: manifest.replace('replicas: 3', 'replicas: 9') });
   const report = (name: string, status: object): Promise<Job> => {
     const patch = { type: 'merge', body: { status } } as const;
@@ -45,7 +45,7 @@ test('why explains a job that its queue does not let in', async () => {
   expect(out).toMatch(/if job default\/training finished +8 tasks/);
 });
 
-test('why reports that tasks of a job are refused, with or without a pending task', async () => {
+test('why reports task creation failures, with or without a pending task', async () => {
   const { client } = line.cluster;
   const spec = { containers: [{ name: 'main', command: ['true'] }] };
   const key = { namespace: 'default', name: 'refused' };

@@ -19,13 +19,13 @@ it.each([
   ['rebalance n1', 'gantry rebalance considers all nodes'],
   ['plan rebalance n1', 'plan rebalance considers all nodes'],
   ['rebalance -o json', '-o: only json is supported, and it requires --dry-run'],
-])('%s is refused, and says why', async (words, why) => {
+])('%s is rejected with a reason', async (words, why) => {
   const { code, err } = await line.gantry(words);
   expect(err).toContain(why);
   expect(code).toBe(2);
 });
 
-it('an empty cell has nothing to gain', async () => {
+it('an empty cluster has no beneficial moves', async () => {
   const nothing = 'no beneficial moves found (room, spread)\n';
   expect(await line.gantry('plan rebalance')).toEqual({ code: 0, out: nothing, err: '' });
   expect(await line.gantry('rebalance')).toEqual({ code: 0, out: nothing, err: '' });

@@ -1,4 +1,4 @@
-/** Revoking each kind of credential: the CLI against two API servers of one store, over TLS. */
+/** Tests revoking each kind of credential, with the CLI and two API servers that share a store, over TLS. */
 import { createHash } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -105,7 +105,7 @@ async function gantry(...words: string[]): Promise<{ code: number; text: string 
   const nothing = new PassThrough().end();
   const code = await runProgram(commandTable, words, {
     io: { isTerminal: false, colours: false, out: write, err: write },
-    // Only the command's own pauses move the time.
+    // The clock advances only when the command itself sleeps.
     clock: {
       now: () => clock.now(),
       monotonicMs: () => clock.monotonicMs(),
@@ -134,7 +134,7 @@ const isAccepted = (client: Client): Promise<boolean> =>
     (error: { reason: string }) => (error.reason === 'Unauthorized' ? false : Promise.reject(error)),
   );
 
-/** Resolves when a watch is open. */
+/** Opens a watch and resolves once it is established. */
 async function watching(client: Client): Promise<{ isOpen: boolean; ended: Promise<unknown> }> {
   const events = client.watch(Namespace, { timeoutSeconds: 86_400 })[Symbol.asyncIterator]();
   await events.next();
@@ -156,7 +156,7 @@ const restoreTo = (client: Client, body: Buffer): Promise<unknown> =>
   whileTimePasses(client.raw('/restore', { method: 'POST', body, contentType: 'application/gzip' }));
 
 describe('a client certificate', () => {
-  it('is refused by every server once its kubeconfig is revoked, and only its own watches end', async () => {
+  it('is rejected by every server once its kubeconfig is revoked, and only its own watches end', async () => {
     const [leaked, other] = [await issue('anna'), await issue('anna')];
     const [thief, anna] = [clientOf(leaked), clientOf(other)];
     const [stolenWatch, ownWatch] = [await watching(thief), await watching(anna)];
@@ -173,14 +173,14 @@ describe('a client certificate', () => {
     expect((await gantry('certificate', 'revoked')).text).toMatch(/\nanna +[0-9A-F]+ /);
   });
 
-  it('is revoked by its file', async () => {
+  it('can be revoked by giving its certificate file', async () => {
     const leaked = await issue('anna');
     await writeFile(join(directory, 'anna.crt'), leaked.certPem);
     await gantry('certificate', 'revoke', join(directory, 'anna.crt'));
     expect(await isAccepted(clientOf(leaked))).toBe(false);
   });
 
-  it('of a user is revoked if it was issued until then, and not if later', async () => {
+  it('is revoked by --user only if it was issued before the revocation', async () => {
     const earlier = await issue('anna');
     clock.jump(Date.now() - clock.now() - 60_000);
     await gantry('certificate', 'revoke', '--user', 'anna');
@@ -190,7 +190,7 @@ describe('a client certificate', () => {
     expect([await isAccepted(clientOf(earlier)), await isAccepted(clientOf(admin))]).toEqual([false, true]);
   });
 
-  it('of the administrator who asks, or of a component, is revoked only with --force', async () => {
+  it('of the calling administrator or of a component is revoked only with --force', async () => {
     const own = join(directory, 'admin');
     for (const words of [[own], ['--user', 'gantry-admin'], ['--user', 'system:gantry-scheduler']])
       expect(await gantry('certificate', 'revoke', ...words)).toEqual({
@@ -202,7 +202,7 @@ describe('a client certificate', () => {
     expect(await isAccepted(clientOf(admin))).toBe(false);
   });
 
-  it('must be in the file that is named', async () => {
+  it('is not revoked if the given file holds no client certificate', async () => {
     await writeFile(join(directory, 'ca.crt'), authority.certPem);
     await writeKubeconfig(join(directory, 'token'), kubeconfigOf('t', configOf('static', first)));
     const problems = { 'ca.crt': 'rotate-ca', token: 'has no client certificate', none: 'cannot read' };
@@ -272,7 +272,7 @@ describe('a restore', () => {
 });
 
 describe('a token', () => {
-  it('of a service account ends with the account, and so does its watch, which outlives its expiry', async () => {
+  it('of a service account is revoked with the account, which also ends a watch that outlived its expiry', async () => {
     const [client, rbac] = [clientOf(admin), 'rbac.authorization.k8s.io'];
     const robot = { namespace: 'default', name: 'robot' };
     await client.create(ServiceAccount, { metadata: robot });
@@ -301,7 +301,7 @@ describe('a token', () => {
     await watch.ended;
   });
 
-  it('of the token file ends with its line, and so does its watch', async () => {
+  it('is revoked, and its watch ends, when it is removed from the token file', async () => {
     const robot = clientOf('static');
     const watch = await watching(robot);
     await writeFile(join(directory, 'tokens'), '');

@@ -35,7 +35,7 @@ function templateOf(image: string, labels: Record<string, string> = {}) {
   return { metadata: { labels: { app: 'web', ...labels } }, spec: { containers: [{ name: 'main', image }] } };
 }
 
-/** Its first version has a cause. */
+/** Returns the metadata of one revision of `owner`. Only revision 1 has a change cause. */
 function versionOf(owner: KubeObject, number: number) {
   return {
     namespace: 'default',
@@ -48,21 +48,24 @@ function versionOf(owner: KubeObject, number: number) {
   };
 }
 
-test.each(['deploy/web', 'ds/agent'])('%s has numbered versions, and goes back to them', async (name) => {
-  const [, image] = name.split('/');
-  const { out } = await line.gantry(`rollout history ${name}`);
-  expect(out).toMatch(new RegExp(`REVISION.*\n1 .*${image}:1 +the first one\n2 .*${image}:2 +<none>\n$`));
-  expect((await line.gantry(`rollout history ${name} --revision 1`)).out).toContain(`image: ${image}:1`);
-  expect((await line.gantry(`rollout undo ${name}`)).out).toMatch(/rolled back to revision 1\n$/);
-  const resource = (image === 'web' ? Deployment : DaemonSet) as Resource<Deployment | DaemonSet>;
-  const changed = await line.cluster.client.get(resource, { namespace: 'default', name: image! });
-  expect(changed.spec.template.spec.containers[0]!.image).toBe(`${image}:1`);
-  expect(changed.spec.template.metadata.labels).toEqual({ app: 'web' });
-  expect(changed.metadata.annotations).toMatchObject({ 'kubernetes.io/change-cause': 'the first one' });
-  expect((await line.gantry(`rollout undo ${name} --to-revision 7`)).err).toContain('has no revision 7');
-});
+test.each(['deploy/web', 'ds/agent'])(
+  'rollout history lists the revisions of %s, and rollout undo restores them',
+  async (name) => {
+    const [, image] = name.split('/');
+    const { out } = await line.gantry(`rollout history ${name}`);
+    expect(out).toMatch(new RegExp(`REVISION.*\n1 .*${image}:1 +the first one\n2 .*${image}:2 +<none>\n$`));
+    expect((await line.gantry(`rollout history ${name} --revision 1`)).out).toContain(`image: ${image}:1`);
+    expect((await line.gantry(`rollout undo ${name}`)).out).toMatch(/rolled back to revision 1\n$/);
+    const resource = (image === 'web' ? Deployment : DaemonSet) as Resource<Deployment | DaemonSet>;
+    const changed = await line.cluster.client.get(resource, { namespace: 'default', name: image! });
+    expect(changed.spec.template.spec.containers[0]!.image).toBe(`${image}:1`);
+    expect(changed.spec.template.metadata.labels).toEqual({ app: 'web' });
+    expect(changed.metadata.annotations).toMatchObject({ 'kubernetes.io/change-cause': 'the first one' });
+    expect((await line.gantry(`rollout undo ${name} --to-revision 7`)).err).toContain('has no revision 7');
+  },
+);
 
-test('Deployments are paused, resumed and restarted; a paused one takes nothing back', async () => {
+test('Deployments can be paused, resumed and restarted, but not rolled back while paused', async () => {
   expect((await line.gantry('rollout pause deploy/web')).out).toBe('deployment.apps/web paused\n');
   expect((await line.gantry('rollout undo deploy/web')).err).toContain('is paused: resume it first');
   expect((await line.gantry('rollout resume deploy/web')).out).toBe('deployment.apps/web resumed\n');
@@ -77,14 +80,14 @@ test.each([
   ['pause job/web', 'spec.update.canary'],
   ['status svc/web', 'services do not support rollouts'],
   ['promote deploy/web', 'deployments do not support canaries'],
-])('rollout %s is refused with a reason', async (words, reason) => {
+])('rollout %s is rejected with a reason', async (words, reason) => {
   expect(await line.gantry(`rollout ${words}`)).toMatchObject({
     code: 2,
     err: expect.stringContaining(reason),
   });
 });
 
-test('a Deployment is followed until its pods are new and available', async () => {
+test('rollout status follows a Deployment until its pods are updated and available', async () => {
   const { client } = line.cluster;
   const report = async (updatedReplicas: number): Promise<void> => {
     const web = await client.get(Deployment, metadata);
@@ -110,7 +113,7 @@ test('a Deployment is followed until its pods are new and available', async () =
   });
 });
 
-test('a StatefulSet with a partition is done when the pods above it are new', async () => {
+test('a partitioned StatefulSet rollout is done when the pods from the partition up are updated', async () => {
   const rollingUpdate = { partition: 2 };
   const set = await line.cluster.client.create(StatefulSet, {
     metadata: { ...metadata, name: 'db' },

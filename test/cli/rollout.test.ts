@@ -20,7 +20,7 @@ metadata: {name: web}
 spec: {type: Service, replicas: 2, template: {spec: {containers: [{name: main, command: [sleep, "1"]}]}}}
 `;
 
-/** What the job controller would write, of the job's present generation. */
+/** Writes the status that the job controller would report for the job's current generation. */
 async function report(updatedReplicas: number, reason: string): Promise<void> {
   const job = await line.cluster.client.get(Job, key);
   await line.cluster.client.updateStatus(Job, {
@@ -43,7 +43,7 @@ async function report(updatedReplicas: number, reason: string): Promise<void> {
   });
 }
 
-test('apply --wait and rollout status tell each step, until all tasks are up to date', async () => {
+test('apply --wait and rollout status report each step until all tasks are up to date', async () => {
   const onOut = (soFar: string): void => {
     if (soFar.endsWith('controller\n')) void report(1, 'TasksUpdating');
     if (soFar.endsWith('old\n')) void report(2, 'NewTasksAvailable');
@@ -65,7 +65,7 @@ test('apply --wait and rollout status tell each step, until all tasks are up to 
   });
 });
 
-test('rollout restart gives the job a new template, which the controller has to see first', async () => {
+test('rollout restart changes the template, and rollout status waits for the controller to observe it', async () => {
   expect((await line.gantry('rollout restart job/web')).out).toBe('job/web restarted\n');
   const { spec } = await line.cluster.client.get(Job, key);
   expect(Object.keys(spec.template.metadata?.annotations ?? {})).toEqual([
@@ -78,7 +78,7 @@ test('rollout restart gives the job a new template, which the controller has to 
   });
 });
 
-test('a job that does not get on says what holds up its tasks, each reason once', async () => {
+test('rollout status lists each distinct reason that blocks the tasks of a job', async () => {
   await report(1, 'TasksUpdating');
   for (const name of ['web-0-1', 'web-1-1']) {
     const metadata = { namespace: 'default', name, labels: { [jobNameLabel]: 'web' } };
@@ -97,7 +97,7 @@ test('a job that does not get on says what holds up its tasks, each reason once'
   });
 });
 
-test('whoever follows a job goes on when the API server is back', async () => {
+test('following a job resumes when the API server is available again', async () => {
   await report(2, 'NewTasksAvailable');
   const { client, clock } = line.cluster;
   let refusals = 12;
@@ -112,7 +112,7 @@ test('whoever follows a job goes on when the API server is back', async () => {
   expect(told).toBe('job/web: the API server is not responding\njob/web: 2 of 2 tasks up to date, 2 ready\n');
 });
 
-test('an update that is tried out ends the wait, and goes on when it is promoted', async () => {
+test('rollout status exits when canaries are ready, and rollout promote continues the update', async () => {
   await report(1, 'CanariesReady');
   const { code, out } = await line.gantry('rollout status job/web');
   expect({ code, out }).toMatchObject({
@@ -126,7 +126,7 @@ test('an update that is tried out ends the wait, and goes on when it is promoted
   expect(metadata.annotations).toMatchObject({ 'gantry.dev/promoted-template': 'abc' });
 });
 
-test('a promotion is over with its update: a template that comes back is tried out again', async () => {
+test('a template change clears the promotion, so that an earlier template gets canaries again', async () => {
   const { client } = line.cluster;
   const isPromoted = async (spec: object): Promise<boolean> => {
     const { metadata } = await client.patch(Job, key, { type: 'merge', body: { spec } });
@@ -136,12 +136,12 @@ test('a promotion is over with its update: a template that comes back is tried o
   expect(await isPromoted({ template: { metadata: { labels: { version: '2' } } } })).toBe(false);
 });
 
-test('without an update that is tried out there is nothing to promote', async () => {
+test('rollout promote does nothing without a canary update', async () => {
   await report(2, 'NewTasksAvailable');
   expect((await line.gantry('rollout promote job/web')).out).toContain('nothing to promote');
 });
 
-test('an update that the job controller has not seen yet cannot be promoted', async () => {
+test('rollout promote fails until the job controller has observed the update', async () => {
   const body = { spec: { template: { metadata: { labels: { version: '1' } } } } };
   await line.cluster.client.patch(Job, key, { type: 'merge', body });
   expect(await line.gantry('rollout promote job/web')).toMatchObject({
@@ -150,7 +150,7 @@ test('an update that the job controller has not seen yet cannot be promoted', as
   });
 });
 
-/** What the job controller leaves when the update before the present generation was stuck. */
+/** Writes the status that the job controller reports after rolling back the previous generation. */
 async function reportReverted(): Promise<void> {
   await report(2, 'NewTasksAvailable');
   const { client } = line.cluster;
@@ -166,7 +166,7 @@ async function reportReverted(): Promise<void> {
   await client.patch(Job, key, { type: 'merge', body }, { subresource: 'status' });
 }
 
-test('an update that was rolled back is no success, though all tasks are up to date', async () => {
+test('rollout status fails for an update that was rolled back, even if all tasks are up to date', async () => {
   await reportReverted();
   const { code, err } = await line.gantry('rollout status job/web');
   expect({ code, err }).toMatchObject({
@@ -175,7 +175,7 @@ test('an update that was rolled back is no success, though all tasks are up to d
   });
 });
 
-test('apply --wait does not blame what is applied for an update that was rolled back before', async () => {
+test('apply --wait ignores the rollback of an earlier update', async () => {
   await line.gantry('apply -f -', { stdin: manifest });
   await reportReverted();
   const { code, out } = await line.gantry('apply -f - --wait', { stdin: manifest });
@@ -200,7 +200,7 @@ test('apply --wait fails when what it applied is rolled back', async () => {
   expect({ code, err }).toMatchObject({ code: 1, err: expect.stringContaining('was rolled back') });
 });
 
-test('only jobs have a rollout', async () => {
+test('rollout rejects kinds that do not support rollouts', async () => {
   expect(await line.gantry('rollout status node/n1')).toMatchObject({
     code: 2,
     err: expect.stringContaining('nodes do not support rollouts'),

@@ -35,7 +35,7 @@ beforeEach(async () => {
 
 const containers = async () => (await line.cluster.client.get(Job, key)).spec.template.spec.containers;
 
-it('set image changes containers by name, and leaves the rest of them alone', async () => {
+it('set image changes only the image of the named containers', async () => {
   expect(await line.gantry('set image job/web main=web:2')).toMatchObject({
     code: 0,
     out: 'job/web image updated\n',
@@ -50,7 +50,7 @@ it('set image changes containers by name, and leaves the rest of them alone', as
   ]);
 });
 
-it('a container that is not there is told, with those that are', async () => {
+it('set reports an unknown container and lists the available ones', async () => {
   const { code, err } = await line.gantry('set image job/web man=web:2');
   expect({ code, err }).toEqual({
     code: 1,
@@ -58,7 +58,7 @@ it('a container that is not there is told, with those that are', async () => {
   });
 });
 
-it('set env sets and removes variables, each in its place', async () => {
+it('set env sets and removes variables, preserving their order', async () => {
   await line.gantry('set env job/web -c main A=2 C=3 B-');
   expect((await containers())[0]?.env).toEqual([
     { name: 'A', value: '2' },
@@ -67,7 +67,7 @@ it('set env sets and removes variables, each in its place', async () => {
   expect((await containers())[1]?.env ?? []).toEqual([]);
 });
 
-it('set resources keeps what it does not name', async () => {
+it('set resources keeps the values that are not specified', async () => {
   await line.gantry('set resources job/web --requests cpu=100m,memory=64Mi --limits memory=128Mi');
   await line.gantry('set resources job/web -c main --requests cpu=200m');
   expect((await containers())[0]?.resources).toMatchObject({

@@ -1,4 +1,4 @@
-/** What happened, as people ask for it: by time, by object, by node. */
+/** Tests `gantry timeline` for objects and nodes. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ConfigMap, Event, Node } from '../../api/kinds/resources.ts';
 import { eventually } from '../kit/eventually.ts';
@@ -10,7 +10,7 @@ beforeAll(async () => {
 });
 afterAll(() => line.stop());
 
-/** Once the journal, which is written a little later, has it. */
+/** Returns the command's rows once its output contains `last`. The journal is written asynchronously. */
 const linesOf = (words: string, last: string): Promise<string[]> =>
   eventually(`${last} in ${words}`, async () => {
     await line.cluster.clock.advance(1000);
@@ -18,7 +18,7 @@ const linesOf = (words: string, last: string): Promise<string[]> =>
     return out.includes(last) && out.trimEnd().split('\n').slice(1);
   });
 
-test('the timeline of a node has what was placed there and what went wrong there', async () => {
+test('the timeline of a node includes the placements and failures on it', async () => {
   const { client } = line.cluster;
   await client.create(Node, { metadata: { name: 'n1' }, spec: {} });
   const involvedObject = { kind: 'Task', namespace: 'default', name: 'web-0-0' };
@@ -46,13 +46,13 @@ test('the timeline of a node has what was placed there and what went wrong there
   ]);
 });
 
-test('what was changed a moment ago is told, and once, however many ask', async () => {
+test('a very recent change appears exactly once, even with concurrent requests', async () => {
   await line.cluster.client.create(ConfigMap, { metadata: { namespace: 'default', name: 'fresh' } });
   const answers = await Promise.all([1, 2, 3].map(() => line.gantry('timeline cm/fresh')));
   for (const { out } of answers) expect(out.match(/configmap\/fresh/g)).toHaveLength(1);
 });
 
-test('changes of one second are told in the order in which they were made', async () => {
+test('changes within the same second appear in order', async () => {
   const metadata = { namespace: 'default', name: 'colours' };
   await line.cluster.client.create(ConfigMap, { metadata, data: { colour: 'red' } });
   for (const colour of ['green', 'blue'])

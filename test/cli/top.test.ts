@@ -32,7 +32,7 @@ beforeAll(async () => {
 afterAll(() => line.stop());
 
 describe('top', () => {
-  it('shows nodes against what tasks may have of them', async () => {
+  it('shows node usage relative to allocatable resources', async () => {
     expect((await line.gantry('top nodes')).out).toBe(
       [
         'NAME   CPU(cores)   CPU%   MEMORY(bytes)   MEMORY%   RESERVED    FORECAST   RECLAIMED',
@@ -42,7 +42,7 @@ describe('top', () => {
     expect((await line.gantry('top node n1 --no-headers')).out).toMatch(/^n1 /);
   });
 
-  it('shows nodes to who may not see all tasks, without what these reserve', async () => {
+  it('omits reserved resources for a user who cannot list all tasks', async () => {
     const { client } = line.cluster;
     const metadata = { name: 'sees-nodes' };
     const rules = [{ apiGroups: ['', 'metrics.k8s.io'], resources: ['nodes'], verbs: ['get', 'list'] }];
@@ -57,7 +57,7 @@ describe('top', () => {
     expect({ out, err }).toEqual({ out: expect.stringMatching(/^n1 .* 50% +- +- +-\n$/), err: '' });
   });
 
-  it('shows tasks against their requests and limits', async () => {
+  it('shows task usage relative to requests and limits', async () => {
     const { out } = await line.gantry('top tasks --sort-by memory');
     expect(out).toMatch(
       /^NAME +CPU\(cores\) +CPU\/REQ +CPU\/LIMIT +MEMORY\(bytes\) +MEMORY\/REQ +MEMORY\/LIMIT\n/,
@@ -71,13 +71,13 @@ describe('top', () => {
     ['a name and a selector', 'top nodes n1 -l a=b', /not both/],
     ['a node that is not there', 'top nodes none', /not found/],
     ['a selection of nothing', 'top tasks -l a=b', /metrics are not available yet/],
-  ])('refuses %s', async (_what, words, message) => {
+  ])('rejects %s', async (_what, words, message) => {
     const { code, err } = await line.gantry(words);
     expect(code).not.toBe(0);
     expect(err).toMatch(message);
   });
 
-  it('shows what was used since a moment, once it is measured', async () => {
+  it('shows historical usage with --from once samples exist', async () => {
     const { client } = line.cluster;
     const status = { phase: 'Running' };
     const key = { namespace: 'default', name: 'web-0-0' };
@@ -93,11 +93,11 @@ describe('top', () => {
     expect((await line.gantry('top jobs')).err).toContain('no metrics found for any job in that time range');
     expect((await line.gantry('top tasks --from 1h -l a=b')).err).toContain('only be selected by name');
     expect((await line.gantry('top tasks --to 1h')).err).toContain('requires --from');
-    // Alone it tells of jobs, and this task has none.
+    // Without a resource type, top shows jobs, and this task belongs to no job.
     expect((await line.gantry('top --from 1h')).err).toContain('no metrics found for any job');
   });
 
-  it('says why there is nothing where nothing can be measured', async () => {
+  it('explains why unconfined and simulated nodes have no metrics', async () => {
     const { client } = line.cluster;
     const status = { conditions: [{ type: 'Unconfined', status: 'True' }] };
     await client.patch(Node, { name: 'n1' }, { type: 'merge', body: { status } }, { subresource: 'status' });

@@ -18,7 +18,7 @@ function create(name: string, owner?: ConfigMap): Promise<ConfigMap> {
 
 const namesOf = (out: string): string[] => out.split('\n').map((row) => row.slice(0, 30).trimEnd());
 
-test('a tree has everything that an object owns, and what that owns', async () => {
+test('tree shows the direct and indirect dependents of an object', async () => {
   const root = await create('root');
   const first = await create('first', root);
   await create('leaf', first);
@@ -38,7 +38,7 @@ test('a tree has everything that an object owns, and what that owns', async () =
   );
 });
 
-test('owners that go round in a circle end somewhere; more than fifty are counted', async () => {
+test('tree stops at ownership cycles and shows at most fifty dependents of an object', async () => {
   const top = await create('top');
   const under = await create('under', top);
   const body = { metadata: { ownerReferences: [ownerReference(under)] } };
@@ -50,7 +50,7 @@ test('owners that go round in a circle end somewhere; more than fifty are counte
   expect(rows.at(-2)).toBe('   └─ … and 11 more');
 });
 
-test('a tree of what is not there is an error', async () => {
+test('tree fails for an object that does not exist', async () => {
   expect(await line.gantry('tree cm/nope')).toMatchObject({ code: 1, out: '' });
   expect((await line.gantry('tree')).code).toBe(2);
 });

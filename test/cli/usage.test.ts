@@ -1,4 +1,4 @@
-/** What was reserved and used, by tasks that ended and by those that run. */
+/** Tests `gantry usage`: the resources reserved and used by finished and running tasks. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Node, Task } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
@@ -46,7 +46,10 @@ const report = (name: string, status: object): Promise<Task> =>
     { subresource: 'status' },
   );
 
-/** By the first column, rounded: commands take a moment of the virtual clock, too. */
+/**
+ * Returns the rows keyed by their first column. Values are rounded, because commands also advance the virtual
+ * clock.
+ */
 async function sums(flags: string): Promise<Record<string, number[]>> {
   const { out } = await line.gantry(`usage -o csv ${flags}`);
   const [head = [], ...rows] = out
@@ -59,7 +62,7 @@ async function sums(flags: string): Promise<Record<string, number[]>> {
   );
 }
 
-it('sums up hours of cores and memory, as a table and for a spreadsheet', async () => {
+it('usage sums CPU and memory hours, as a table and as CSV', async () => {
   const { clock } = line.cluster;
   await run('a-0-0', 'a', '2');
   await run('b-0-0', 'b', '1');
@@ -67,7 +70,7 @@ it('sums up hours of cores and memory, as a table and for a spreadsheet', async 
   await report('a-0-0', { phase: 'Succeeded' });
   await clock.advance(7_200_000);
   expect(await sums('--from 1d')).toEqual({ a: [1, 4, 1, 2, 1], b: [1, 4, 2, 4, 2] });
-  // Half of its time.
+  // This range covers half of the runtime of job a.
   expect(await sums('--from 3h --to 2h')).toEqual({ a: [1, 2, 0.5, 1, 0.5], b: [1, 1, 0.5, 1, 0.5] });
   expect(await sums('--by queue')).toEqual({ research: [2, 8, 3, 6, 3] });
   const days = Object.values(await sums('--by day --from 7d'));

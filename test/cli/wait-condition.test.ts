@@ -39,21 +39,21 @@ describe('--for', () => {
     expect(parseWaitCondition(text).holds(job)).toBe(holds);
   });
 
-  it('of several conditions one is enough', () => {
+  it('is satisfied by any one of several conditions', () => {
     const { holds, text } = parseWaitConditions(['condition=Missing', 'condition=Ready']);
     expect(holds(job)).toBe(true);
     expect(text).toBe('condition Missing or condition Ready');
     expect(() => parseWaitConditions([])).toThrow(UsageError);
   });
 
-  it('of what does not exist only deletion holds', () => {
+  it('matches only delete for an object that does not exist', () => {
     const holding = ['delete', 'create', 'condition=Ready', 'jsonpath={.a}'].filter((text) =>
       parseWaitCondition(text).holds(undefined),
     );
     expect(holding).toEqual(['delete']);
   });
 
-  it.each(['', 'ready', 'condition=', 'jsonpath=', 'jsonpath={.a'])('%j is refused', (text) => {
+  it.each(['', 'ready', 'condition=', 'jsonpath=', 'jsonpath={.a'])('rejects %j', (text) => {
     expect(() => parseWaitCondition(text)).toThrow(UsageError);
   });
 });

@@ -1,4 +1,7 @@
-/** `gantry why connection`: which rule of which network policy lets one task connect to another, or that none does. */
+/**
+ * Tests `gantry why connection`, which shows the network policy rule, if any, that allows one task to connect
+ * to another.
+ */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Task } from '../../api/kinds/resources.ts';
 import { type CommandLine, commandLine } from './command-line.ts';
@@ -23,7 +26,7 @@ beforeAll(async () => {
 });
 afterAll(() => line.stop());
 
-test('names the rule that allows it, on the ports that the server declares', async () => {
+test('names the rule that allows a connection on each port that the server declares', async () => {
   expect(await line.gantry('why connection web db')).toMatchObject({
     code: 0,
     out: `default/web to default/db, port 5432/TCP: allowed
@@ -33,7 +36,7 @@ test('names the rule that allows it, on the ports that the server declares', asy
   });
 });
 
-test('names the policies that refuse it', async () => {
+test('names the policies that deny a connection', async () => {
   const refused = 'refused: db is selected by default/db, and none of their rules allows';
   expect((await line.gantry('why connection other db sql')).out).toContain(`${refused} default/other`);
   expect((await line.gantry('why connection web db 80')).out).toContain('port 80/TCP: refused');
@@ -44,7 +47,7 @@ test('names the policies that refuse it', async () => {
   });
 });
 
-test('says what is missing', async () => {
+test('reports missing and invalid arguments', async () => {
   const { code, err } = await line.gantry('why connection web');
   expect(code).not.toBe(0);
   expect(err).toContain('gantry why connection CLIENT SERVER [PORT]');

@@ -1,6 +1,7 @@
 /**
- * Runs beside the conformance suite of Kubernetes 1.20 and gives it what it takes for granted: namespaces without a security
- * level, which it is older than, and a token in each service account, as Kubernetes made one until 1.24 (CONTRIBUTING.md).
+ * Runs alongside the Kubernetes 1.20 conformance suite and provides two things that the suite assumes (see
+ * CONTRIBUTING.md): namespaces without Pod Security enforcement, which the suite predates, and a token Secret
+ * for each service account, as Kubernetes created until 1.24.
  */
 import {
   ControllerRuntime,

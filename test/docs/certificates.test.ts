@@ -1,4 +1,4 @@
-/** The script of the user guide that makes certificates: for names and several addresses, and run more than once. */
+/** Tests the certificate script of the user guide with host names, several addresses and repeated runs. */
 import { X509Certificate } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,13 +18,13 @@ const run = (...args: string[]) =>
 const read = (file: string): string => readFileSync(join(directory, file), 'utf8');
 const serving = (): string => new X509Certificate(read('server/apiserver.crt')).subjectAltName ?? '';
 
-it('the API server may have a name and several addresses', async () => {
+it('the API server certificate can have a host name and several addresses', async () => {
   await run('prod', 'api.example.com,10.0.0.10,10.0.0.20', 'n1=10.0.0.11');
   expect(serving()).toContain('DNS:api.example.com, IP Address:10.0.0.10, IP Address:10.0.0.20');
   expect(read('admin/admin.kubeconfig')).toContain('server: "https://api.example.com:6443"');
 });
 
-it('another address of the API server makes it a new certificate, and keeps all others', async () => {
+it('a new API server address reissues only the API server certificate', async () => {
   await run('prod', '10.0.0.10', 'n1=10.0.0.11');
   const [node, key] = [read('nodes/n1/node.crt'), read('server/apiserver.key')];
   await run('prod', '10.0.0.99', 'n1=10.0.0.11');
@@ -36,7 +36,7 @@ it.each([
   [['prod'], 'usage: certificates.sh CLUSTER SERVER NODE=ADDRESS…'],
   [['prod', '10.0.0.10', 'n1'], "'n1' is not NODE=ADDRESS"],
   [['prod', 'api server'], "'api server' is not a valid host name or IP address"],
-])('what it cannot read makes no files: %j', async (args, message) => {
+])('invalid arguments create no files: %j', async (args, message) => {
   const { stderr, exitCode } = await run(...args);
   expect([exitCode, stderr]).toEqual([1, `certificates.sh: ${message}`]);
   expect(existsSync(join(directory, 'ca.key'))).toBe(false);

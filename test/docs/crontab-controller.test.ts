@@ -33,11 +33,11 @@ afterEach(async () => {
   await cluster.stop();
 });
 
-it('the controller of the documentation is written in under 60 lines', () => {
+it('the example controller is under 60 lines long', () => {
   expect(readFileSync('docs/examples/crontab-controller.ts', 'utf8').split('\n').length).toBeLessThan(60);
 });
 
-it('a CronTab gets its job, which follows its replicas', async () => {
+it('a CronTab gets a job with the same number of replicas', async () => {
   const { client } = cluster;
   await client.create(CronTab, { ...object, metadata: { ...key } });
   const replicasOfJob = async (): Promise<number | undefined> => {

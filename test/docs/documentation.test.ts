@@ -1,4 +1,4 @@
-/** What the documents tell a reader to type or to open must be there. */
+/** Checks that the links, commands and flags in the documentation exist. */
 import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -17,17 +17,17 @@ const documents = ['README.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', ...pages];
 describe.each(documents)('%s', (document) => {
   const text = textOf(document);
 
-  it('has links that lead somewhere', () => {
+  it('has no broken links', () => {
     const targets = [...text.matchAll(/\]\(([^)\s]+)\)/g)].map(([, target = '']) => target);
     expect(targets.filter((target) => !leadsSomewhere(target, document))).toEqual([]);
   });
 
-  it('names commands and flags that gantry has', () => {
+  it('mentions only commands and flags that exist', () => {
     expect(commandsIn(text).filter((words) => !isKnown(words))).toEqual([]);
   });
 });
 
-it('the documents name many commands', () => {
+it('the check finds many commands in the documents', () => {
   expect(documents.flatMap((document) => commandsIn(textOf(document))).length).toBeGreaterThan(30);
 });
 
@@ -37,7 +37,7 @@ it('docs/benchmarks.md lists every benchmark', () => {
   expect([...benchmarks.keys()].filter((name) => !list?.includes(`\`${name}\``))).toEqual([]);
 });
 
-it('the manifests can be applied together: no two of them have an object of one name', () => {
+it('no two example manifests define the same object', () => {
   const objects = readdirSync(join(root, 'manifests')).flatMap((file) =>
     parseManifests(Buffer.from(textOf(`manifests/${file}`)), file).map(
       ({ object: { kind, metadata } }) => `${kind} ${metadata.namespace ?? 'default'}/${metadata.name}`,
@@ -54,7 +54,7 @@ function leadsSomewhere(target: string, document: string): boolean {
   return anchor === undefined || anchorsOf(textOf(file)).includes(anchor);
 }
 
-/** As GitHub makes them from headings. */
+/** Returns the anchors that GitHub generates from the headings. */
 function anchorsOf(text: string): string[] {
   return [...text.matchAll(/^#+ (.+)$/gm)].map(([, title = '']) =>
     title
@@ -64,7 +64,7 @@ function anchorsOf(text: string): string[] {
   );
 }
 
-/** `gantry …` at the start of a line of code or of a piece of code in a sentence, up to a comment. */
+/** Extracts `gantry …` commands from code lines and inline code, without trailing comments. */
 function commandsIn(text: string): string[] {
   return [...text.matchAll(/(?:^|`|\$ )(?:\.\/)?gantry ([a-z][^`\n]*)/gm)].map(([, words = '']) =>
     words.replace(/\s+(#|&&|\||←).*$/, '').trim(),

@@ -1,10 +1,10 @@
-/** The first framework of docs/frameworks.md, as a program of its own. */
+/** Runs the first example framework of docs/frameworks.md as a separate process. */
 import { execa } from 'execa';
 import { expect, it } from 'vitest';
 import { FakeMaster } from '../client/framework/fake-master.ts';
 import { root } from '../structure/source-tree.ts';
 
-it('starts five tasks on two offers, prints each status, and ends', async () => {
+it('launches five tasks on two offers, prints each status, and exits', async () => {
   const master = await FakeMaster.start();
   const program = execa(
     process.execPath,

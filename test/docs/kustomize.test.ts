@@ -1,4 +1,6 @@
-/** The real kustomize, in kubectl, with what docs/examples/kustomize and the server tell it of Gantry's kinds. */
+/**
+ * Runs kubectl's kustomize with the configuration in docs/examples/kustomize and the server's OpenAPI schema.
+ */
 
 import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

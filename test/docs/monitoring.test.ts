@@ -1,4 +1,7 @@
-/** The example of monitoring: its objects are taken as they are, and its alerts ask for series that there are. */
+/**
+ * Checks that the server accepts the objects of the monitoring example, and that its alerts query existing
+ * metrics.
+ */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { TestServer } from '../api/server/test-server.ts';
@@ -43,7 +46,7 @@ it('the jobs of `gantry up --monitoring` can be applied', async () => {
   }
 });
 
-it('alerts ask for series that there are', async () => {
+it('the alert rules query only metrics that exist', async () => {
   const sources = ['pod', 'node', 'workload', 'other'].map((name) =>
     textOf(`api/server/state-metrics/${name}-families.ts`),
   );

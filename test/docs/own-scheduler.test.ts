@@ -34,7 +34,7 @@ async function nodeOf(name: string, schedulerName: string, memory: string): Prom
   return (await cluster.client.get(Task, key)).spec.nodeName;
 }
 
-it('the scheduler of the documentation places its tasks where most is free, and no others', async () => {
+it('the example scheduler places only its own tasks, on the node with the most free memory', async () => {
   expect(await nodeOf('a', 'airy', '3Gi')).toBe('large');
   expect(await nodeOf('b', 'airy', '1Gi')).toBe('small');
   expect(await nodeOf('c', 'airy', '2Gi')).toBeUndefined();

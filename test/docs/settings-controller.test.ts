@@ -30,7 +30,7 @@ function findSettings(): Promise<ConfigMap | undefined> {
   });
 }
 
-it('the controller of the documentation makes what is missing, and makes it again', async () => {
+it('the example controller creates a missing ConfigMap and recreates it after deletion', async () => {
   await cluster.client.create(Job, {
     metadata: { namespace: 'default', name: 'web' },
     spec: {
@@ -46,7 +46,7 @@ it('the controller of the documentation makes what is missing, and makes it agai
   expect(second.metadata.uid).not.toBe(first.metadata.uid);
 });
 
-it('README shows it as it is', () => {
+it('the README quotes the example controller exactly', () => {
   const [, code = ''] = readFileSync('docs/examples/settings-controller.ts', 'utf8').split(
     "client/index.ts';\n",
   );

@@ -1,4 +1,4 @@
-/** The user guide's way to a cluster on several machines, as it is written there, but all on this one. */
+/** Runs the user guide's commands for a multi-machine cluster, all on the local machine. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ const directory = mkdtempSync(join(tmpdir(), 'gantry-machines-'));
 const running: ResultPromise[] = [];
 let client: HttpClient;
 
-/** Everything on this machine, on free ports, and nothing that needs root. */
+/** Rewrites a command from the guide to run locally, on free ports and without root. */
 function here(command: string, [apiPort, agentPort]: readonly number[]): string {
   const isAgent = command.includes('nodeagent');
   const flags = isAgent ? '--driver unconfined --dns-port 0 --service-proxy none' : '';
@@ -59,7 +59,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-it('the processes of the user guide make a cluster that runs a job', async () => {
+it('the commands of the user guide start a cluster that runs a job', async () => {
   expect(processes).toHaveLength(5);
   await eventually('node n1 is ready', async () =>
     isConditionTrue((await client.get(Node, { name: 'n1' })).status.conditions, 'Ready'),
@@ -73,6 +73,6 @@ it('the processes of the user guide make a cluster that runs a job', async () =>
   );
 });
 
-it('its API server shows the dashboard', async () => {
+it('the API server of that cluster serves the dashboard', async () => {
   await eventually('the dashboard answers', async () => Array.isArray(await client.raw('/ui/login')));
 });

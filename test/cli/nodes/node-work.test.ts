@@ -8,7 +8,7 @@ import { VirtualClock } from '../../../lib/clock.ts';
 
 const node = (name: string): Node => ({ metadata: { name } }) as Node;
 
-/** Works on n1 and n2, which answer with these lines, one a second. */
+/** Runs an operation on fake nodes, which respond with the given lines, one per second. */
 function work(answers: Record<string, readonly object[]>) {
   const clock = new VirtualClock();
   let [out, err] = ['', ''];
@@ -32,7 +32,7 @@ function work(answers: Record<string, readonly object[]>) {
   return { clock, done, said: () => ({ out, err }) };
 }
 
-it('nodes work side by side, and say how far they are when it takes long', async () => {
+it('nodes work in parallel and report progress during long operations', async () => {
   const steps = ['1Mi of 9Mi sent', '5Mi of 9Mi sent', 'unpacking image'].map((progress) => ({ progress }));
   const { clock, done, said } = work({ n1: [...steps, { name: 'app' }], n2: [...steps, { name: 'app' }] });
   for (let second = 0; second < 8; second++) await clock.advance(1000);
@@ -41,7 +41,7 @@ it('nodes work side by side, and say how far they are when it takes long', async
   expect(said().err).toMatch(/^app\.tar: n1 \d.* sent; n2,n3 \d.* sent\n/);
 });
 
-it('a node that fails holds up no other, and is named', async () => {
+it('a failing node is named in the error and does not block other nodes', async () => {
   const error = new ApiError('InsufficientStorage', 'the disk is full').toStatus();
   const { clock, done, said } = work({ n1: [{ error }], n2: [{ name: 'app' }] });
   const refused = expect(done).rejects.toMatchObject({

@@ -1,4 +1,4 @@
-/** Tokens for machines, as the command line makes, lists and deletes them. */
+/** Tests creating, listing and deleting join tokens with the CLI. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ConfigMap, Secret } from '../../../api/kinds/resources.ts';
 import { keyHashOf } from '../../../api/meta/certificates/join-token.ts';
@@ -11,7 +11,7 @@ beforeAll(async () => {
 });
 afterAll(() => line.stop());
 
-test('without an authority that machines are told of, there is no token', async () => {
+test('token create fails if the cluster publishes no CA certificate', async () => {
   const { code, err } = await line.gantry('token create');
   expect([code, err]).toEqual([1, expect.stringContaining('start the API server with --advertise-address')]);
   expect((await line.gantry('token list')).out).toBe('ID   FOR   EXPIRES IN   DESCRIPTION\n');
@@ -37,7 +37,7 @@ test('a token is shown once, and listed without its secret', async () => {
   expect(items).toEqual([]);
 });
 
-test('only who may approve what it opens can make one', async () => {
+test('creating a join token requires permission to approve node certificates', async () => {
   const user = { name: 'ed', groups: ['system:authenticated'] };
   const rbac = { apiGroup: 'rbac.authorization.k8s.io' };
   const { raw } = line.cluster.client;

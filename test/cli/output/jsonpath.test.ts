@@ -70,19 +70,19 @@ describe('JSONPath', () => {
     ['{end}', /no \{end\} outside/],
     ['{.items[?(@.a==)]}', /expected|found/],
     ['{"open}', /expected '"'/],
-  ])('%s is refused', (template, message) => {
+  ])('rejects %s', (template, message) => {
     expect(() => renderTemplate(template, list)).toThrow(UsageError);
     expect(() => renderTemplate(template, list)).toThrow(message);
   });
 
   it.each(['.status.count', 'status.count', '{.status.count}', '{status.count}', "['status'].count"])(
-    'the bare path %s is taken as flags write it',
+    'accepts the bare path %s, as used in flags',
     (path) => {
       expect(evaluate(parsePath(path), list.items[0])).toEqual([3]);
     },
   );
 
-  it('inherited properties are no fields', () => {
+  it('ignores inherited properties', () => {
     expect(renderTemplate('{.constructor}{.__proto__}{.items.length}', list)).toBe('');
   });
 });
@@ -104,7 +104,7 @@ describe('custom columns', () => {
     expect(columns.map(({ header }) => header)).toEqual(['A', 'B']);
   });
 
-  it.each(['', 'NAME', 'NAME:', ':.a'])('%j is refused', (spec) => {
+  it.each(['', 'NAME', 'NAME:', ':.a'])('rejects %j', (spec) => {
     expect(() => parseCustomColumns(spec)).toThrow(UsageError);
   });
 });
