@@ -1,26 +1,36 @@
 /**
- * The newest known state of every object of one kind, by key and by index: what reconcilers, the
- * scheduler and node agents read instead of asking the API server.
+ * An indexed cache of the latest known state of every object of one kind. Controllers, the scheduler and node
+ * agents read it instead of querying the API server.
  *
- * Objects in it are shared by all readers and must not be changed (copy first). Only its informer writes.
- * Invariant: an object is in each index exactly under the values its index function gives for it.
+ * Cached objects are shared and must be copied before they are modified. Only the owning informer writes to
+ * the cache.
+ * Invariant: each index lists an object under exactly the values that its index function returns for that
+ * object.
  */
 import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
 import type { ObjectKey } from './client.ts';
 
-/** The values an object is found under; none leaves it out of the index. */
+/** Returns the values to index an object under. An empty list omits the object from the index. */
 export type IndexFunction<T> = (object: T) => readonly string[];
 
-/** The reading side of a cache. All answers are snapshots: arrays of live, read-only objects. */
+/**
+ * Read access to a cache. Returned arrays are snapshots, but the objects in them are shared and read-only.
+ */
 export interface ObjectReader<T extends KubeObject> {
   readonly size: number;
-  /** By `namespace/name` (or `name` for cluster-scoped kinds), in either form. */
+  /**
+   * Returns the object with this key, given as an ObjectKey or as `namespace/name` (`name` for cluster-scoped
+   * kinds).
+   */
   get(key: string | ObjectKey): T | undefined;
-  /** All objects, or those of one namespace. */
+  /** Returns all cached objects, or only the objects in `namespace`. */
   list(namespace?: string): T[];
-  /** Objects that carry an owner reference to `owner` (by uid). */
+  /** Returns the objects that have an owner reference to the UID of `owner`. */
   ownedBy(owner: { metadata: { uid?: string } }): T[];
-  /** Objects under `value` in an index made with `addIndex`. */
+  /**
+   * Returns the objects indexed under `value` in an index created with `addIndex`. Throws RangeError for an
+   * unknown index.
+   */
   by(index: string, value: string): T[];
 }
 
@@ -32,7 +42,7 @@ interface Index<T> {
 const namespaceIndex = 'namespace';
 const ownerIndex = 'owner';
 
-/** An index function over the value of one label. */
+/** Returns an index function that indexes objects by the value of a label. */
 export function byLabel(label: string): IndexFunction<KubeObject> {
   return ({ metadata }) => {
     const value = metadata.labels?.[label];
@@ -77,14 +87,14 @@ export class ObjectCache<T extends KubeObject> implements ObjectReader<T> {
     return found;
   }
 
-  /** Adds an index, also over what is there already. The same name again replaces it. */
+  /** Adds an index and populates it from the cached objects. Replaces any index with the same name. */
   addIndex(name: string, valuesOf: IndexFunction<T>): void {
     const index: Index<T> = { valuesOf, keys: new Map() };
     for (const [key, object] of this.#objects) insert(index, key, object);
     this.#indexes.set(name, index);
   }
 
-  /** Puts the object in; gives what it replaced. */
+  /** Stores the object and returns the object that it replaced, if any. */
   set(object: T): T | undefined {
     const key = keyOf(object);
     const previous = this.remove(key);

@@ -1,14 +1,14 @@
 /**
- * Keeps a sink equal to one collection of the API server: list, watch from there, resume, list again
- * when the version is gone. Stands between the client and the informer's cache.
+ * A reflector keeps a sink (an informer's cache) in sync with one API collection. It lists the collection,
+ * watches from the list's resourceVersion, and relists when that version has expired.
  *
- *          ┌────────────── any failure ──────────────┐
- *          ▼                                         │
- *   init ─▶ list ─▶ watch ── ended, cut, stalled ─▶ backoff ─▶ watch from the last version,
- *                                                              or list when that is gone (410)
+ *            ┌────────────── any failure ──────────────┐
+ *            ▼                                         │
+ *   init ─▶ list ─▶ watch ── closed or stalled ───▶ backoff ─▶ watch from the last version,
+ *                                                              or relist if it expired (410)
  *
- * Invariant: it ends only through `stop()`. Whatever the server does, the sink is at some version the
- * server once gave out, and moves on to the current one as soon as the server lets it.
+ * Invariant: only `stop()` ends the reflector. The sink always reflects a version that the server once
+ * served, and catches up as soon as the server allows.
  */
 
 import type { Resource } from '../api/kinds/resources.ts';
@@ -23,13 +23,16 @@ import { stderrLogger } from '../lib/stderr-logger.ts';
 import { Watchdog } from '../lib/watchdog.ts';
 import type { Client, ListParameters } from './client.ts';
 
-/** Which objects of the collection. */
+/** Restricts a list or watch by namespace, label selector or field selector. */
 export type Scope = Pick<ListParameters, 'namespace' | 'labelSelector' | 'fieldSelector'>;
 
 export type ObjectEvent<T> = Exclude<WatchEvent<T>, { type: 'BOOKMARK' }>;
 
 export interface ReflectorSink<T> {
-  /** The collection now holds exactly these. After a restore of the store, versions say nothing of what was known before. */
+  /**
+   * Replaces the sink's contents with `objects`. `isRestored` means that the store was restored from a
+   * backup, so resourceVersions cannot be compared with earlier ones.
+   */
   replace(objects: T[], isRestored: boolean): void;
   apply(event: ObjectEvent<T>): void;
 }
@@ -39,9 +42,12 @@ export interface ReflectorOptions<T extends KubeObject> {
   resource: Resource<T>;
   sink: ReflectorSink<T>;
   scope?: Scope;
-  /** Objects per list request; default 500. */
+  /** The number of objects per list request. Defaults to 500. */
   pageSize?: number;
-  /** A watch silent for so long (no event, no bookmark) is cut and resumed; default 45 s, over three of our server's bookmarks. */
+  /**
+   * A watch that receives no event or bookmark for this long is restarted. Defaults to 45 s, more than three
+   * bookmark intervals of Gantry's API server.
+   */
   stallMs?: number;
   clock?: Clock;
   random?: Random;
@@ -50,28 +56,39 @@ export interface ReflectorOptions<T extends KubeObject> {
 
 export type ReflectorState = 'init' | 'list' | 'watch' | 'backoff' | 'stopped';
 
-/** A watch that lived so long, and did not fail before its first event, was healthy: its end is no reason to back off. */
+/**
+ * A watch that lasted this long, and did not fail before its first event, counts as healthy and is restarted
+ * without backoff.
+ */
 const healthyMs = 5_000;
-/** Short enough that a control plane is itself again seconds after its API server came back. */
+/**
+ * The maximum backoff, short enough that the control plane recovers within seconds of an API server restart.
+ */
 const maxBackoffMs = 5_000;
-/** A server that is down refuses at once. One that takes so long to fail is overloaded, and each attempt adds to its load. */
+/**
+ * A failure that takes this long indicates an overloaded server (a stopped server fails immediately), so back
+ * off longer to shed load.
+ */
 const slowFailureMs = 2_000;
 const slowBackoff: Backoff = { baseMs: 250, maxMs: 15_000 };
 
 export class Reflector<T extends KubeObject> {
   state: ReflectorState = 'init';
-  /** For metrics. */
+  /** The numbers of lists and watches started, for metrics. */
   lists = 0;
   watches = 0;
   readonly #options: ReflectorOptions<T>;
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #loop: Loop;
-  /** The version the sink is at, and since when (monotonic); undefined: it has to be listed. */
+  /**
+   * The resourceVersion that the sink is synced to, or undefined if a list is needed. `#versionMs` is the
+   * monotonic time of its receipt.
+   */
   #version: string | undefined;
   #versionMs = 0;
   #isRestored = false;
-  /** Since the server last sent anything. */
+  /** The number of slow failures since the server last sent data. */
   #slowFailures = 0;
 
   constructor(options: ReflectorOptions<T>) {
@@ -90,7 +107,7 @@ export class Reflector<T extends KubeObject> {
     });
   }
 
-  /** The resourceVersion the sink is at. */
+  /** The resourceVersion that the sink is synced to. */
   get resourceVersion(): string | undefined {
     return this.#version;
   }
@@ -146,7 +163,7 @@ export class Reflector<T extends KubeObject> {
     this.#versionMs = this.#clock.monotonicMs();
   }
 
-  /** Watches until the stream ends for any reason. Gives the pause before the next one. */
+  /** Watches until the stream ends for any reason. Returns the delay before the next watch. */
   async #watch(signal: AbortSignal): Promise<number> {
     const startMs = this.#clock.monotonicMs();
     const connection = new LinkedAbort(signal);
@@ -158,7 +175,7 @@ export class Reflector<T extends KubeObject> {
     } catch (error) {
       this.#isRestored = isOfAnotherHistory(error);
       if (this.#isRestored || !isResumable(error)) this.#version = undefined;
-      // Time spent waiting for a connection is no sign of health.
+      // A watch that failed without receiving anything is unhealthy, however long it waited for a connection.
       const isUnanswered = this.#versionMs <= startMs && !connection.signal.aborted;
       if (isUnanswered || this.#clock.monotonicMs() - startMs < healthyMs) throw error;
     } finally {
@@ -166,7 +183,7 @@ export class Reflector<T extends KubeObject> {
       connection.release();
     }
     const livedMs = this.#clock.monotonicMs() - startMs;
-    // Jitter, so that a restarted server is not met by everybody at once.
+    // Add jitter, so that clients do not all reconnect to a restarted server at once.
     return livedMs < healthyMs ? 500 + this.#random.next() * 500 : this.#random.next() * 500;
   }
 
@@ -188,7 +205,10 @@ export class Reflector<T extends KubeObject> {
   }
 }
 
-/** The server does not have the version, or has another one of that number: its store was restored to an older state. */
+/**
+ * Returns whether the error means that the store was restored from a backup: the resourceVersion is in the
+ * future, or now denotes a different state.
+ */
 function isOfAnotherHistory(error: unknown): boolean {
   return (
     hasReason(error, 'Timeout') &&
@@ -196,7 +216,10 @@ function isOfAnotherHistory(error: unknown): boolean {
   );
 }
 
-/** Only the connection broke: the version is as good as before. Anything else is cured by a list. */
+/**
+ * Returns whether the watch can resume from the same resourceVersion, because only the request failed. Other
+ * errors require a relist.
+ */
 function isResumable(error: unknown): boolean {
   return hasReason(error, 'ServiceUnavailable', 'Timeout', 'TooManyRequests', 'Unauthorized', 'Forbidden');
 }

@@ -1,18 +1,20 @@
-/** Where a resource is on the wire: `/apis/<group>/<version>/namespaces/<ns>/<plural>/<name>/<subresource>`. */
+/** Builds REST paths of the form `/apis/<group>/<version>/namespaces/<ns>/<plural>/<name>/<subresource>`. */
 import { defaultNamespace, type KindNames } from '../api/kinds/names.ts';
 
 type Named = Pick<KindNames, 'group' | 'version' | 'plural' | 'namespaced'>;
 
 export type Query = Record<string, string | number | boolean | undefined>;
 
-/** The path of a collection; of a namespaced kind without `namespace`: across all namespaces. */
+/** Returns the path of a collection. For a namespaced kind, omitting `namespace` selects all namespaces. */
 export function collectionPath({ group, version, plural, namespaced }: Named, namespace?: string): string {
   const root = group === '' ? `/api/${version}` : `/apis/${group}/${version}`;
   const scope = namespaced && namespace ? `/namespaces/${escaped(namespace)}` : '';
   return `${root}${scope}/${plural}`;
 }
 
-/** The path of one object; of a namespaced kind without `namespace`: in `default`. */
+/**
+ * Returns the path of an object or its subresource. For a namespaced kind, `namespace` defaults to `default`.
+ */
 export function objectPath(
   resource: Named,
   { namespace = defaultNamespace, name }: { namespace?: string; name: string },
@@ -22,12 +24,15 @@ export function objectPath(
   return subresource === undefined ? path : `${path}/${subresource}`;
 }
 
-/** Only what a path needs to have escaped: the API server takes `system:viewer` as it is, and in no other way. */
+/**
+ * Escapes only the characters that a path segment requires, because the API server accepts names such as
+ * `system:viewer` only unescaped.
+ */
 function escaped(name: string): string {
   return encodeURI(name).replace(/[/?#]/g, encodeURIComponent);
 }
 
-/** Appends the parameters that have a value. */
+/** Appends a query string to `path`, omitting undefined parameters. */
 export function withQuery(path: string, query: Query): string {
   const parameters = new URLSearchParams();
   for (const [name, value] of Object.entries(query)) {

@@ -1,11 +1,12 @@
 /**
- * Runs controllers in one process: one shared informer per kind, one queue and one loop per controller.
+ * Runs controllers in one process, with one shared informer per kind and one work queue and worker loop per
+ * controller.
  *
  *   const runtime = new ControllerRuntime({ client, component: 'gantry-controllers', logger });
  *   runtime.add(jobController).add(nodeController);
- *   await runtime.run(signal);       // until the signal aborts: SIGTERM, or leadership lost
+ *   await runtime.run(signal);        // until the signal aborts: SIGTERM, or leadership lost
  *
- * Invariant: no reconcile runs before every cache has synced, nor after `stop` has resolved.
+ * Invariant: no reconcile runs before every cache has synced, or after `stop` has resolved.
  */
 import { setMaxListeners } from 'node:events';
 import type { Resource } from '../api/kinds/resources.ts';
@@ -27,15 +28,18 @@ import { WorkQueue } from './work-queue.ts';
 
 export interface RuntimeOptions {
   client: Client;
-  /** Who speaks in events; also in logs. */
+  /** The component name to report in events and logs. */
   component: string;
-  /** For all informers. */
+  /** Options that apply to all informers of the runtime. */
   informers?: Pick<InformerOptions<KubeObject>, 'transform' | 'pageSize' | 'stallMs'>;
-  /** Whose caches to use, which stay when the runtime stops; default: informers of its own. */
+  /**
+   * Existing informers to use, which keep running after the runtime stops. By default, the runtime creates
+   * its own.
+   */
   shared?: SharedInformers;
   clock?: Clock;
   random?: Random;
-  /** Default: warnings and errors as lines on stderr. */
+  /** The logger to use. By default, warnings and errors are written to stderr. */
   logger?: Logger;
 }
 
@@ -65,15 +69,15 @@ export class ControllerRuntime {
     this.#random = random;
     this.#logger = logger;
     this.events = new EventRecorder({ ...options, clock, random, logger });
-    // One listener per reconcile under way, by intent: no leak to warn of.
+    // Each running reconcile adds an abort listener, so disable the listener leak warning.
     setMaxListeners(0, this.#abort.signal);
   }
 
-  /** The one informer of a kind, shared by all controllers; started by `start`. */
+  /** Returns the informer for a kind, which all controllers share. `start` starts it. */
   informer<T extends KubeObject>(resource: Resource<T>): Informer<T> {
     const key = `${resource.apiVersion}/${resource.plural}`;
     const known = this.#informers.get(key);
-    // The map forgets T; the key, which comes from the resource, remembers it.
+    // The cast is safe, because the map key is derived from the resource and so determines T.
     if (known) return known as unknown as Informer<T>;
     const informer = this.#newInformer(resource);
     this.#informers.set(key, informer);
@@ -87,7 +91,7 @@ export class ControllerRuntime {
     return new Informer({ ...informers, ...common, resource });
   }
 
-  /** Puts a controller in. Only before `start`. */
+  /** Registers a controller. Must be called before `start`. */
   add(definition: ControllerDefinition): this {
     const queue = new WorkQueue({
       clock: this.#clock,
@@ -114,12 +118,15 @@ export class ControllerRuntime {
     return [...this.#informers.values()].every(({ hasSynced }) => hasSynced);
   }
 
-  /** Nothing to do and nothing under way: every cache synced, every queue empty, every event written. */
+  /** Whether all caches have synced, all work queues are idle, and all events have been written. */
   get idle(): boolean {
     return this.hasSynced && this.events.idle && this.#controllers.every(({ queue }) => queue.idle);
   }
 
-  /** Starts the informers, then, once all of them have synced, the controllers. Resolves when they run. */
+  /**
+   * Starts the informers, waits for their caches to sync, and then starts the controllers. Resolves once the
+   * controllers are running.
+   */
   async start(): Promise<void> {
     this.events.start();
     for (const informer of this.#informers.values()) informer.start();
@@ -129,7 +136,7 @@ export class ControllerRuntime {
     this.#work = Promise.all(this.#controllers.map(({ loop }) => loop.run(this.#abort.signal)));
   }
 
-  /** Takes nothing new in, lets reconciles under way end for up to `graceMs`, then cuts them off. */
+  /** Stops accepting work, waits up to `graceMs` for running reconciles to finish, and then aborts them. */
   async stop({ graceMs = 5_000 } = {}): Promise<void> {
     const drained = this.#controllers.map(({ queue }) => {
       queue.clear();
@@ -146,7 +153,10 @@ export class ControllerRuntime {
     await this.events.stop();
   }
 
-  /** Runs until `signal` aborts. Work under way is cut off at once: somebody else may lead already. */
+  /**
+   * Runs until `signal` aborts. Running reconciles are then aborted immediately, because another process may
+   * already be the leader.
+   */
   async run(signal: AbortSignal): Promise<void> {
     const cutOff = (): void => this.#abort.abort(signal.reason);
     if (signal.aborted) cutOff();
@@ -156,7 +166,7 @@ export class ControllerRuntime {
     await this.stop({ graceMs: 0 });
   }
 
-  /** Counters per controller, with its queue's depth and retries. */
+  /** Returns the reconcile counters, queue depth and retry count of each controller. */
   metrics(): Record<string, ControllerMetrics & { depth: number; retries: number }> {
     return Object.fromEntries(
       this.#controllers.map(({ definition, queue, loop }) => [
@@ -172,7 +182,7 @@ export class ControllerRuntime {
       cache: <T extends KubeObject>(resource: Resource<T>): ObjectReader<T> => {
         if (!readable.has(`${resource.apiVersion}/${resource.plural}`)) {
           throw new RangeError(
-            `controller ${name} reads ${resource.plural} without saying so: add .reads(${resource.kind})`,
+            `controller ${name} reads ${resource.plural} without declaring it: add .reads(${resource.kind})`,
           );
         }
         return this.informer(resource).cache;

@@ -1,24 +1,31 @@
 /**
- * Filters and scores of one's own for the scheduler, in a file that its profile names (`plugins: licences.ts`). The
- * file's default export is one SchedulerPlugin or a list of them.
+ * Custom filter and score plugins for the scheduler. The scheduler profile names the plugin file (`plugins:
+ * licences.ts`), whose default export is a SchedulerPlugin or an array of them.
  *
- * Invariant: answers depend on the two arguments alone; the scheduler keeps them as long as these stand.
+ * Invariant: `filter` and `score` must depend only on their arguments, because the scheduler caches the
+ * results.
  */
 
 export interface SchedulerPlugin {
-  /** Unique; stands in `status.pending` and in `gantry why`. */
+  /** A unique plugin name, shown in `status.pending` and by `gantry why`. */
   name: string;
-  /** What its score counts beside the others'; a whole number, default 1. */
+  /** The integer weight of this plugin's score relative to other scores. Defaults to 1. */
   weight?: number;
-  /** It looks at `node.free`: it is asked again about a node whenever a task comes there or goes, which costs time. */
+  /**
+   * Whether the plugin reads `node.free`. If so, it is called again whenever a task is added to or removed
+   * from the node, which is slower.
+   */
   readsFree?: boolean;
-  /** Why the node will not do for the task, to follow a count of nodes: "without a licence". Undefined: it will do. */
+  /**
+   * Returns undefined if the node is feasible, or else the reason. The reason is printed after a node count,
+   * as in "3 without a licence".
+   */
   filter?(task: PluginTask, node: PluginNode): string | undefined;
-  /** 0 (worst) to 100 (best). */
+  /** Scores a feasible node from 0 (worst) to 100 (best). */
   score?(task: PluginTask, node: PluginNode): number;
 }
 
-/** Amounts by resource: cpu in milli, everything else in whole units. */
+/** Amounts by resource name: CPU in millicores, and other resources in base units. */
 export type PluginAmounts = Readonly<Record<string, number>>;
 
 export interface PluginTask {
@@ -33,8 +40,8 @@ export interface PluginNode {
   name: string;
   labels: Readonly<Record<string, string>>;
   taints: readonly { key: string; value?: string; effect: string }[];
-  /** What tasks may have of it; a resource without a limit is left out. */
+  /** The node's resources that are available to tasks. Unlimited resources are omitted. */
   allocatable: PluginAmounts;
-  /** What no task has asked for; only for plugins that say `readsFree`. */
+  /** The allocatable resources that no task has requested. Set only for plugins with `readsFree`. */
   free?: PluginAmounts;
 }

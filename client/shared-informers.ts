@@ -1,6 +1,6 @@
 /**
- * Informers that outlive those who use them: a controller that leads again, or begins anew because the kinds have
- * changed, goes on with the caches there are, instead of listing everything while others wait for it.
+ * Informers that outlive their users. A controller that regains leadership, or restarts because the served
+ * kinds changed, reuses the warm caches instead of waiting for a full relist.
  */
 import type { Resource } from '../api/kinds/resources.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
@@ -18,16 +18,18 @@ export class SharedInformers {
     this.#options = options;
   }
 
-  /** For one user: its handlers go when it stops, and nothing else. */
+  /**
+   * Returns a view of the shared informer for one user. Stopping the view removes only that user's handlers.
+   */
   borrow<T extends KubeObject>(resource: Resource<T>): Informer<T> {
     const key = keyOf(resource);
     const origin = this.#informers.get(key) ?? new Informer<KubeObject>({ ...this.#options, resource });
     this.#informers.set(key, origin);
-    // The map forgets T; the key, which comes from the resource, remembers it.
+    // The cast is safe, because the map key is derived from the resource and so determines T.
     return new BorrowedInformer<T>(origin as unknown as Informer<T>, { ...this.#options, resource });
   }
 
-  /** Lets go of kinds that are not served any more. */
+  /** Stops the informers of all kinds not in `resources`, such as kinds that the API no longer serves. */
   async keepOnly(resources: readonly Resource<KubeObject>[]): Promise<void> {
     const kept = new Set(resources.map(keyOf));
     const gone = [...this.#informers].filter(([key]) => !kept.has(key));

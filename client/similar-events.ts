@@ -1,13 +1,15 @@
 /**
- * Tells when an object has said too many different things of one kind lately, so that from then on they are
- * told as one Event with a count (client-go's EventAggregator). Bounded in memory.
+ * Detects when an object has had too many recent events that differ only in their message, so that they can
+ * be combined into one Event with a count (like client-go's EventAggregator). Memory use is bounded.
  */
 import type { Clock } from '../lib/clock.ts';
 import { RecentMap } from '../lib/recent-map.ts';
 
 export interface SimilarEventsOptions {
   clock: Clock;
-  /** So many different messages of one group within `windowMs` of each other are too many. */
+  /**
+   * Aggregation starts at this many distinct messages in a group, each within `windowMs` of the previous one.
+   */
   most: number;
   windowMs: number;
 }
@@ -27,7 +29,7 @@ export class SimilarEvents {
     this.#options = options;
   }
 
-  /** Whether this message is to be told together with the others of its group. */
+  /** Records a message and returns whether it should be aggregated with the others in its group. */
   areMany(group: string, message: string): boolean {
     const { clock, most, windowMs } = this.#options;
     const nowMs = clock.monotonicMs();

@@ -1,14 +1,16 @@
 /**
- * The queue between "something changed" and "do something about it". It holds keys, never objects or
- * events: the worker reads the newest state when its turn comes, so bursts collapse into one run.
+ * A queue of keys to reconcile. It holds keys rather than objects or events, and the worker reads the latest
+ * state, so a burst of changes results in one reconcile.
  *
- * Contract (client-go's workqueue):
- *  - Fair: keys are handed out in the order they were added.
- *  - Stingy: a key added many times before it is taken is handed out once.
- *  - Exclusive: a key is never handed out twice at once; added while in flight, it comes again after `done`.
- *  - Yielding: however many keys there are, and however little there is to do for them, timers and connections get
- *    their turn in between; a leader that does not renew its lease loses it.
- *  - Ending: after `shutdown` nothing is accepted; what is queued still comes, then `take` gives undefined.
+ * The contract follows client-go's workqueue:
+ * - Fair: keys are processed in the order in which they were added.
+ * - Deduplicating: a key added several times before it is taken is processed once.
+ * - Exclusive: a key is never processed concurrently. If it is added during processing, it is requeued after
+ *   `done`.
+ * - Cooperative: `take` periodically yields to the event loop, so that a long queue cannot starve timers and
+ *   I/O, such as a leader's lease renewal.
+ * - Shutdown: after `shutdown`, new keys are ignored. Queued keys are still delivered, and then `take`
+ *   returns undefined.
  */
 import { type Clock, systemClock, type Timer } from '../lib/clock.ts';
 import { type Backoff, backoffMs } from '../lib/loop.ts';
@@ -17,11 +19,11 @@ import { type Random, systemRandom } from '../lib/random.ts';
 export interface WorkQueueOptions {
   clock?: Clock;
   random?: Random;
-  /** Pause before a key is tried again by `retry`; default 5 ms doubling to 5 minutes. */
+  /** The per-key backoff for `retry`. Defaults to 5 ms, doubling up to 5 minutes. */
   backoff?: Backoff;
 }
 
-/** Keys handed out before everything else gets its turn. */
+/** The number of keys that `take` returns before it yields to the event loop. */
 const mostInOneTurn = 32;
 
 interface Delayed {
@@ -30,23 +32,26 @@ interface Delayed {
 }
 
 export class WorkQueue {
-  /** For metrics: keys accepted, and how many of them came through `retry`. */
+  /** Metrics: `adds` counts accepted keys, and `retries` counts calls of `retry`. */
   adds = 0;
   retries = 0;
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #backoff: Backoff;
-  /** Waiting for a taker, oldest first. Never holds a key that is in flight. */
+  /** The keys that are ready for a worker, oldest first. Never contains a key that is in flight. */
   readonly #queued = new Set<string>();
-  /** Goes through `#queued` once; kept between takes, because a new iterator would walk over every hole. */
+  /**
+   * A long-lived iterator over `#queued`. A new iterator for each take would have to skip all the deleted
+   * entries again.
+   */
   #order = this.#queued.values();
-  /** Handed out, `done` not called yet. */
+  /** The keys that have been taken but not yet marked `done`. */
   readonly #inFlight = new Set<string>();
-  /** Added while in flight: queued again by `done`. A subset of `#inFlight`. */
+  /** The keys that were added while in flight, which `done` requeues. A subset of `#inFlight`. */
   readonly #again = new Set<string>();
-  /** Not yet due; one timer per key, the earliest asked for. */
+  /** The keys scheduled by `addAfter`, with one timer per key for the earliest requested time. */
   readonly #delayed = new Map<string, Delayed>();
-  /** Failures in a row per key, until `forget`. */
+  /** The number of consecutive failures per key. `forget` resets it. */
   readonly #failures = new Map<string, number>();
   readonly #takers: ((key: string | undefined) => void)[] = [];
   readonly #drained: (() => void)[] = [];
@@ -59,7 +64,7 @@ export class WorkQueue {
     this.#backoff = backoff ?? { baseMs: 5, maxMs: 300_000 };
   }
 
-  /** Keys ready to be taken. */
+  /** The number of keys that are ready to be taken. */
   get depth(): number {
     return this.#queued.size;
   }
@@ -68,12 +73,12 @@ export class WorkQueue {
     return this.#inFlight.size;
   }
 
-  /** Keys waiting for their time. */
+  /** The number of keys whose delay has not yet elapsed. */
   get delayed(): number {
     return this.#delayed.size;
   }
 
-  /** Nothing to do right now (delayed keys do not count). */
+  /** Whether no keys are queued or in flight. Delayed keys are not counted. */
   get idle(): boolean {
     return this.#queued.size === 0 && this.#inFlight.size === 0;
   }
@@ -90,7 +95,7 @@ export class WorkQueue {
     taker?.(this.#next());
   }
 
-  /** Adds the key `delayMs` from now. Of several delays for one key the earliest counts. */
+  /** Adds the key after `delayMs`. If the key is already delayed, the earlier time wins. */
   addAfter(key: string, delayMs: number): void {
     if (this.#ending) return;
     if (delayMs <= 0) {
@@ -108,7 +113,7 @@ export class WorkQueue {
     this.#delayed.set(key, { dueMs, timer });
   }
 
-  /** Adds the key again after a pause that grows with every `retry` since the last `forget`. */
+  /** Requeues the key with exponential backoff, based on the number of retries since the last `forget`. */
   retry(key: string, atLeastMs = 0): void {
     const failures = (this.#failures.get(key) ?? 0) + 1;
     this.#failures.set(key, failures);
@@ -116,7 +121,7 @@ export class WorkQueue {
     this.addAfter(key, Math.max(atLeastMs, backoffMs(this.#backoff, failures, this.#random)));
   }
 
-  /** The key went well: its next failure starts from the shortest pause. */
+  /** Resets the key's backoff. Call this after the key has been processed successfully. */
   forget(key: string): void {
     this.#failures.delete(key);
   }
@@ -125,7 +130,10 @@ export class WorkQueue {
     return this.#failures.get(key) ?? 0;
   }
 
-  /** The next key, when there is one; undefined once the queue has ended. Every key taken needs its `done`. */
+  /**
+   * Waits for the next key. Returns undefined once the queue is shut down and empty. The caller must call
+   * `done` for every key.
+   */
   async take(): Promise<string | undefined> {
     if (++this.#taken % mostInOneTurn === 0) await new Promise((resolve) => setImmediate(resolve));
     const key = this.#next();
@@ -133,7 +141,7 @@ export class WorkQueue {
     return new Promise((resolve) => this.#takers.push(resolve));
   }
 
-  /** Up to `limit` more that are there now. */
+  /** Takes up to `limit` ready keys without waiting. The caller must call `done` for each. */
   takeMore(limit: number): string[] {
     const keys: string[] = [];
     while (keys.length < limit) {
@@ -153,7 +161,7 @@ export class WorkQueue {
     this.#reportDrained();
   }
 
-  /** Accepts nothing more and forgets what is delayed; resolves when everything queued is done. */
+  /** Stops accepting keys and discards delayed keys. Resolves when all queued and in-flight keys are done. */
   shutdown(): Promise<void> {
     this.#ending = true;
     for (const { timer } of this.#delayed.values()) timer.cancel();
@@ -165,7 +173,7 @@ export class WorkQueue {
     });
   }
 
-  /** Drops what is queued, so that a shutdown waits only for what is in flight. */
+  /** Discards the queued keys, so that `shutdown` waits only for the keys in flight. */
   clear(): void {
     this.#queued.clear();
     this.#again.clear();

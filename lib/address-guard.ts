@@ -1,7 +1,7 @@
 /**
- * Keeps calls that users of a namespace ask for away from what only the control plane and the machines can reach: loopback,
- * link-local addresses (where clouds hand out credentials), and what the caller names, such as the cluster's own machines.
- * Asked with the address that is connected to, so that no name leads around it.
+ * Protects against server-side request forgery. Requests made on behalf of tenants may not reach loopback,
+ * link-local addresses (cloud metadata services), or addresses that the caller lists, such as the cluster's
+ * machines. The check uses the resolved address, so DNS cannot bypass it.
  */
 import { type LookupAddress, lookup } from 'node:dns';
 import { BlockList, isIP, type LookupFunction } from 'node:net';
@@ -14,13 +14,13 @@ const refusedRanges = [
   '240.0.0.0/4',
   'fe80::/10',
   'ff00::/8',
-  // These hold an IPv4 address, which routers on the way may take out; `::1` is among the first.
+  // These ranges embed an IPv4 address, which a router may extract. The first also contains `::1`.
   '::/96',
   '::ffff:0:0:0/96',
   '64:ff9b:1::/48',
   '2001::/32',
   '2002::/16',
-  // Services of clouds that are not link-local: those of Alibaba, Azure, Oracle, Amazon and Google.
+  // Cloud metadata services outside the link-local range: Alibaba, Azure, Oracle, Amazon and Google.
   '100.100.100.200/32',
   '168.63.129.16/32',
   '192.0.0.192/32',
@@ -32,13 +32,13 @@ const refusedRanges = [
 export type Lookup = (host: string) => Promise<readonly LookupAddress[]>;
 
 export interface AddressGuardOptions {
-  /** As `addressRanges` reads them; these may be called all the same. */
+  /** Ranges that are always allowed, even if otherwise blocked. Create them with `addressRanges`. */
   allowed?: BlockList | undefined;
-  /** Further addresses that may not be called. */
+  /** Returns additional addresses to block. */
   own?: () => Iterable<string>;
-  /** Which of these may be called all the same. */
+  /** Returns whether an address listed by `own` is allowed anyway. */
   isOffered?: (address: string) => boolean;
-  /** Default: that of the system. */
+  /** The DNS resolver. Defaults to the system's resolver. */
   lookup?: Lookup;
 }
 
@@ -61,26 +61,29 @@ export class AddressGuard {
     this.#lookup = lookup;
   }
 
-  /** Why the address may not be called; undefined: it may. */
+  /** Returns the reason that the address is blocked, or undefined if it is allowed. */
   problemOf(address: string): string | undefined {
     const plain = plainAddress(address);
     const family = isIP(plain) === 6 ? 'ipv6' : 'ipv4';
     if (this.#allowed.check(plain, family)) return undefined;
     if (AddressGuard.#refused.check(plain, family))
-      return `${plain} may lead to a machine itself, or to its cloud`;
+      return `${plain} is a loopback, link-local, cloud metadata or other reserved address`;
     const isOwn = [...this.#own()].some((own) => plainAddress(own) === plain);
     if (!isOwn || this.#isOffered(plain)) return undefined;
-    return `${plain} is a machine of the cluster, or closed by a network policy`;
+    return `${plain} is a machine of the cluster, or is blocked by a network policy`;
   }
 
-  /** Throws for a host that is an address, of which no `lookup` is asked. */
+  /**
+   * Throws if `host` is a blocked IP literal. This check is needed because Node.js does not call `lookup` for
+   * IP literals.
+   */
   check(host: string): void {
     const address = host.replace(/^\[|\]$/g, '');
     const problem = isIP(address) === 0 ? undefined : this.problemOf(address);
     if (problem) throw new Error(`may not be called: ${problem}`);
   }
 
-  /** For `connect` and `request`: gives only addresses that may be called. */
+  /** A `lookup` option for `connect` and `request` that returns only allowed addresses. */
   readonly lookup: LookupFunction = (host, options, callback) => {
     this.#lookup(host).then(
       (found) => {
@@ -102,7 +105,7 @@ const systemLookup: Lookup = (host) =>
     lookup(host, { all: true }, (error, addresses) => (error ? reject(error) : resolve(addresses)));
   });
 
-/** Of IPv6 addresses that stand for IPv4 ones (mapped, or by NAT64), these. */
+/** Returns the canonical form of an address, converting IPv4-mapped and NAT64 addresses to IPv4. */
 function plainAddress(address: string): string {
   if (isIP(address) !== 6) return address;
   const canonical = new URL(`http://[${address.replace(/%.*$/, '')}]`).hostname.slice(1, -1);
@@ -112,7 +115,10 @@ function plainAddress(address: string): string {
   return [upper >> 8, upper & 255, lower >> 8, lower & 255].join('.');
 }
 
-/** `10.0.0.0/8,::1`. Throws for invalid text. */
+/**
+ * Parses a comma-separated list of CIDRs and addresses, such as `10.0.0.0/8,::1`. Throws if an item is
+ * invalid.
+ */
 export function addressRanges(text: string): BlockList {
   const ranges = new BlockList();
   for (const range of text.split(',').map((each) => each.trim())) {
@@ -120,7 +126,9 @@ export function addressRanges(text: string): BlockList {
     const family = isIP(address);
     const prefix = bits === undefined ? (family === 4 ? 32 : 128) : Number(bits);
     if (family === 0 || prefix > (family === 4 ? 32 : 128))
-      throw new Error(`${JSON.stringify(range)} is no range of addresses such as 10.0.0.0/8 or ::1`);
+      throw new Error(
+        `${JSON.stringify(range)} is not a valid CIDR or IP address, such as 10.0.0.0/8 or ::1`,
+      );
     ranges.addSubnet(address, prefix, family === 4 ? 'ipv4' : 'ipv6');
   }
   return ranges;

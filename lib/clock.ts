@@ -1,6 +1,6 @@
 /**
- * Time, injected. Nothing in Gantry calls `Date.now()`, `setTimeout` or `setInterval` but this file,
- * so the whole control plane can run on `VirtualClock`, where tests move time by hand.
+ * An injectable clock. This is the only file in Gantry that calls `Date.now()`, `setTimeout` or
+ * `setInterval`, so tests can run the whole control plane on a `VirtualClock` that they advance manually.
  */
 
 export interface Timer {
@@ -8,9 +8,9 @@ export interface Timer {
 }
 
 export interface Clock {
-  /** Wall time, milliseconds since the epoch. May jump; use it for timestamps only. */
+  /** Returns the wall-clock time in Unix milliseconds. It can jump, so use it only for timestamps. */
   now(): number;
-  /** Milliseconds since some fixed moment; never goes back. Use it for durations and deadlines. */
+  /** Returns monotonic milliseconds since an arbitrary origin. Use it for durations and deadlines. */
   monotonicMs(): number;
   /** Runs `callback` once, `delayMs` from now. */
   after(delayMs: number, callback: () => void): Timer;
@@ -25,7 +25,10 @@ export const systemClock: Clock = {
   },
 };
 
-/** Resolves after `delayMs`, or at once when `signal` aborts (it never rejects: callers look at the signal). */
+/**
+ * Resolves after `delayMs`, or as soon as `signal` aborts. It never rejects, so callers must check the
+ * signal.
+ */
 export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
   if (signal?.aborted) return Promise.resolve();
   return new Promise((resolve) => {
@@ -45,7 +48,9 @@ interface PendingTimer {
   callback: () => void;
 }
 
-/** A clock that stands still until `advance`. Timers due at the same moment run in the order they were set. */
+/**
+ * A fake clock that moves only when `advance` is called. Timers due at the same time fire in creation order.
+ */
 export class VirtualClock implements Clock {
   #nowMs: number;
   #order = 0;
@@ -70,17 +75,17 @@ export class VirtualClock implements Clock {
     return { cancel: () => this.#timers.delete(timer) };
   }
 
-  /** Sets the wall clock forward or back, as an administrator or a time server does; nothing falls due by it. */
+  /** Steps the wall clock forward or backward, as an administrator or NTP would. Timers are unaffected. */
   jump(byMs: number): void {
     this.#wallOffsetMs += byMs;
   }
 
-  /** How many timers are waiting: a test can see that nothing leaks. */
+  /** The number of pending timers, which tests can check for leaks. */
   get pendingTimers(): number {
     return this.#timers.size;
   }
 
-  /** Moves time forward, running what falls due; between timers every settled promise gets its turn. */
+  /** Advances time and fires the timers that become due, running pending promise callbacks between timers. */
   async advance(byMs: number): Promise<void> {
     const targetMs = this.#nowMs + byMs;
     for (await drainMicrotasks(); ; await drainMicrotasks()) {
@@ -105,7 +110,7 @@ export class VirtualClock implements Clock {
   }
 }
 
-/** Lets every promise and immediate that can go on without time go on. */
+/** Runs pending promise and `setImmediate` callbacks without advancing time. */
 async function drainMicrotasks(): Promise<void> {
   for (let turn = 0; turn < 5; turn++) await new Promise<void>((resolve) => setImmediate(resolve));
 }

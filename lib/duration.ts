@@ -1,14 +1,20 @@
-/** Durations as kubectl writes them (`5s`, `3m20s`, `4d2h`), and as people do (`1m30s`, `1.5h`, `250ms`). */
+/**
+ * Formats durations as kubectl does (`5s`, `3m20s`, `4d2h`), and parses durations such as `1m30s`, `1.5h` and
+ * `250ms`.
+ */
 
 const minute = 60;
 const hour = 60 * minute;
 const day = 24 * hour;
 const year = 365 * day;
 
-/** apimachinery's duration.HumanDuration: two units at most, the second one dropped when the first is large. */
+/**
+ * Formats a duration like apimachinery's duration.HumanDuration: at most two units, and only one when the
+ * value is large.
+ */
 export function humanDuration(ms: number): string {
   const seconds = Math.trunc(ms / 1000);
-  // A clock a little behind the one that wrote the time is no error.
+  // Tolerate slight clock skew, which can make an age negative.
   if (Number.isNaN(seconds) || seconds < -1) return '<invalid>';
   if (seconds < 0) return '0s';
   if (seconds < 2 * minute) return `${seconds}s`;
@@ -69,7 +75,7 @@ export function durationMs(text: string): number | undefined {
   return isTerms(text) ? sumDurationMs(text) : undefined;
 }
 
-/** What is wrong with it, or undefined. */
+/** Returns a validation message if `text` is not a duration or exceeds `mostMs`, and otherwise undefined. */
 export function durationError(text: string, mostMs = Number.POSITIVE_INFINITY): string | undefined {
   const ms = durationMs(text);
   if (ms === undefined) return `${JSON.stringify(text)} is not a duration such as 30s, 5m or 1h30m`;

@@ -1,13 +1,13 @@
-/** What code without knowledge of the API can tell about a caught error. */
+/** Error helpers that do not depend on the API's error types. */
 
 /** An anticipated failure, such as an `ApiError`. Logs show its reason and message, and leave out the stack. */
 export abstract class ExpectedError extends Error {
   abstract readonly reason: string;
-  /** How long to wait at least before a retry (Retry-After). */
+  /** The minimum delay before a retry, from Retry-After. */
   abstract readonly retryAfterMs: number;
 }
 
-/** The message of a caught value, which need not be an Error. */
+/** Returns the message of a caught value, which need not be an Error. */
 export function messageOf(error: unknown): string {
   // A failed connection to a host with several addresses has no message of its own.
   if (error instanceof AggregateError && error.message === '')

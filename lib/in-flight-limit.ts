@@ -1,4 +1,4 @@
-/** At most so many calls at a time; the others wait in line, first come first served. */
+/** A semaphore that limits the number of concurrent calls. Further calls wait in FIFO order. */
 export class InFlightLimit {
   #free: number;
   readonly #waiting: (() => void)[] = [];
@@ -13,7 +13,7 @@ export class InFlightLimit {
     try {
       return await call();
     } finally {
-      // A place is handed on, so that nobody new can take it first.
+      // Pass the slot directly to the next waiter, so that a new caller cannot jump the queue.
       const next = this.#waiting.shift();
       if (next) next();
       else this.#free++;

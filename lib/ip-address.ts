@@ -1,43 +1,47 @@
 /**
- * IP addresses and ranges of them, as text and as numbers. Both families stand on one line of numbers, IPv4 far behind IPv6: what
- * compares ranges need not ask which they are of, and no range of one family ever meets one of the other.
+ * Parses and formats IP addresses and ranges. Both families map to one bigint number line, with IPv4 placed
+ * above all of IPv6. Ranges can therefore be compared without checking their family, and ranges of different
+ * families never overlap.
  */
 import { isIP } from 'node:net';
 
 export type Family = 4 | 6;
 
-/** As Kubernetes calls them. */
+/** The Kubernetes names of the IP families. */
 export type FamilyName = 'IPv4' | 'IPv6';
 
 export const familyNames: Readonly<Record<Family, FamilyName>> = { 4: 'IPv4', 6: 'IPv6' };
 
 const addressBits: Readonly<Record<Family, number>> = { 4: 32, 6: 128 };
 
-/** Of 0.0.0.0. Room is left behind the last IPv6 address, so that the families do not even touch. */
+/**
+ * The number that represents 0.0.0.0. A gap after the last IPv6 address ensures that the two families are not
+ * adjacent.
+ */
 const firstIpv4 = 1n << 129n;
 
-/** Also with the zone of a link, `fe80::1%eth0`. */
+/** Returns whether `text` is an address of the given family. Accepts IPv6 zones, as in `fe80::1%eth0`. */
 export function isIpAddress(text: string, family: Family): boolean {
   return isIP(text) === family;
 }
 
-/** Undefined for what is no address that means the same on every machine. */
+/** Returns the IP family, or undefined if `text` is not an IP address or has a zone (`%eth0`). */
 export function familyOf(text: string): Family | undefined {
   const family = text.includes('%') ? 0 : isIP(text);
   return family === 0 ? undefined : (family as Family);
 }
 
-/** Whether only this machine is there: a name or address, also with a port as in URLs. */
+/** Returns whether `host` is `localhost` or a loopback address, with or without a port. */
 export function isLoopback(host: string): boolean {
   return /^(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d+)?$|^::1$/.test(host);
 }
 
-/** The host of a URL: an IPv6 address stands in brackets there. */
+/** Formats a host for use in a URL, with brackets around an IPv6 address. */
 export function urlHost(host: string): string {
   return isIP(host) === 6 ? `[${host}]` : host;
 }
 
-/** `10.0.0.1:80`, `[fd00::1]:80` */
+/** Joins a host and port: `10.0.0.1:80` or `[fd00::1]:80`. */
 export function hostAndPort(host: string, port: number | string): string {
   return `${urlHost(host)}:${port}`;
 }
@@ -64,7 +68,7 @@ function ipv6Number(text: string): bigint {
   return [...first, ...zeros, ...last].reduce((sum, group) => (sum << 16n) + BigInt(`0x${group}`), 0n);
 }
 
-/** In the one form that an address has when programs write it (RFC 5952). */
+/** Formats an address number in canonical form (RFC 5952). */
 export function addressText(number: bigint): string {
   if (number >= firstIpv4) {
     const plain = Number(number - firstIpv4);
@@ -76,13 +80,13 @@ export function addressText(number: bigint): string {
   return new URL(`http://[${groups.join(':')}]`).hostname.slice(1, -1);
 }
 
-/** The same for each way to write one address; what is none stays as it is. */
+/** Returns the canonical form of an IP address. Other text is returned unchanged. */
 export function canonicalAddress(text: string): string {
   const number = text.includes(':') ? addressNumber(text) : undefined;
   return number === undefined ? text : addressText(number);
 }
 
-/** `size` addresses from `base` on, all of one family. */
+/** A range of `size` consecutive addresses of one family, starting at `base`. */
 export interface AddressRange {
   base: bigint;
   size: bigint;
@@ -92,21 +96,27 @@ export function rangeFamily({ base }: AddressRange): Family {
   return base >= firstIpv4 ? 4 : 6;
 }
 
-/** `10.96.0.0/16`, `fd96::/112`. Throws for invalid text. */
+/** Parses a CIDR such as `10.96.0.0/16` or `fd96::/112`. Throws if it is invalid or has host bits set. */
 export function parseRange(cidr: string): AddressRange {
   const range = networkOf(cidr);
   if (range && addressNumber(cidr.split('/')[0] ?? '') === range.base) return range;
-  throw new Error(`${JSON.stringify(cidr)} is not a range of addresses such as 10.96.0.0/16 or fd96::/112`);
+  throw new Error(`${JSON.stringify(cidr)} is not a valid CIDR such as 10.96.0.0/16 or fd96::/112`);
 }
 
-/** `10.96.0.0/16`, or one of each family, `10.96.0.0/16,fd96::/112`; the first is that of who asks for no family. Throws for invalid text. */
+/**
+ * Parses one CIDR, or one per family (`10.96.0.0/16,fd96::/112`), where the first is the default family.
+ * Throws if the text is invalid.
+ */
 export function parseRanges(text: string): AddressRange[] {
   const ranges = text.split(',').map((each) => parseRange(each.trim()));
   if (new Set(ranges.map(rangeFamily)).size === ranges.length) return ranges;
-  throw new Error(`${JSON.stringify(text)} has two ranges of one family`);
+  throw new Error(`${JSON.stringify(text)} has two CIDRs of the same IP family`);
 }
 
-/** The range that an address is in: `10.0.0.7/24` is in 10.0.0.0/24. Undefined for what is no address with a number of bits. */
+/**
+ * Returns the network of an address with a prefix length: `10.0.0.7/24` is in 10.0.0.0/24. Returns undefined
+ * if the text is invalid.
+ */
 export function networkOf(text: string): AddressRange | undefined {
   const [, address = '', bits = ''] = /^([^/]+)\/(\d{1,3})$/.exec(text) ?? [];
   const [number, family] = [addressNumber(address), familyOf(address)];
@@ -115,28 +125,31 @@ export function networkOf(text: string): AddressRange | undefined {
   return { base: number - (number % size), size };
 }
 
-/** That address alone. */
+/** Returns the range that contains only `address`, or undefined if the address is invalid. */
 export function rangeOfAddress(address: string): AddressRange | undefined {
   const base = addressNumber(address);
   return base === undefined ? undefined : { base, size: 1n };
 }
 
-/** Whether it is a range of either family, such as `10.0.0.7/8` or `2001:db8::/64`. */
+/**
+ * Returns whether `text` is a CIDR of either family, such as `10.0.0.7/8` or `2001:db8::/64`. Host bits may
+ * be set.
+ */
 export function isNetwork(text: string): boolean {
   return networkOf(text) !== undefined;
 }
 
-/** How many leading bits the addresses of a range share, of those that `parseRange` reads. */
+/** Returns the prefix length of a CIDR-aligned range. */
 export function rangeBits(range: AddressRange): number {
   return addressBits[rangeFamily(range)] - (range.size.toString(2).length - 1);
 }
 
-/** As `parseRange` reads it. */
+/** Formats a range in CIDR notation; the inverse of `parseRange`. */
 export function rangeText(range: AddressRange): string {
   return `${addressText(range.base)}/${rangeBits(range)}`;
 }
 
-/** `10.0.0.1`, `10.0.0.1-10.0.0.9` */
+/** Formats a range as a single address (`10.0.0.1`) or as first and last address (`10.0.0.1-10.0.0.9`). */
 export function spanText({ base, size }: AddressRange): string {
   return size === 1n ? addressText(base) : `${addressText(base)}-${addressText(base + size - 1n)}`;
 }

@@ -2,7 +2,7 @@
 
 export type JsonObject = Record<string, unknown>;
 
-/** False for null and for arrays. */
+/** Returns whether `value` is an object other than null or an array. */
 export function isJsonObject(value: unknown): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

@@ -1,13 +1,15 @@
-/** Pings on a WebSocket: writing to a peer that is no more is how its end is noticed while nothing else is sent. */
+/**
+ * WebSocket keepalive. On an otherwise idle connection, a failed ping is the only way to detect a dead peer.
+ */
 import type { WebSocket } from 'ws';
 import type { Clock } from './clock.ts';
 
 const pingMs = 5000;
 
 /**
- * Until the socket is closed. While none is answered they come ever more rarely: many, which a slow reader would find all
- * at once, look to the package like an attack, and it cuts the connection. One alone would not do: the first that is
- * written to a peer that is gone only brings about the error that the next one meets.
+ * Pings the peer until the socket closes. The interval doubles while pings go unanswered, because `ws` treats
+ * a backlog of pings at a slow reader as an attack and drops the connection. A single ping is not enough: the
+ * first write to a dead peer only triggers the error that the next write receives.
  */
 export function keepAlive(socket: WebSocket, clock: Clock): void {
   let pauseMs = pingMs;

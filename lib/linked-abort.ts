@@ -1,8 +1,8 @@
 /** Helpers for abort signals. */
 
 /**
- * An AbortController that also aborts with its parent. Unlike `AbortSignal.any` it can be let go of, so
- * short-lived work under a signal that lives as long as the process leaves nothing behind.
+ * An AbortController that also aborts when its parent signal does. Unlike `AbortSignal.any`, it can be
+ * detached, so short-lived work under a long-lived signal does not leak memory.
  */
 export class LinkedAbort {
   readonly #controller = new AbortController();
@@ -23,7 +23,7 @@ export class LinkedAbort {
     this.#controller.abort(reason);
   }
 
-  /** Lets go of the parent; call it when the work is over. */
+  /** Detaches from the parent signal. Call this when the work has finished. */
   release(): void {
     this.#parent?.removeEventListener('abort', this.#follow);
   }

@@ -1,4 +1,7 @@
-/** What components log to. pino satisfies it; tests pass `silentLogger`. Fields first, then the message. */
+/**
+ * The structured logging interface, compatible with pino: fields first, then the message. Tests pass
+ * `silentLogger`.
+ */
 export interface Logger {
   debug(fields: object, message: string): void;
   info(fields: object, message: string): void;

@@ -1,9 +1,9 @@
 /**
- * Every periodic activity is a named `Loop`: it runs `step` again and again, waits between turns, backs off when
- * a turn throws, and ends when it is told to. `grep "new Loop("` lists them all. What is done on demand instead is
- * taken from a `WorkQueue` (client/work-queue.ts).
+ * A `Loop` runs `step` periodically until it is stopped, and backs off when `step` throws. All periodic work
+ * in Gantry uses it, so `grep "new Loop("` lists that work. On-demand work uses a `WorkQueue`
+ * (client/work-queue.ts) instead.
  *
- * Invariant: at most one turn runs at a time, and after `stop()` resolves no turn runs.
+ * Invariant: iterations never overlap, and none runs after `stop()` has resolved.
  */
 import { type Clock, systemClock } from './clock.ts';
 import { ExpectedError } from './errors.ts';
@@ -15,7 +15,10 @@ export interface Backoff {
   maxMs: number;
 }
 
-/** Full-jitter exponential delay before attempt `failures` + 1 (AWS "Exponential Backoff And Jitter"; half fixed). */
+/**
+ * Returns the exponential backoff after `failures` failures. Half of the delay is fixed and half random
+ * ("equal jitter" in AWS's "Exponential Backoff And Jitter").
+ */
 export function backoffMs(
   { baseMs, maxMs }: Backoff,
   failures: number,
@@ -27,11 +30,14 @@ export function backoffMs(
 
 export interface LoopOptions {
   name: string;
-  /** One turn. Resolves with the pause before the next turn in ms; undefined means `intervalMs`. */
+  /**
+   * Runs one iteration. Resolves to the delay in milliseconds before the next one, or to undefined to use
+   * `intervalMs`.
+   */
   step: (signal: AbortSignal) => Promise<number | undefined> | Promise<void>;
-  /** Pause after a turn that went well. */
+  /** The default delay after a successful iteration. */
   intervalMs: number;
-  /** Pause after turns that threw; default 100 ms doubling to 30 s. */
+  /** The backoff after failed iterations. Defaults to 100 ms, doubling up to 30 s. */
   backoff?: Backoff;
   clock?: Clock;
   random?: Random;
@@ -40,14 +46,14 @@ export interface LoopOptions {
 
 export class Loop {
   readonly name: string;
-  /** Turns that ended well, and turns that threw: for metrics. */
+  /** Metrics: `turns` counts successful iterations, and `failures` counts iterations that threw. */
   turns = 0;
   failures = 0;
   #consecutiveFailures = 0;
   readonly #options: LoopOptions;
   readonly #abort = new AbortController();
   #running: Promise<void> | undefined;
-  /** Ends the pause between two turns; undefined while a turn runs. */
+  /** Ends the wait between iterations early. Undefined while an iteration is running. */
   #endPause: (() => void) | undefined;
   #woken = false;
 
@@ -61,13 +67,13 @@ export class Loop {
     return this;
   }
 
-  /** Begins the next turn now instead of after the pause. */
+  /** Starts the next iteration without waiting for the interval. */
   wake(): void {
     this.#woken = true;
     this.#endPause?.();
   }
 
-  /** Ends the loop; resolves when the turn under way is over. */
+  /** Stops the loop, and resolves when the current iteration has finished. */
   async stop(): Promise<void> {
     this.#abort.abort();
     this.wake();
@@ -106,18 +112,18 @@ export class Loop {
       this.failures++;
       this.#consecutiveFailures++;
       const fields = { loop: this.name, failures: this.#consecutiveFailures, ...describeError(error) };
-      logger.warn(fields, 'turn failed, backing off');
+      logger.warn(fields, 'iteration failed, backing off');
       return Math.max(backoffMs(backoff, this.#consecutiveFailures, random), askedPauseMs(error));
     }
   }
 }
 
-/** How long the other side asked us to stay away (Retry-After). */
+/** Returns the retry delay that the server requested with Retry-After, or 0. */
 export function askedPauseMs(error: unknown): number {
   return error instanceof ExpectedError ? error.retryAfterMs : 0;
 }
 
-/** Only an unexpected error is logged with its stack. */
+/** Returns the log fields for an error. Only unexpected errors include a stack trace. */
 function describeError(error: unknown): object {
   return error instanceof ExpectedError ? { reason: error.reason, problem: error.message } : { err: error };
 }

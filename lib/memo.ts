@@ -1,9 +1,9 @@
 /**
- * Results of a pure function for inputs that come again and again. Nobody can tell whether a result was remembered or
- * worked out anew, so a memo may belong to a module.
+ * A bounded cache for the results of a pure function. Caching is not observable, so a Memo may be a
+ * module-level variable.
  *
- * Invariant: it holds at most `max` results. When it is full it starts anew, which costs less than knowing the oldest.
- * Results are shared: who gets one never changes it.
+ * Invariant: it holds at most `max` results. When full, it is cleared, which is cheaper than tracking the
+ * oldest entry. Results are shared and must not be modified.
  */
 export class Memo<K, V> {
   readonly #results = new Map<K, V>();
@@ -23,10 +23,10 @@ export class Memo<K, V> {
   }
 }
 
-/** Longer ones are not worth the memory. */
+/** Values whose JSON is longer than this are not cached, to save memory. */
 const maxTextLength = 10_000;
 
-/** The same for JSON values, which are equal when their texts are: tasks that are alike come by the thousand. */
+/** A Memo keyed by the JSON text of a value. Useful because thousands of tasks often have identical specs. */
 export class JsonMemo<V> {
   readonly #results: Memo<string, V>;
 

@@ -1,4 +1,4 @@
-/** Counts that may be shares: `2` or `"25%"` of a whole. */
+/** Resolves an integer or a percentage, such as `2` or `"25%"`, to a count out of `whole`. */
 
 export function resolveCount(value: number | string, whole: number, round: 'up' | 'down'): number {
   if (typeof value === 'number') return value;

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 
 export interface ProcStat {
-  /** `R` running, `S` sleeping, `T` stopped, `Z` zombie, `X` dead, and others. */
+  /** The process state: `R` running, `S` sleeping, `T` stopped, `Z` zombie, `X` dead, and others. */
   state: string;
   parent: number;
   group: number;
@@ -14,7 +14,10 @@ export interface ProcStat {
   startTicks: string;
 }
 
-/** Undefined if there is no such process, or no /proc. Several times cheaper than the asynchronous read. */
+/**
+ * Reads a process's stat file, or returns undefined if the process or /proc does not exist. Several times
+ * cheaper than the asynchronous read.
+ */
 export function procStatSync(pid: number): ProcStat | undefined {
   try {
     return parseProcStat(readFileSync(`/proc/${pid}/stat`, 'latin1'));

@@ -27,7 +27,7 @@ function fileDestination(name: string, fd: number): DestinationStream {
       try {
         if (dropped > 0) {
           const notice = { level: 40, name, dropped, problem, msg: 'log lines were dropped' };
-          // The last line may have been written in part.
+          // Start with a newline, because the previous line may have been only partly written.
           writeAll(`\n${JSON.stringify(notice)}\n`);
           dropped = 0;
         }

@@ -1,11 +1,11 @@
 /** Writes the Prometheus text exposition format. Every returned text is empty or ends with a newline. */
 
-/** An undefined value is written as the empty string. */
+/** The labels of a sample. An undefined value is written as the empty string. */
 export type Labels = Readonly<Record<string, string | number | undefined>>;
 
 export type MetricType = 'counter' | 'gauge';
 
-/** One metric family. Samples without a value are omitted, and so is a family without samples. */
+/** Formats one metric family. Samples without a value are omitted, and so is a family without samples. */
 export function metric(
   name: string,
   type: MetricType,

@@ -1,6 +1,6 @@
 /**
- * `fetch` for programs that speak with an OpenID Connect provider: over TLS alone, with an authority of the provider's own
- * where it has one. Redirects are answers like others; an answer has its time and its size.
+ * A `fetch` implementation for OpenID Connect providers. It uses only HTTPS, supports a custom CA, does not
+ * follow redirects, and limits the time and size of each response.
  */
 import { request } from 'node:https';
 
@@ -19,7 +19,7 @@ export class ProviderUnavailableError extends Error {}
 
 export type ProviderFetch = (url: string, options?: FetchOptions) => Promise<Response>;
 
-/** `ca`: PEM; absent: the authorities that Node.js trusts. */
+/** Returns a fetch function that trusts the PEM-encoded `ca`, or by default the CAs of Node.js. */
 export function providerFetch({
   ca,
   timeoutMs = defaultTimeoutMs,
@@ -39,7 +39,9 @@ export function providerFetch({
         ...(ca === undefined ? {} : { ca }),
       });
       outgoing.once('error', (error) =>
-        refuse(timeout.aborted ? `gave no answer in ${timeoutMs} ms` : `cannot be reached: ${error.message}`),
+        refuse(
+          timeout.aborted ? `did not respond within ${timeoutMs} ms` : `cannot be reached: ${error.message}`,
+        ),
       );
       outgoing.once('response', (incoming) => {
         const chunks: Buffer[] = [];
@@ -47,9 +49,9 @@ export function providerFetch({
         incoming.on('data', (chunk: Buffer) => {
           bytes += chunk.length;
           if (bytes <= maxAnswerBytes) chunks.push(chunk);
-          else incoming.destroy(new Error('its answer is too large'));
+          else incoming.destroy(new Error('the response is too large'));
         });
-        incoming.once('error', (error) => refuse(`broke off: ${error.message}`));
+        incoming.once('error', (error) => refuse(`sent an unreadable response: ${error.message}`));
         incoming.once('end', () => {
           const { statusCode: status = 500 } = incoming;
           const answered = new Headers();

@@ -1,4 +1,6 @@
-/** Randomness, injected: `systemRandom` in production, `seededRandom` where a run must repeat. */
+/**
+ * An injectable source of randomness: `systemRandom` in production, and `seededRandom` for reproducible runs.
+ */
 
 export interface Random {
   /** A float in [0, 1). */
@@ -20,7 +22,7 @@ export function seededRandom(seed: number): Random {
   };
 }
 
-/** Fisher–Yates. */
+/** Returns a shuffled copy of `items` (Fisher–Yates). */
 export function shuffled<T>(items: readonly T[], random: Random): T[] {
   const order = [...items];
   for (let end = order.length - 1; end > 0; end--) {

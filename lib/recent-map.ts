@@ -1,7 +1,7 @@
-/** A map that keeps so many of its keys, those set last: what a client may forget when there is too much of it. */
+/** A bounded map that evicts the least recently set key when it is full. */
 export class RecentMap<K, V> {
   readonly #most: number;
-  /** The key set last is last. */
+  /** The entries, ordered from least to most recently set. */
   readonly #values = new Map<K, V>();
 
   constructor(most: number) {

@@ -1,6 +1,6 @@
 /**
- * What the SDK logs to unless it is told otherwise: a line on stderr for each warning and error, so that a controller
- * which fails is not silent. Give `silentLogger`, `console` or pino for anything else.
+ * The SDK's default logger. It writes warnings and errors to stderr, so that a failing controller is noticed.
+ * Pass `silentLogger`, `console` or a pino logger to change this.
  */
 import { systemClock } from './clock.ts';
 import { ExpectedError } from './errors.ts';

@@ -1,7 +1,12 @@
-/** Bytes of a text file to text, in the encodings that people's editors and shells write: UTF-8, and UTF-16 of PowerShell. */
+/**
+ * Decodes text files in the encodings that editors and shells commonly write: UTF-8, and PowerShell's UTF-16.
+ */
 import { isUtf8 } from 'node:buffer';
 
-/** Without its byte order mark. Throws an Error that says where the text is none. */
+/**
+ * Decodes a file's bytes and strips the byte order mark. Throws if the encoding is invalid, naming the line
+ * for UTF-8.
+ */
 export function decodeText(bytes: Uint8Array): string {
   const encoding = encodingOf(bytes);
   try {
@@ -12,7 +17,10 @@ export function decodeText(bytes: Uint8Array): string {
   }
 }
 
-/** By its mark; without one, the first character of a text that we read is ASCII, of which UTF-16 makes two bytes. */
+/**
+ * Detects the encoding from the byte order mark. Without one, assumes that the first character is ASCII, so a
+ * zero byte indicates UTF-16.
+ */
 function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
   if ((first === 0xff && second === 0xfe) || (first && second === 0)) return 'utf-16le';
   if ((first === 0xfe && second === 0xff) || (first === 0 && second)) return 'utf-16be';

@@ -1,4 +1,7 @@
-/** One token bucket per source: a burst at once, then one more per refill time. Bounded in memory. */
+/**
+ * A rate limiter with one token bucket per source: it allows a burst, and then one token per refill interval.
+ * Memory use is bounded.
+ */
 import type { Clock } from './clock.ts';
 import { RecentMap } from './recent-map.ts';
 
@@ -21,7 +24,7 @@ export class TokenBuckets {
     this.#refillMs = refillMs;
   }
 
-  /** Takes one token of the source; false when it has none. */
+  /** Takes a token from the source's bucket. Returns false if the bucket is empty. */
   take(source: string): boolean {
     const nowMs = this.#clock.monotonicMs();
     const { tokens, atMs } = this.#buckets.get(source) ?? { tokens: this.#burst, atMs: nowMs };

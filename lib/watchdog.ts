@@ -1,4 +1,7 @@
-/** Calls `onStall` once when it has not been touched for `limitMs`. Touching costs no timer. */
+/**
+ * Calls `onStall` once if `touch` is not called for `limitMs`. `touch` is cheap, because it does not reset a
+ * timer.
+ */
 import type { Clock, Timer } from './clock.ts';
 
 export class Watchdog {

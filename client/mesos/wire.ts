@@ -1,6 +1,6 @@
 /**
- * Mesos' messages as bytes, in both of the codings that its API speaks. Either way, a message has the form of messages.ts,
- * with its fields checked against the definitions.
+ * Encodes and decodes Mesos messages as JSON or protobuf. In both encodings, a decoded message has the types
+ * of messages.ts and is validated against the protobuf definitions.
  */
 import { type Namespace, parse, type Type } from 'protobufjs';
 import { definitions } from './definitions.ts';
@@ -23,7 +23,7 @@ export type MessageName =
 export const codings = ['application/json', 'application/x-protobuf'] as const;
 export type Coding = (typeof codings)[number];
 
-/** Throws Error, with words for whoever sent it. */
+/** Decodes and validates a message. Throws an Error whose text is suitable for the response to the sender. */
 export function decodeMessage(name: MessageName, coding: Coding, bytes: Buffer): unknown {
   const type = typeOf(name);
   if (coding !== 'application/json') return plain(type, type.decode(bytes));
@@ -45,13 +45,16 @@ function plain(type: Type, message: object): unknown {
 
 let known: Namespace | undefined;
 
-/** Read when they are first needed: who only speaks of Mesos need not wait for it. */
+/**
+ * Returns the protobuf type of a message. The definitions are parsed lazily, so that importing this module is
+ * cheap.
+ */
 function typeOf(name: MessageName): Type {
   known ??= readDefinitions(definitions + operatorDefinitions);
   return known.lookupType(plainName(name));
 }
 
-/** By way of protobuf's own language, which the library reads best. */
+/** Translates the compact definitions to .proto source and parses that with the protobuf library. */
 function readDefinitions(text: string): Namespace {
   const lines = text.trim().split(/\n+(?! )/);
   const source = ['syntax = "proto2";', ...lines.map(inProtobufsWords)].join('\n');
@@ -78,7 +81,10 @@ function word(text: string): string {
   return `${name} = ${number};`;
 }
 
-/** All stand side by side: dots would be packages. */
+/**
+ * Replaces dots with underscores, because all types share one namespace and protobuf would read dots as
+ * packages.
+ */
 function plainName(name: string): string {
   return name.replaceAll('.', '_');
 }

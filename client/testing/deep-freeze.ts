@@ -1,4 +1,7 @@
-/** Freezes an object with all it holds: as an informer's `transform` it catches code that changes cached objects. */
+/**
+ * Freezes an object recursively. Use it as an informer's `transform` to catch code that mutates cached
+ * objects.
+ */
 export function deepFreeze<T>(value: T): T {
   if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;
   Object.freeze(value);

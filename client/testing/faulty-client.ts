@@ -1,38 +1,43 @@
 /**
- * A client that fails on order: the network, the server and the process itself as tests want them to be.
+ * A client wrapper that injects faults in tests: network failures, server errors and simulated process
+ * crashes.
  *
  *   const faulty = new FaultyClient(cluster.client);
  *   faulty.inject({ verb: 'create', kind: 'Task', nth: 2, fault: 'crashAfter' });
  *   runtime = new ControllerRuntime({ client: faulty.client, … });
  *
- * Faults before a call leave the server as it was; faults after one hide an answer that was given.
+ * A fault before a call leaves the server unchanged. A fault after a call lets it take effect but discards
+ * the response.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../client.ts';
 import { type ClientCall, interceptClient, type Verb } from '../client-interceptor.ts';
 
-/** The process died here. Every later call through the same client throws it too. */
+/** Thrown to simulate a process crash. Every later call through the same client also throws it. */
 export class SimulatedCrash extends Error {
   override name = 'SimulatedCrash';
 }
 
 export type Fault =
-  /** Dies before, or right after, the call takes effect. */
+  /** Simulates a crash just before, or just after, the call takes effect. */
   | 'crashBefore'
   | 'crashAfter'
-  /** The answer gets lost: the write has happened, the caller sees a Timeout. */
+  /** The call takes effect, but the response is lost and the caller gets a Timeout. */
   | 'lostAnswer'
-  /** Refused without effect. */
+  /** The call fails with Conflict or ServiceUnavailable and has no effect. */
   | 'conflict'
   | 'unavailable'
-  /** 410, for lists and watches. */
+  /** A list or watch fails with 410 Expired. */
   | 'expired';
 
 export interface FaultRule {
   fault: Fault;
   verb?: Verb;
   kind?: string;
-  /** The first matching call that fails, counted from 1 (default), and how many in a row (default 1). */
+  /**
+   * Which matching call fails first, counting from 1. `times` is the number of consecutive failures. Both
+   * default to 1.
+   */
   nth?: number;
   times?: number;
 }
@@ -40,11 +45,11 @@ export interface FaultRule {
 export class FaultyClient {
   /** The client to hand to the code under test. */
   readonly client: Client;
-  /** Calls that came through, in order. */
+  /** The calls made through `client`, in order. */
   readonly calls: ClientCall[] = [];
   readonly #rules: { rule: FaultRule; seen: number }[] = [];
   readonly #openStreams = new Set<() => void>();
-  /** Events wait for this. */
+  /** Watch events are held until this promise resolves. */
   #gate: Promise<void> = Promise.resolve();
   #openGate = (): void => {};
   #crashed: SimulatedCrash | undefined;
@@ -65,12 +70,12 @@ export class FaultyClient {
     return this;
   }
 
-  /** Cuts every open watch, as a broken connection does. */
+  /** Fails every open watch, simulating a broken connection. */
   cutStreams(): void {
     for (const cut of [...this.#openStreams]) cut();
   }
 
-  /** Holds all events of watches back: caches go stale while the world moves on. Ends with `releaseStreams`. */
+  /** Delays all watch events until `releaseStreams` is called, so that caches become stale. */
   holdStreams(): void {
     this.releaseStreams();
     this.#gate = new Promise((resolve) => {
@@ -90,7 +95,7 @@ export class FaultyClient {
     if (fault && fault !== 'crashAfter' && fault !== 'lostAnswer') throw errorFor(fault, call);
     const answer = await proceed();
     if (fault === 'crashAfter') throw this.#crash(call);
-    if (fault === 'lostAnswer') throw new ApiError('Timeout', `the answer to ${describe(call)} got lost`);
+    if (fault === 'lostAnswer') throw new ApiError('Timeout', `the response to ${describe(call)} was lost`);
     return answer;
   }
 
@@ -115,7 +120,7 @@ export class FaultyClient {
       }
     } finally {
       this.#openStreams.delete(cut);
-      // Not awaited: a source that is waiting for its next event would never let us go.
+      // Do not await: a source that is blocked waiting for its next event would never return.
       source.return?.().catch(() => {});
     }
   }
@@ -131,7 +136,7 @@ export class FaultyClient {
   }
 
   #crash(call: ClientCall): SimulatedCrash {
-    this.#crashed = new SimulatedCrash(`the process died at ${describe(call)}`);
+    this.#crashed = new SimulatedCrash(`simulated crash at ${describe(call)}`);
     this.cutStreams();
     return this.#crashed;
   }

@@ -1,5 +1,6 @@
 /**
- * For tests of programs written with the SDK: time that stands still, faults on order, waiting without sleeping.
+ * Test utilities for programs that use the SDK: a virtual clock, fault injection, and helpers that wait
+ * without sleeping.
  */
 export { VirtualClock } from '../../lib/clock.ts';
 export { silentLogger } from '../../lib/logger.ts';

@@ -1,4 +1,4 @@
-/** A whole API server in the test's process, as programs written with the SDK see it. */
+/** An in-process API server for testing programs that use the SDK. */
 import type { VirtualClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
@@ -8,22 +8,25 @@ import type { UntilOptions } from './until.ts';
 export interface TestCluster {
   clock: VirtualClock;
   random: Random;
-  /** As the administrator. */
+  /** A client with administrator permissions. */
   client: HttpClient;
-  /** As somebody else: `clientAs({ name: 'system:node:n1', groups: ['system:nodes'] })`. */
+  /** Returns a client for another user: `clientAs({ name: 'system:node:n1', groups: ['system:nodes'] })`. */
   clientAs(user: { name: string; groups: readonly string[] }): HttpClient;
-  /** What agents do when the containers of these tasks in `default`, or of all, have stopped. */
+  /**
+   * Simulates the node agent's handling of stopped containers, for the named tasks in `default`, or for all
+   * tasks if none is named.
+   */
   endTasks(...names: string[]): Promise<void>;
   until<T>(condition: () => T | Promise<T>, options?: UntilOptions): Promise<NonNullable<T>>;
-  /** Moves time until all parts have had nothing to do for a while. */
+  /** Advances the clock until all the given components have been idle for a short time. */
   settle(parts: readonly { readonly idle: boolean }[]): Promise<void>;
   stop(): Promise<void>;
 }
 
 export interface TestClusterOptions {
   clock?: VirtualClock;
-  /** Of everything random; default 1. */
+  /** The seed for all random numbers. Defaults to 1. */
   seed?: number;
-  /** Of the server; default silent. */
+  /** The API server's logger. By default, nothing is logged. */
   logger?: Logger;
 }

@@ -1,14 +1,17 @@
-/** Waiting in tests, on the virtual clock: time moves in small steps until something holds. */
+/** Test helpers that advance the virtual clock in small steps until a condition holds. */
 import type { VirtualClock } from '../../lib/clock.ts';
 
 export interface UntilOptions {
-  /** Give up after so much virtual time; default 60 s. */
+  /** The timeout in virtual time. Defaults to 60 s. */
   limitMs?: number;
-  /** Step of the clock; default 10 ms. */
+  /** How far to advance the clock between checks. Defaults to 10 ms. */
   stepMs?: number;
 }
 
-/** Moves time until `condition` gives something truthy; throws when it still does not after `limitMs`. */
+/**
+ * Advances the clock until `condition` returns a truthy value, and returns that value. Throws after
+ * `limitMs`.
+ */
 export async function until<T>(
   clock: VirtualClock,
   condition: () => T | Promise<T>,
@@ -18,12 +21,16 @@ export async function until<T>(
   for (;;) {
     const held = await condition();
     if (held) return held;
-    if (clock.monotonicMs() >= giveUpMs) throw new Error(`not within ${limitMs} ms: ${condition}`);
+    if (clock.monotonicMs() >= giveUpMs)
+      throw new Error(`condition not met within ${limitMs} ms: ${condition}`);
     await clock.advance(stepMs);
   }
 }
 
-/** Moves time until all `parts` (runtimes, queues) have had nothing to do for `quietMs`; default 200 ms. */
+/**
+ * Advances the clock until all `parts` (runtimes, queues) have been idle for `quietMs`, which defaults to 200
+ * ms.
+ */
 export async function settle(
   clock: VirtualClock,
   parts: readonly { readonly idle: boolean }[],

@@ -1,14 +1,14 @@
-/** The body of an answer, taken in whole and within bounds: for what is small when nothing is wrong. */
+/** Reads a whole response body with a size limit, for responses that are expected to be small. */
 import { ApiError } from '../../api/meta/api-error.ts';
 
-/** Throws ApiError RequestEntityTooLarge. */
+/** Returns the body. Throws ApiError RequestEntityTooLarge if it exceeds `maxBytes`. */
 export async function readBody(answer: AsyncIterable<Buffer>, maxBytes: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of answer) {
     bytes += chunk.length;
     if (bytes > maxBytes)
-      throw new ApiError('RequestEntityTooLarge', `an answer of more than ${maxBytes} bytes`);
+      throw new ApiError('RequestEntityTooLarge', `the response is larger than ${maxBytes} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

@@ -1,9 +1,9 @@
 /**
- * One end of a stream to a running task: frames in and frames out over a WebSocket, for the CLI and for
- * the node agent alike.
+ * One end of a multiplexed stream to a running task, carried over a WebSocket. Used by both the CLI and the
+ * node agent.
  *
- * Invariant: memory is bounded both ways. What is read too slowly stops the socket; `send` resolves when
- * the kernel has taken the bytes.
+ * Invariant: memory use is bounded in both directions. A slow reader pauses the socket, and `send` resolves
+ * only when the kernel has accepted the bytes.
  */
 import { on } from 'node:events';
 import type { WebSocket } from 'ws';
@@ -12,12 +12,12 @@ import { closeFrame, decodeFrame, encodeFrame, type Frame } from '../../api/meta
 import type { Clock } from '../../lib/clock.ts';
 import { keepAlive } from '../../lib/keep-alive.ts';
 
-/** Messages waiting to be read before the socket is stopped, and before it goes on. */
+/** The numbers of unread messages at which the socket is paused and resumed. */
 const highWaterMark = 16;
 const lowWaterMark = 4;
 /** WebSocket close codes (RFC 6455, 7.4.1). */
 const closeCode = { normal: 1000, goingAway: 1001, protocolError: 1002, internalError: 1011 } as const;
-/** A peer that does not answer the closing in this time is cut off. */
+/** How long to wait for the peer's close frame before terminating the connection. */
 const closeTimeoutMs = 5000;
 
 type Messages = AsyncIterableIterator<[data: Buffer, isBinary: boolean]>;
@@ -28,11 +28,11 @@ export class ChannelSocket {
   readonly #messages: Messages;
   readonly #gone = new AbortController();
 
-  /** `socket` comes open and paused: nothing of it was missed. */
+  /** `socket` must be open and paused, so that no message has been missed. */
   constructor(socket: WebSocket, clock: Clock) {
     this.#socket = socket;
     this.#clock = clock;
-    // What broke it is told by `frames`.
+    // `frames` reports socket errors to the caller.
     socket.on('error', () => {});
     const waterMarks = { highWaterMark, lowWaterMark };
     this.#messages = on(socket, 'message', { ...waterMarks, close: ['close'] } as object) as Messages;
@@ -41,17 +41,20 @@ export class ChannelSocket {
     socket.resume();
   }
 
-  /** Aborts when the connection is over, whoever ended it. */
+  /** Aborts when either side closes the connection. */
   get gone(): AbortSignal {
     return this.#gone.signal;
   }
 
-  /** `v5.channel.k8s.io`, as agreed on. */
+  /** The negotiated subprotocol, such as `v5.channel.k8s.io`. */
   get protocol(): string {
     return this.#socket.protocol;
   }
 
-  /** Ends with the connection; throws ApiError BadRequest on what is no frame, ServiceUnavailable when it broke. */
+  /**
+   * Yields frames until the connection closes. Throws ApiError BadRequest for an invalid frame, and
+   * ServiceUnavailable if the connection fails.
+   */
   async *frames(): AsyncGenerator<Frame> {
     try {
       for await (const [data, isBinary] of this.#messages) yield decodeFrame(data, isBinary);
@@ -61,23 +64,29 @@ export class ChannelSocket {
     }
   }
 
-  /** Resolves also when the connection is over: then nobody reads. */
+  /**
+   * Sends data on a channel. If the connection is closed, the data is discarded and the promise still
+   * resolves.
+   */
   send(number: number, payload: Uint8Array): Promise<void> {
     return this.sendFrame(encodeFrame(number, payload));
   }
 
-  /** Says that nothing more will come on this channel; v4 has no word for it. */
+  /** Signals the end of data on a channel. Does nothing in protocol v4, which has no such signal. */
   async closeChannel(number: number): Promise<void> {
     if (this.protocol.startsWith('v5.')) await this.sendFrame(closeFrame(number));
   }
 
-  /** All was sent. The peer reads it at its own pace, and then hangs up. */
+  /**
+   * Closes gracefully after all data has been sent. The peer may take as long as it needs to read the data
+   * and disconnect.
+   */
   finish(): void {
     this.#socket.close(closeCode.normal);
     this.#socket.resume();
   }
 
-  /** Whatever is still under way may be lost. */
+  /** Closes the connection, forcibly after a timeout. Data in flight may be lost. */
   close(how: keyof typeof closeCode = 'normal', why = ''): void {
     this.#socket.close(closeCode[how], Buffer.from(why).subarray(0, 120).toString());
     this.#socket.resume();
@@ -86,7 +95,7 @@ export class ChannelSocket {
     if (this.#gone.signal.aborted) patience.cancel();
   }
 
-  /** A frame that is made already. */
+  /** Sends a frame that is already encoded. */
   sendFrame(frame: Buffer): Promise<void> {
     return new Promise((resolve) => {
       if (this.#socket.readyState !== this.#socket.OPEN) resolve();

@@ -1,8 +1,9 @@
 /**
- * Transport to a cluster with several API servers: asks one, and another when that is gone, silent, or cannot get at the
- * store.
+ * A transport for clusters with several API servers. It fails over to the next server when the current one is
+ * down, unresponsive, or cannot reach etcd.
  *
- * Invariant: a write goes to another server only if the first surely did not get it, or if doing it twice does no harm.
+ * Invariant: a write is retried on another server only if the first server certainly did not receive it, or
+ * if the write is safe to repeat.
  */
 
 import { Readable } from 'node:stream';
@@ -109,7 +110,7 @@ export class FailoverTransport implements Transport {
   }
 }
 
-/** Of all servers, one after the other. */
+/** Combines the errors from all servers that were tried into one error. */
 function failureOf(failures: readonly ApiError[]): ApiError {
   const lost = failures.find((failure) => failure instanceof AnswerLost);
   const message = failures.map((failure) => failure.message).join('; ');

@@ -1,6 +1,6 @@
 /**
- * Asks a gRPC server how it is: `grpc.health.v1.Health/Check`. The two messages have one field each, so they are
- * written and read by hand; the library is loaded with the first probe that needs it.
+ * A client for the gRPC health check, `grpc.health.v1.Health/Check`. Each message has a single field, so they
+ * are encoded by hand. The gRPC library is loaded on first use.
  *
  *   HealthCheckRequest { string service = 1 }      HealthCheckResponse { enum status = 1 }
  */
@@ -15,13 +15,13 @@ const statusField = 0x08;
 const maxAnswerBytes = 1024;
 
 export interface HealthQuestion {
-  /** `host:port`. */
+  /** The server's address as `host:port`. */
   address: string;
-  /** Empty: the server itself. */
+  /** The service to check. An empty string checks the server as a whole. */
   service: string;
 }
 
-/** Rejects with an Error that says what went wrong, or when `signal` aborts. */
+/** Returns the serving status. Rejects if the check fails or `signal` aborts. */
 export async function checkGrpcHealth(
   { address, service }: HealthQuestion,
   signal: AbortSignal,
@@ -30,7 +30,7 @@ export async function checkGrpcHealth(
   const client = new Client(address, credentials.createInsecure(), {
     'grpc.max_receive_message_length': maxAnswerBytes,
     'grpc.primary_user_agent': 'gantry-probe',
-    // Each probe asks anew: nothing is shared with an earlier connection.
+    // Use a fresh connection for each probe.
     'grpc.use_local_subchannel_pool': 1,
     'grpc.enable_retries': 0,
   });
@@ -40,9 +40,11 @@ export async function checkGrpcHealth(
         if (reply !== undefined) resolve(reply);
         else if (error?.code === status.UNIMPLEMENTED)
           reject(
-            new Error(`the server at ${address} does not serve the health of services (grpc.health.v1)`),
+            new Error(
+              `the server at ${address} does not implement the gRPC health protocol (grpc.health.v1)`,
+            ),
           );
-        else reject(new Error(`${error?.details ?? 'no answer'} (gRPC code ${error?.code})`));
+        else reject(new Error(`${error?.details ?? 'no response'} (gRPC code ${error?.code})`));
       };
       const call = client.makeUnaryRequest(method, encodeService, decodeStatus, service, answer);
       signal.addEventListener('abort', () => call.cancel(), { once: true });
@@ -59,11 +61,14 @@ function encodeService(service: string): Buffer {
   return Buffer.concat([Buffer.from([serviceField, ...varint(text.length)]), text]);
 }
 
-/** The status is the only field that matters, and comes alone; an enum's zero is not sent at all. */
+/**
+ * Decodes a HealthCheckResponse, whose only field is the status. An empty message means 0, because protobuf
+ * omits default values.
+ */
 function decodeStatus(bytes: Buffer): ServingStatus {
   const number = bytes.length === 0 ? 0 : bytes[0] === statusField ? bytes[1] : undefined;
   const name = number === undefined ? undefined : statusNames[number];
-  if (name === undefined) throw new Error('the answer is no HealthCheckResponse');
+  if (name === undefined) throw new Error('the response is not a valid HealthCheckResponse');
   return name;
 }
 

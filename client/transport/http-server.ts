@@ -1,8 +1,8 @@
 /**
- * HTTP servers of programs beside the API server: node agents, the dashboard, the Mesos master, the scheduler's figures. Errors are answered with a
- * `v1.Status`, as the API server does.
+ * The HTTP server shared by node agents, the dashboard, the Mesos master and the scheduler's metrics
+ * endpoint. Like the API server, it returns errors as `v1.Status`.
  *
- * Invariant: who asks is judged before anything else of the request is looked at, its path included.
+ * Invariant: the caller is authenticated before anything else in the request is examined, including its path.
  */
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
@@ -17,32 +17,35 @@ export type HttpServer = FastifyInstance;
 export type { FastifyReply as HttpReply, FastifyRequest as HttpRequest } from 'fastify';
 
 export interface HttpServerOptions {
-  /** Throws ApiError for who may not ask, or not this. */
+  /** Authenticates and authorizes a request. Throws ApiError to reject it. */
   admit?: (request: IncomingMessage) => void;
-  /** Of every answer, refusals too. */
+  /** Headers to set on every response, including errors. */
   headers?: Readonly<Record<string, string>>;
-  /** Without it, plain HTTP. */
+  /** The TLS configuration. If unset, the server uses plain HTTP. */
   tls?: TlsOptions;
-  /** A whole request has to be here by then, its body included; 0: whenever it comes. */
+  /** The timeout for receiving a whole request, including its body. 0 disables the timeout. */
   requestTimeoutMs?: number;
-  /** Of bodies that are read whole; a stream has no end. */
+  /** The maximum size of a buffered request body. Streamed bodies are not limited. */
   bodyLimitBytes?: number;
-  /** Is told of failures of our own. */
+  /** The logger for internal server errors. */
   logger?: Logger;
   /** Sends every request to the route `/`, for a server that routes by `request.originalUrl` itself. */
   singleRoute?: boolean;
 }
 
-/** Longer than a monitoring system rests between two questions, so that it need not connect for each. */
+/** Longer than a typical scrape interval, so that a monitoring system can reuse its connection. */
 const keepAliveTimeout = 72_000;
-/** The most that Node.js takes as headers: parts of a path have no limit of their own. */
+/** Equal to the header size limit of Node.js, so that path parameters have no separate limit. */
 const maxParamLength = 16 * 1024;
-/** Routes here have no schemas, and the compilers for them are large. */
+/**
+ * A stub for Fastify's schema compilers, which are large and unnecessary because these routes have no
+ * schemas.
+ */
 const noCompiler = () => () => {
   throw new Error('routes of this server have no schemas');
 };
 
-/** It listens when its routes have been added. */
+/** Creates a server. Add the routes, and then call `listenOn`. */
 export function httpServer({
   admit,
   headers = {},
@@ -68,7 +71,7 @@ export function httpServer({
   const server = fastify({
     ...(tls ? { https: tls } : {}),
     ...(singleRoute ? { rewriteUrl: () => '/' } : {}),
-    // Answers take what they take: logs are followed for days.
+    // Responses have no timeout, because a client may follow logs for days.
     bodyLimit,
     requestTimeout,
     keepAliveTimeout,
@@ -81,10 +84,11 @@ export function httpServer({
       querystringParser: (text) => new URLSearchParams(text) as never,
     },
     schemaController: { compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler } },
-    // A path that cannot be read comes to no hook.
+    // A request with an invalid path bypasses the hooks, so authenticate it here.
     frameworkErrors: (_error, { raw }, reply) =>
       answer(
-        refusal(raw) ?? new ApiError('BadRequest', `the path has a broken escape: ${raw.url}`),
+        refusal(raw) ??
+          new ApiError('BadRequest', `the path contains an invalid percent-encoding: ${raw.url}`),
         reply as FastifyReply,
       ),
   });
@@ -93,25 +97,28 @@ export function httpServer({
     next(refusal(raw));
   });
   server.setErrorHandler((error, _request, reply) => answer(error, reply));
-  // Node.js takes the longer of the two for the whole request.
+  // Node.js applies the longer of headersTimeout and requestTimeout to the whole request, so set both.
   if (requestTimeout > 0) server.server.headersTimeout = requestTimeout;
   return server;
 }
 
-/** Those of fastify have a status of their own. */
+/** Converts an error to an ApiError, preserving the status code of Fastify's own errors. */
 function problemOf(error: unknown): ApiError {
   const { statusCode, message } = Object(error) as { statusCode?: number; message?: string };
   if (error instanceof ApiError || statusCode === undefined) return asApiError(error);
   return ApiError.fromStatus({ message: message ?? '' }, statusCode);
 }
 
-/** Gives the port it listens on; 0 asks for a free one. */
+/** Starts listening and returns the bound port. Port 0 selects a free port. */
 export async function listenOn(server: HttpServer, at: { host: string; port: number }): Promise<number> {
   await server.listen(at);
   return (server.server.address() as AddressInfo).port;
 }
 
-/** Hands on connections that turn into something else than HTTP. They end with the server, which would wait for them. */
+/**
+ * Passes HTTP upgrade requests to `accept`. Upgraded sockets are destroyed when the server closes, since they
+ * would otherwise block shutdown.
+ */
 export function onUpgrade(
   server: HttpServer,
   accept: (request: IncomingMessage, socket: Duplex, head: Buffer) => void,
@@ -132,7 +139,7 @@ export function queryOf({ query }: Pick<FastifyRequest, 'query'>): URLSearchPara
   return query as URLSearchParams;
 }
 
-/** Aborts when the answer has ended, or nobody waits for it any more. */
+/** Returns a signal that aborts when the response is complete or the client disconnects. */
 export function endOf({ raw }: FastifyReply): AbortSignal {
   const ended = new AbortController();
   if (raw.closed) ended.abort();
@@ -140,7 +147,10 @@ export function endOf({ raw }: FastifyReply): AbortSignal {
   return ended.signal;
 }
 
-/** Resolves when the body has been sent, or its reader has gone: who awaits the reply itself would then wait for ever. */
+/**
+ * Streams `body`, and resolves when it has been sent or the client has disconnected. Awaiting the reply
+ * itself would hang after a disconnect.
+ */
 export async function sendAll(reply: FastifyReply, body: Readable): Promise<void> {
   const ended = endOf(reply);
   reply.send(body);

@@ -1,6 +1,6 @@
 /**
- * One request over TLS and what became of it. Stands between the transport, which opens it, and
- * node:http, whose errors it turns into ApiErrors that say whether the request may have taken effect.
+ * A single HTTPS request and its response. Converts node:http errors to ApiErrors that indicate whether the
+ * request may have taken effect.
  */
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { TLSSocket } from 'node:tls';
@@ -9,13 +9,13 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 
-/** A kept connection had died before a request that only reads got its answer: safe to send again. */
+/** A read request failed because its keep-alive connection had been closed. It is safe to retry. */
 export class DeadConnection extends ApiError {}
 
-/** Sent, and no answer will come: it may have taken effect. */
+/** The request was sent but its response was lost, so it may have taken effect. */
 export class AnswerLost extends ApiError {}
 
-/** Why a request is given up whose server does not live: the reason of its signal. */
+/** The abort reason for requests to a server that failed its liveness probe. */
 export class ServerSilent extends Error {}
 
 export interface ExchangeOptions {
@@ -26,29 +26,29 @@ export interface ExchangeOptions {
 }
 
 export class HttpsExchange {
-  /** The answer, of which only the head has surely arrived. Rejects with errors for `explain`. */
+  /** Resolves when the response headers arrive. Pass a rejection to `explain` to get an ApiError. */
   readonly head: Promise<IncomingMessage>;
   readonly #outgoing: ClientRequest;
   readonly #signal: AbortSignal | undefined;
   readonly #deadline: Timer;
-  /** The connection stood, so the server may have seen the request. */
+  /** Whether the connection was established, in which case the server may have received the request. */
   #sent = false;
-  /** Until when the server's certificate is good, as it says. */
+  /** The expiry date of the server's certificate, for error messages. */
   #serverUntil = '';
-  /** Why we ended it ourselves; node:http would report something of its own. */
+  /** The reason that the client aborted the request, reported instead of node:http's generic error. */
   #gaveUp: ApiError | undefined;
 
   constructor(outgoing: ClientRequest, { body, signal, deadlineMs, clock }: ExchangeOptions) {
     this.#outgoing = outgoing;
     this.#signal = signal;
     this.#deadline = clock.after(deadlineMs, () =>
-      this.#giveUp(`no answer from ${outgoing.host} in ${deadlineMs} ms`),
+      this.#giveUp(`no response from ${outgoing.host} in ${deadlineMs} ms`),
     );
     signal?.addEventListener('abort', this.#onAbort, { once: true });
     outgoing.once('socket', (socket) => {
       if (outgoing.reusedSocket || !socket.connecting) this.#sent = true;
       else socket.once('secureConnect', () => (this.#sent = true));
-      // Before it is judged: of one that was refused nothing can be read.
+      // Read the certificate before it is verified, because a rejected certificate is no longer accessible.
       if (socket instanceof TLSSocket && socket.connecting)
         socket.prependOnceListener('secure', () => {
           this.#serverUntil = socket.getPeerCertificate().valid_to ?? '';
@@ -56,24 +56,25 @@ export class HttpsExchange {
     });
     this.head = new Promise((resolve, reject) => {
       outgoing.once('response', resolve);
-      // Stays for good: a connection may also break after its answer, when nobody waits any more.
+      // Keep this listener attached: the connection can also fail after the response, and an unhandled error
+      // would crash the process.
       outgoing.on('error', reject);
     });
     outgoing.end(body);
   }
 
-  /** The answer may take as long as it likes. */
+  /** Cancels the timeout, so that the response body can stream indefinitely. */
   cancelDeadline(): void {
     this.#deadline.cancel();
   }
 
-  /** It is over: lets go of the signal and the clock. */
+  /** Cancels the timer and removes the abort listener. Call this when the request is finished. */
   release(): void {
     this.#deadline.cancel();
     this.#signal?.removeEventListener('abort', this.#onAbort);
   }
 
-  /** Closes the connection, whatever is still to come. */
+  /** Closes the connection and discards any unread data. */
   destroy(): void {
     this.#outgoing.destroy();
   }
@@ -92,7 +93,7 @@ export class HttpsExchange {
     if (reads || !this.#sent) return new ApiError('ServiceUnavailable', message, {}, error);
     return new AnswerLost(
       'Timeout',
-      `the connection to ${host} broke before the answer came (${code}); the request may have taken effect`,
+      `the connection to ${host} was lost before the response arrived (${code}); the request may have taken effect`,
       {},
       error,
     );
@@ -109,7 +110,7 @@ export class HttpsExchange {
 
   readonly #onAbort = (): void => {
     const reason: unknown = this.#signal?.reason;
-    if (!(reason instanceof ServerSilent)) this.#giveUp('the caller gave the request up');
+    if (!(reason instanceof ServerSilent)) this.#giveUp('the request was canceled');
     else if (this.#reads || !this.#sent) this.#end(new ApiError('ServiceUnavailable', reason.message));
     else this.#end(new AnswerLost('Timeout', `${reason.message}; the request may have taken effect`));
   };

@@ -1,8 +1,8 @@
 /**
- * Transport over node:https with kept-alive connections (not fetch: that costs every process start).
+ * A transport over node:https with keep-alive connections. It avoids `fetch`, which slows process startup.
  *
- * Invariant: a request that may change something is sent at most once. One that only reads is sent again,
- * once, when a kept connection turns out to be dead.
+ * Invariant: a mutating request is sent at most once. A read is retried once if its keep-alive connection
+ * turns out to be closed.
  */
 import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
@@ -21,11 +21,11 @@ import type {
 
 export interface HttpsTransportOptions {
   config: ClusterConfig;
-  /** Another API server of the cluster than the configuration's. */
+  /** The URL of the API server to use instead of `config.server`. */
   server?: string;
-  /** A request (for streams: its head) must be answered in this time; default 30 s. */
+  /** The timeout for a response, or for the response headers of a stream. Defaults to 30 s. */
   deadlineMs?: number;
-  /** Connections at once; more requests wait. Default 256. */
+  /** The maximum number of concurrent connections. Further requests are queued. Defaults to 256. */
   maxConnections?: number;
   clock?: Clock;
 }
@@ -91,7 +91,7 @@ export class HttpsTransport implements Transport {
   async #send(request: TransportRequest): Promise<HttpsExchange> {
     const { method, path, headers, body, signal, deadlineMs = this.#deadlineMs } = request;
     const { headers: identity, ...connection } = await this.#connector.options();
-    if (signal?.aborted) throw new ApiError('Timeout', 'the caller gave the request up');
+    if (signal?.aborted) throw new ApiError('Timeout', 'the request was canceled');
     const length = body === undefined ? {} : { 'content-length': Buffer.byteLength(body) };
     const outgoing = httpsRequest({
       ...connection,
@@ -119,7 +119,7 @@ function bodyOf(incoming: IncomingMessage): Promise<Buffer> {
   });
 }
 
-/** Reading slower than the server sends stops the socket: nothing piles up. Leaving early closes the connection. */
+/** Yields the response body with backpressure. Ending the iteration early closes the connection. */
 async function* chunksOf(incoming: IncomingMessage, exchange: HttpsExchange): AsyncGenerator<Buffer> {
   try {
     for await (const chunk of incoming) yield chunk as Buffer;

@@ -15,10 +15,16 @@ const mostRecentCallers = 8;
 
 export class LocalCallers {
   readonly #decided = new WeakMap<Ends, Promise<string | undefined>>();
-  /** Searched first: a client that connects for every request would otherwise cost a search of all processes each time. */
+  /**
+   * The PIDs of recent callers, searched first to avoid scanning all processes for a client that reconnects
+   * for every request.
+   */
   #recentPids: number[] = [];
 
-  /** Why the caller is not the operator, or undefined if it is. Decided once per connection. */
+  /**
+   * Returns the reason to reject the caller, or undefined if the caller is the machine's operator. The result
+   * is cached per connection.
+   */
   refusalOf(connection: Ends): Promise<string | undefined> {
     const decision = this.#decided.get(connection) ?? this.#decide(connection);
     this.#decided.set(connection, decision);
@@ -43,7 +49,7 @@ export class LocalCallers {
       : undefined;
   }
 
-  /** Among the processes of this PID namespace. */
+  /** Returns the PID of the process in this PID namespace that has the socket open. */
   async #holderOf(socket: PeerSocket): Promise<number | undefined> {
     const own = await pidNamespaceOf('self');
     const search = async (pids: readonly number[]): Promise<number | undefined> => {
@@ -63,7 +69,7 @@ function pidNamespaceOf(pid: number | 'self'): Promise<string | undefined> {
   return readlink(`/proc/${pid}/ns/pid`).catch(() => undefined);
 }
 
-/** The newest first, as a caller has usually just started. */
+/** Returns all PIDs, highest first, because a caller has usually just started. */
 async function allPids(): Promise<number[]> {
   const names = await readdir('/proc').catch(() => []);
   return names

@@ -1,7 +1,7 @@
 /**
- * A request to a node's agent itself, by mutual TLS: for administrators, whose certificate agents take, and for
- * other agents, who may have blobs of images. What
- * is carried may be large: bodies go as streams, both ways.
+ * Sends requests directly to a node agent over mutual TLS. Agents accept the certificates of administrators,
+ * and of other agents that fetch image blobs. Request and response bodies are streamed, because they can be
+ * large.
  */
 import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
@@ -18,22 +18,25 @@ import { readBody } from './bounded-body.ts';
 
 export interface NodeRequest {
   method: 'GET' | 'PUT' | 'POST';
-  /** With its query. */
+  /** The request path, including the query string. */
   path: string;
   body?: Readable;
-  /** Of the body, in bytes, where that is known: the agent can say how much is still to come. */
+  /** The size of the body in bytes, if known, so that the agent can report progress. */
   length?: number;
   signal?: AbortSignal;
 }
 
-/** As much of a Node as it takes to reach its agent. */
+/** The fields of a Node that are needed to connect to its agent. */
 export type AgentPlace = Pick<Node, 'metadata'> & {
   status: Pick<Node['status'], 'addresses' | 'daemonEndpoints'>;
 };
 
 const maxErrorBytes = 64 * 1024;
 
-/** Throws ApiError: what the agent says, or ServiceUnavailable when it cannot be reached. */
+/**
+ * Sends the request and returns the response. Throws the agent's ApiError, or ServiceUnavailable if the agent
+ * is unreachable.
+ */
 export async function requestNode(
   config: ClusterConfig,
   node: AgentPlace,
@@ -51,7 +54,7 @@ export async function requestNode(
     request.once('error', reject);
   });
   try {
-    // An agent that refuses does not wait for the end of the body.
+    // Ignore upload errors: an agent that rejects the request responds before it has read the whole body.
     if (body) pipeline(body, request).catch(() => {});
     else request.end();
     const answer = await answered;
@@ -64,18 +67,21 @@ export async function requestNode(
   }
 }
 
-/** Agents know certificates alone: of whoever acts as somebody else, they would see the real user. */
+/**
+ * Returns the TLS options for an agent. Rejects impersonation, because agents authenticate only by
+ * certificate and would see the real user.
+ */
 async function connectionTo(config: ClusterConfig): Promise<Omit<ConnectOptions, 'headers'>> {
   if (config.impersonate)
     throw new ApiError(
       'Forbidden',
-      `node agents cannot be asked as somebody else, here ${JSON.stringify(config.impersonate.user)}`,
+      `cannot impersonate ${JSON.stringify(config.impersonate.user)}: node agents do not support impersonation`,
     );
   const { clientCertificate } = await credentialsOf(config, systemClock).current();
   if (clientCertificate === undefined)
     throw new ApiError(
       'Forbidden',
-      'node agents take administrators by their certificate; this context has none',
+      "node agents require an administrator's client certificate, and this context has none",
     );
   const { agent, secureContext } = await new Connector(config, systemClock).options();
   return { agent, secureContext, rejectUnauthorized: true };
@@ -86,7 +92,7 @@ function agentAddress({ metadata, status }: AgentPlace): string {
   const port = status.daemonEndpoints?.kubeletEndpoint?.Port;
   if (address !== undefined && port !== undefined)
     return `https://${address.includes(':') ? `[${address}]` : address}:${port}`;
-  throw new ApiError('ServiceUnavailable', `node ${metadata.name} has not told its address yet`);
+  throw new ApiError('ServiceUnavailable', `node ${metadata.name} has not reported its address yet`);
 }
 
 async function refusal(answer: IncomingMessage): Promise<ApiError> {
@@ -96,7 +102,7 @@ async function refusal(answer: IncomingMessage): Promise<ApiError> {
     return ApiError.fromStatus(JSON.parse(text), statusCode);
   } catch {
     return ApiError.fromStatus(
-      { message: text.slice(0, 500) || `the agent answered ${statusCode}` },
+      { message: text.slice(0, 500) || `the agent responded with HTTP ${statusCode}` },
       statusCode,
     );
   }

@@ -1,4 +1,7 @@
-/** Opens a stream to a running task through the API server: a WebSocket with the identity of the cluster's configuration. */
+/**
+ * Opens a WebSocket stream to a running task through the API server, using the credentials of the cluster
+ * configuration.
+ */
 import type { IncomingMessage } from 'node:http';
 import WebSocket from 'ws';
 import { ApiError, type Status } from '../../api/meta/api-error.ts';
@@ -12,7 +15,10 @@ import { ChannelSocket } from './channel-socket.ts';
 const handshakeTimeoutMs = 15_000;
 const maxErrorBytes = 64 * 1024;
 
-/** `path` with its query. Throws what the server's Status says, ServiceUnavailable when there is no server. */
+/**
+ * Opens a stream to `path`, which includes the query string. Throws the server's error as an ApiError, or
+ * ServiceUnavailable if it is unreachable.
+ */
 export async function openStream(
   config: ClusterConfig,
   path: string,
@@ -24,7 +30,7 @@ export async function openStream(
     ...socketOptions,
     handshakeTimeout: handshakeTimeoutMs,
     ...connection,
-    // The package's types do not know that a header may come several times; node:https does.
+    // The types of `ws` do not allow multi-valued headers, but node:https supports them.
     headers: headers as Record<string, string>,
   });
   const abort = (): void => socket.terminate();
@@ -38,7 +44,7 @@ export async function openStream(
 function opened(socket: WebSocket): Promise<void> {
   return new Promise((resolve, reject) => {
     socket.on('error', (error) =>
-      reject(new ApiError('ServiceUnavailable', `no stream: ${error.message}`, {}, error)),
+      reject(new ApiError('ServiceUnavailable', `cannot open the stream: ${error.message}`, {}, error)),
     );
     socket.once('unexpected-response', (_request: unknown, response: IncomingMessage) => {
       refusal(response)
@@ -62,6 +68,9 @@ async function refusal(response: IncomingMessage): Promise<ApiError> {
   try {
     return ApiError.fromStatus(JSON.parse(text) as Partial<Status>, code);
   } catch {
-    return ApiError.fromStatus({ message: text.slice(0, 500) || `the server answered ${code}` }, code);
+    return ApiError.fromStatus(
+      { message: text.slice(0, 500) || `the server responded with HTTP ${code}` },
+      code,
+    );
   }
 }

@@ -1,9 +1,8 @@
 /**
- * Waits and asks again when the server has too much to do, as Kubernetes' client-go does. Stands around another
- * transport.
+ * A transport wrapper that waits and retries when the server throttles a request, as client-go does.
  *
- * Invariant: only what the server refused before it began (429 with Retry-After) is sent again, so nothing is
- * ever done twice.
+ * Invariant: only requests rejected before processing (429 with Retry-After) are retried, so no request takes
+ * effect twice.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
@@ -16,9 +15,9 @@ import type {
   TransportStream,
 } from './transport.ts';
 
-/** client-go's. The last refusal is the caller's. */
+/** The same retry limit as in client-go. The last 429 response is returned to the caller. */
 const maxRetries = 10;
-/** Who is told to wait for longer has better things to do. */
+/** The longest Retry-After to wait for. With a longer one, the 429 response is returned to the caller. */
 const longestWaitMs = 30_000;
 
 export class PatientTransport implements Transport {
@@ -40,7 +39,7 @@ export class PatientTransport implements Transport {
     return this.#patiently(
       request,
       () => this.#inner.stream(request),
-      // Read to its end, its connection is free for the next attempt.
+      // Drain the response to free its connection for the next attempt.
       async ({ chunks }) => {
         for await (const _chunk of chunks);
       },
@@ -63,12 +62,12 @@ export class PatientTransport implements Transport {
       await discard?.(answer);
       // Jitter, so that the clients that were refused together do not return together.
       await sleep(this.#clock, waitMs * (1 + this.#random.next() / 2), signal);
-      if (signal?.aborted) throw new ApiError('Timeout', 'the caller gave the request up');
+      if (signal?.aborted) throw new ApiError('Timeout', 'the request was canceled');
     }
   }
 }
 
-/** Undefined: the answer is final. */
+/** Returns the Retry-After delay, or undefined if the request should not be retried. */
 function waitMsOf({ status, headers }: TransportHead): number | undefined {
   if (status !== 429) return undefined;
   const waitMs = Number(headers['retry-after']) * 1000;

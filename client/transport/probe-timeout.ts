@@ -8,14 +8,14 @@
 import type { Random } from '../../lib/random.ts';
 
 const shortestMs = 2_000;
-/** Below the 30 s deadline of a request. */
+/** The maximum probe timeout, which must stay below the 30 s request timeout. */
 const longestMs = 28_000;
 const promptMs = 1_000;
 
 export class ProbeTimeout {
   readonly #serverCount: () => number;
   readonly #random: Random;
-  /** Probes that got no response, of all servers, since the last prompt response. */
+  /** The number of missed probes across all servers since the last prompt response. */
   #misses = 0;
 
   constructor(serverCount: () => number, random: Random) {

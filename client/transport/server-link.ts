@@ -1,7 +1,7 @@
 /**
- * All that is under way between a client and one API server of several. While something is, and nothing is heard of the
- * server, it is asked whether it lives; one that is frozen or unplugged would keep everybody waiting for their deadline,
- * and watches for ever.
+ * Tracks the in-flight requests to one of several API servers. If requests are pending and the server sends
+ * nothing, the link probes /livez. Without the probe, a frozen or disconnected server would block requests
+ * until their timeout, and watches forever.
  */
 
 import { Pulse } from '../../api/meta/streams/pulse.ts';
@@ -13,28 +13,31 @@ import type { ProbeTimeout } from './probe-timeout.ts';
 import type { Transport, TransportAnswer, TransportRequest, TransportStream } from './transport.ts';
 
 const quietMs = 1_000;
-/** Streams have nothing to say most of the time. With the time to answer, one that hangs is resumed elsewhere within 5 s. */
+/**
+ * The idle time before a probe when only streams are open, since they are usually quiet. Including the probe
+ * timeout, a hung stream fails over within 5 s.
+ */
 const quietStreamMs = 2_000;
 
 export interface ServerLinkOptions extends HttpsTransportOptions {
   server: string;
   /** Shared by the links to all servers of the cluster. */
   probeTimeout: ProbeTimeout;
-  /** Default: over HTTPS. */
+  /** Creates the underlying transport. Defaults to HttpsTransport. */
   openTransport?: (options: HttpsTransportOptions) => Transport;
-  /** It does not live; all that was under way has been given up. */
+  /** Called when the server misses a liveness probe, after all in-flight requests have been aborted. */
   onSilent: () => void;
 }
 
 export class ServerLink {
   readonly #transport: Transport;
-  /** On a connection of its own: all others may be waiting. */
+  /** A separate connection for liveness probes, because all other connections may be busy. */
   readonly #asking: Transport;
   readonly #clock: Clock;
   readonly #probeTimeout: ProbeTimeout;
   readonly #pulse: Pulse;
   readonly #exchanges = new Set<LinkedAbort>();
-  /** How many of them wait for an answer; the others are streams that have begun. */
+  /** The number of requests that are waiting for a response. The other exchanges are established streams. */
   #waiting = 0;
 
   constructor(options: ServerLinkOptions) {
@@ -51,7 +54,7 @@ export class ServerLink {
       quietMs: () => (this.#waiting > 0 ? quietMs : quietStreamMs),
       onSilent: () => {
         probeTimeout.missed();
-        const silent = new ServerSilent(`${new URL(options.server).host} does not answer`);
+        const silent = new ServerSilent(`${new URL(options.server).host} is not responding`);
         for (const exchange of this.#exchanges) exchange.abort(silent);
         options.onSilent();
       },

@@ -9,17 +9,23 @@ import { familyOf, rangeOfAddress } from '../../lib/ip-address.ts';
 export type Ends = Pick<Socket, 'remoteAddress' | 'remotePort' | 'localAddress' | 'localPort'>;
 
 export interface PeerSocket {
-  /** The user who opened it. */
+  /** The ID of the user that opened the socket. */
   uid: number;
   inode: string;
 }
 
-/** How the IPv6 table writes an IPv4 address. */
+/** The prefix of an IPv4-mapped address in /proc/net/tcp6. */
 const mappedPrefix = '0000000000000000FFFF0000';
-/** The kernel writes a table in pieces, and can skip a line when sockets close between two of them. */
+/**
+ * How many times to read a socket table. The kernel produces it in chunks, and can skip a line if sockets
+ * close between chunks.
+ */
 const tableReads = 3;
 
-/** Undefined when the other end is closed, in another network namespace or on another machine. */
+/**
+ * Looks up the peer's socket. Returns undefined if it is closed, in another network namespace or on another
+ * machine.
+ */
 export async function peerSocket(ends: Ends): Promise<PeerSocket | undefined> {
   const theirs = endText(ends.remoteAddress, ends.remotePort);
   const ours = endText(ends.localAddress, ends.localPort);
@@ -33,13 +39,16 @@ export async function peerSocket(ends: Ends): Promise<PeerSocket | undefined> {
   return undefined;
 }
 
-/** Whether one of the processes has the other end. */
+/** Returns whether any of the processes has the peer's end of the connection open. */
 export async function isHeldBy(pids: readonly number[], ends: Ends): Promise<boolean> {
   const socket = await peerSocket(ends);
   return socket !== undefined && (await Promise.all(pids.map((pid) => holds(pid, socket)))).includes(true);
 }
 
-/** False also for a process that has ended, or that this user may not inspect. */
+/**
+ * Returns whether the process has the socket open. Also false if the process has exited or this user may not
+ * inspect it.
+ */
 export async function holds(pid: number, { inode }: PeerSocket): Promise<boolean> {
   const directory = `/proc/${pid}/fd`;
   const names = await readdir(directory).catch(() => []);
@@ -55,7 +64,10 @@ async function socketIn(table: string, addresses: string): Promise<PeerSocket | 
   return { uid: Number(uid), inode };
 }
 
-/** `127.0.0.1` and 5051 as the kernel writes them: `0100007F:13BB`. Each 32 bits of the address are little-endian. */
+/**
+ * Formats an endpoint as in /proc/net/tcp: `127.0.0.1` and 5051 become `0100007F:13BB`. Each 32-bit word of
+ * the address is little-endian.
+ */
 export function endText(address = '', port = 0): string {
   const plain = address.replace(/^::ffff:(?=.*\.)/, '');
   const digits = familyOf(plain) === 6 ? 32 : 8;

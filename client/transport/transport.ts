@@ -1,17 +1,17 @@
 /**
- * How requests get to an API server: over TLS (https-transport.ts), or into one in the same process
- * (tests). Errors that a transport throws are ApiErrors; an answer of any status is an answer.
+ * The interface that carries requests to an API server, over TLS (https-transport.ts) or in-process (tests).
+ * A transport returns responses of any HTTP status, and throws ApiErrors only when there is no response.
  */
 export interface TransportRequest {
   method: string;
-  /** Path and query. */
+  /** The request path, including the query string. */
   path: string;
   headers: Record<string, string>;
   body?: string | Buffer;
   signal?: AbortSignal;
-  /** In which it must be answered; default: the transport's. */
+  /** The request timeout in milliseconds. Defaults to the transport's timeout. */
   deadlineMs?: number;
-  /** Of a write: to do it twice does no harm, as the second time is refused or changes nothing. */
+  /** Whether this write is safe to retry, because a second attempt would be rejected or have no effect. */
   isRepeatable?: boolean;
 }
 
@@ -25,17 +25,20 @@ export interface TransportAnswer extends TransportHead {
 }
 
 export interface TransportStream extends TransportHead {
-  /** Ends when the server ends it; throws ApiError ServiceUnavailable when the connection breaks. */
+  /**
+   * The response body. Iteration ends when the server closes the stream, and throws ApiError
+   * ServiceUnavailable if the connection fails.
+   */
   chunks: AsyncIterable<Buffer>;
 }
 
 export interface Transport {
   /**
-   * Throws ServiceUnavailable when the request surely did not reach the server (or only reads), Timeout
-   * when it may have taken effect.
+   * Sends a request and buffers the response. Throws ApiError ServiceUnavailable if a failed request is a
+   * read or certainly did not reach the server, and Timeout if it may have taken effect.
    */
   request(request: TransportRequest): Promise<TransportAnswer>;
-  /** Resolves with the head; the body may go on for ever. */
+  /** Sends a request and resolves when the response headers arrive. The body may stream indefinitely. */
   stream(request: TransportRequest): Promise<TransportStream>;
   /** Closes idle connections. */
   close(): void;

@@ -1,8 +1,8 @@
 /**
- * Turns the bytes of a watch into events: one JSON document per line.
+ * Parses a watch response, which contains one JSON event per line.
  *
- * Invariant: bytes are cut only at line ends, so a character split over two chunks comes out whole; a
- * line that never ends is refused before it fills the memory.
+ * Invariant: bytes are decoded only at line ends, so a character split across chunks stays intact. An
+ * overlong line is rejected before it exhausts memory.
  */
 import { ApiError, type Status } from '../../api/meta/api-error.ts';
 import type { WatchEvent } from '../../api/meta/object-meta.ts';
@@ -10,12 +10,12 @@ import type { WatchEvent } from '../../api/meta/object-meta.ts';
 const lineFeed = 0x0a;
 const maxLineBytes = 64 * 1024 * 1024;
 
-/** The lines of a byte stream without their ends; empty lines are left out. */
+/** Yields the non-empty lines of a byte stream, without their line feeds. */
 export async function* linesOf(
   chunks: AsyncIterable<Buffer>,
   limitBytes = maxLineBytes,
 ): AsyncGenerator<string> {
-  /** The beginning of a line whose end has not come yet. */
+  /** The buffered chunks of the current, incomplete line. */
   let pending: Buffer[] = [];
   let pendingBytes = 0;
   for await (const chunk of chunks) {
@@ -37,7 +37,10 @@ export async function* linesOf(
   if (pending.length > 0) throw new ApiError('ServiceUnavailable', 'the watch ended in the middle of a line');
 }
 
-/** Throws the ApiError an ERROR event carries, InternalError for a line that is no event. */
+/**
+ * Parses one watch event. Throws the ApiError of an ERROR event, or InternalError if the line is not a valid
+ * event.
+ */
 export function parseWatchLine<T>(line: string): WatchEvent<T> {
   const event = parseJson(line) as Partial<WatchEvent<T>> | { type: 'ERROR'; object: Status } | null;
   if (!isRecord(event) || !isRecord(event.object)) throw malformed(line);
@@ -67,5 +70,5 @@ function parseJson(line: string): unknown {
 }
 
 function malformed(line: string): ApiError {
-  return new ApiError('InternalError', `a watch line is no event: ${JSON.stringify(line.slice(0, 200))}`);
+  return new ApiError('InternalError', `invalid watch event: ${JSON.stringify(line.slice(0, 200))}`);
 }

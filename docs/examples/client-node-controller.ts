@@ -35,7 +35,7 @@ export async function startController(config: KubeConfig, namespace: string): Pr
     }
   }
 
-  // One step runs at a time, so that an old state cannot overwrite a newer one.
+  // Run one step at a time, so that a stale state cannot overwrite a newer one.
   let queue = Promise.resolve();
   let stopped = false;
   function enqueue(step: () => Promise<void>): void {

@@ -1,6 +1,7 @@
 /**
- * A controller for a kind of one's own: every CronTab (manifests/06-crontab.yaml) gets a job that runs
- * its image. The job follows the CronTab's replicas, and goes with it; the CronTab's status tells how far it is.
+ * A controller for a custom resource. For each CronTab (manifests/06-crontab.yaml), it creates a job that
+ * runs the CronTab's image. The job scales with the CronTab and is deleted with it. The CronTab's status
+ * reports the job's replicas.
  */
 import { controller, Job, type KubeObject, ownerReference, resource } from '../../client/index.ts';
 

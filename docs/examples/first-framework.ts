@@ -1,13 +1,14 @@
 /**
- * Mesos' classic first framework: starts five tasks wherever there is room, prints what becomes of them, and ends. It finds
- * `gantry mesos` through the kubeconfig, or is told a master: first-framework.ts http://127.0.0.1:5050
+ * A minimal Mesos framework: launches five tasks on any available resources, prints their status updates, and
+ * exits. It finds `gantry mesos` through the kubeconfig, or takes a master URL: first-framework.ts
+ * http://127.0.0.1:5050
  */
 import { framework } from '../../client/index.ts';
 
 const wanted = 5;
 const requests = { cpu: 0.1, memory: '32Mi' };
 let started = 0;
-/** Updates may come twice. */
+/** The IDs of finished tasks. A set, because a status update can be delivered twice. */
 const ended = new Set<string>();
 
 await framework({ name: 'first-framework', master: process.argv[2] })

@@ -1,6 +1,7 @@
 /**
- * A scheduler of one's own beside the cluster's: places tasks with `schedulerName: airy` where most memory is free. Several
- * schedulers may decide at once: the API server binds a task only if there is room for it.
+ * A custom scheduler that runs alongside the default one. It places tasks with `schedulerName: airy` on the
+ * node with the most free memory. Concurrent schedulers are safe, because the API server binds a task only if
+ * it still fits.
  */
 import { controller, Node, Task } from '../../client/index.ts';
 import { offersOf, taskScheduler } from '../../scheduler/library/index.ts';

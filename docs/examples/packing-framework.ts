@@ -1,6 +1,6 @@
 /**
- * A framework that leaves placing to Gantry's scheduler: three workers, each on a node of its own and with a port of it.
- * Outside of this repository the two imports are from 'gantry' and 'gantry/scheduler'.
+ * A Mesos framework that uses Gantry's scheduler library to place three workers, each on a different node and
+ * with one host port. Outside this repository, import from 'gantry' and 'gantry/scheduler'.
  */
 import { framework } from '../../client/index.ts';
 import { taskScheduler } from '../../scheduler/library/index.ts';

@@ -1,10 +1,10 @@
 /**
- * Plugins of one's own for the scheduler; scheduler-profile.yaml names this file. Each answers from the task and the node
- * it is given, and from nothing else. Outside of this repository the type is imported from 'gantry'.
+ * Custom scheduler plugins, loaded by scheduler-profile.yaml. Each plugin depends only on the task and node
+ * passed to it. Outside this repository, import the type from 'gantry'.
  */
 import type { SchedulerPlugin } from '../../client/scheduler-plugin.ts';
 
-/** Tasks with the label `licence` go only where a node has that licence. */
+/** Restricts tasks with the label `licence` to nodes that have that licence. */
 const licences: SchedulerPlugin = {
   name: 'Licences',
   filter({ labels: { licence } }, node) {
@@ -13,14 +13,14 @@ const licences: SchedulerPlugin = {
   },
 };
 
-/** Of the nodes that will do, those in the sun. */
+/** Prefers solar-powered nodes among the feasible ones. */
 const sunny: SchedulerPlugin = {
   name: 'Sunny',
   weight: 5,
   score: (_task, node) => (node.labels['energy'] === 'solar' ? 100 : 0),
 };
 
-/** Leaves a tenth of each node's cpu to tasks that bring their own. */
+/** Reserves a tenth of each node's CPU for tasks with a priority of 200,000 or more. */
 const headroom: SchedulerPlugin = {
   name: 'Headroom',
   readsFree: true,

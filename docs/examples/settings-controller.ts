@@ -1,6 +1,6 @@
 import { ConfigMap, controller, Job, ownerReference } from '../../client/index.ts';
 
-/** Gives every job a ConfigMap with its settings, and puts it back when somebody deletes it. */
+/** Creates a ConfigMap for every job, and recreates the ConfigMap if it is deleted. */
 export const settingsController = controller(Job)
   .owns(ConfigMap)
   .reconcile(async (job, context) => {

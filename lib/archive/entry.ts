@@ -1,4 +1,4 @@
-/** What the readers of tar and zip archives have in common. */
+/** The entry type shared by the tar and zip readers. */
 import type { Header } from 'tar-stream';
 
 export interface ArchiveEntry {
@@ -9,7 +9,7 @@ export interface ArchiveEntry {
   mode: number;
   size: number;
   linkPath: string;
-  /** May be left unread. */
+  /** Streams the entry's contents. The caller does not have to read them. */
   body(): AsyncGenerator<Buffer>;
 }
 

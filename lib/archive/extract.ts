@@ -1,8 +1,8 @@
 /**
- * Unpacks an archive that a container made, which may be anything.
+ * Extracts an untrusted archive, such as one produced by a container.
  *
- * Invariant: nothing is written outside the target. Names with `..` and absolute names are refused, links that
- * lead out are left out, and nothing is ever written through a link.
+ * Invariant: nothing is written outside the target. Absolute paths and paths with `..` are rejected, symlinks
+ * that point outside are skipped, and nothing is written through a symlink.
  */
 import { constants } from 'node:fs';
 import { lstat, mkdir, open, rm, symlink } from 'node:fs/promises';
@@ -13,22 +13,28 @@ import { type ArchiveEntry, ArchiveError } from './entry.ts';
 import { readTar } from './tar-reader.ts';
 
 export interface ExtractOptions {
-  /** The entry of this name and all below it are unpacked, under another name. */
+  /** The path within the archive to extract, including everything below it. */
   from: string;
-  /** Where `from` goes. */
+  /** The local path that `from` is extracted to. */
   to: string;
-  /** Told of what is left out: devices, hard links, links that lead out. */
+  /**
+   * Called with a message for each skipped entry: devices, hard links, and symlinks that point outside the
+   * target.
+   */
   onSkip: (message: string) => void;
-  /** Told of how many entries there are so far. */
+  /** Called after each entry with the number of entries extracted so far. */
   onCount?: (count: number) => void;
 }
 
-/** Gives the number of entries unpacked. Throws ArchiveError for an archive that would escape. */
+/**
+ * Extracts a tar archive and returns the number of entries extracted. Throws ArchiveError if an entry would
+ * escape the target.
+ */
 export function extractTar(archive: AsyncIterable<Buffer>, options: ExtractOptions): Promise<number> {
   return extractEntries(readTar(archive), options);
 }
 
-/** The same for what other archives hold. */
+/** Like `extractTar`, for the entries of any archive format. */
 export async function extractEntries(
   entries: AsyncIterable<ArchiveEntry>,
   { from, to, onSkip, onCount }: ExtractOptions,
@@ -44,7 +50,7 @@ export async function extractEntries(
   return count;
 }
 
-/** The path below `from`, '' for itself. Throws for everything else. */
+/** Returns `path` relative to `from`, or '' for `from` itself. Throws if the path is outside `from`. */
 function relativeTo(from: string, path: string): string {
   const words = path.split('/').filter((word) => word !== '' && word !== '.');
   const root = from.split('/').filter((word) => word !== '' && word !== '.');
@@ -53,14 +59,14 @@ function relativeTo(from: string, path: string): string {
   return words.slice(root.length).join(sep);
 }
 
-/** Every directory on the way is one of ours, and no link. */
+/** Creates the parent directories of `path`, and throws if one is a symlink or otherwise not a directory. */
 async function checkParents(to: string, path: string): Promise<void> {
   const parts = path.split(sep).slice(0, -1);
   for (let length = 0; length <= parts.length; length++) {
     const directory = join(to, ...parts.slice(0, length));
     await mkdir(directory, { recursive: length === 0 }).catch(ignoreExisting);
     const state = await lstat(directory);
-    // The target itself is the user's own choice; it may be a link.
+    // The target itself may be a symlink, because the user chose it.
     if (length > 0 && !state.isDirectory()) throw escapes(path);
   }
 }
@@ -83,16 +89,16 @@ async function unpack(
       return true;
     case 'symlink':
       if (leadsOut(entry.linkPath, path)) {
-        // Asked for by its own name, it is all there is.
+        // The symlink is the only entry that was requested, so fail instead of skipping it.
         if (path === '') throw escapes(entry.path);
-        onSkip(`left out ${entry.path}: a symbolic link that leads out of the copy, to ${entry.linkPath}`);
+        onSkip(`skipped ${entry.path}: a symbolic link that points outside the copy, to ${entry.linkPath}`);
         return false;
       }
       await removeOld(target);
       await symlink(entry.linkPath, target);
       return true;
     default:
-      onSkip(`left out ${entry.path}: neither a file, a directory nor a symbolic link`);
+      onSkip(`skipped ${entry.path}: not a regular file, directory or symbolic link`);
       return false;
   }
 }
@@ -101,7 +107,7 @@ async function makeDirectory(target: string): Promise<void> {
   await mkdir(target, { recursive: true });
 }
 
-/** A file or link that is there is replaced, never written through. */
+/** Writes a file. An existing file or symlink at `target` is replaced, never followed. */
 async function writeFile(entry: ArchiveEntry, target: string): Promise<void> {
   await mkdir(dirname(target), { recursive: true });
   await removeOld(target);
@@ -115,7 +121,8 @@ function leadsOut(linkPath: string, path: string): boolean {
   const words = linkPath.split('/').filter((word) => word !== '' && word !== '.');
   const climbs = words.findIndex((word) => word !== '..');
   const climbed = climbs < 0 ? words.length : climbs;
-  // Climbing again from where another link leads to could end anywhere.
+  // Reject `..` after a path component: that component could be a symlink, and `..` would then resolve
+  // anywhere.
   return path === '' || linkPath.startsWith('/') || climbed > depth || words.includes('..', climbed);
 }
 

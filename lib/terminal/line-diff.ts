@@ -1,12 +1,15 @@
-/** What differs between two texts, line by line, as `diff -u` shows it. Pure. */
+/** Computes a line-by-line diff of two texts, in the style of `diff -u`. Pure functions. */
 
 /** Lines that are shown before and after a change. */
 const contextLines = 3;
-/** Of texts that differ in more pairs of lines, all lines count as changed: comparing them would take too long. */
+/**
+ * The limit on the product of the two line counts. Above it, the diff would be too slow, so all compared
+ * lines are reported as changed.
+ */
 const maxPairs = 10_000_000;
 const noLineFeed = '\\ No newline at end of file';
 
-/** Lines with ` `, `-` or `+` before them; `…` stands for those left out. */
+/** Returns the diff lines, each prefixed with ` `, `-` or `+`. A `…` line marks omitted unchanged lines. */
 export function lineDiff(before: string, after: string): string[] {
   const lines = markedLines(linesOf(before), linesOf(after));
   const isNearChange = (at: number): boolean =>
@@ -17,7 +20,7 @@ export function lineDiff(before: string, after: string): string[] {
   });
 }
 
-/** Each with its line feed, which the last may lack. */
+/** Splits text into lines, keeping their line feeds. The last line may have none. */
 function linesOf(text: string): readonly string[] {
   return text.match(/[^\n]*\n|[^\n]+/g) ?? [];
 }
@@ -36,11 +39,11 @@ function markedLines(before: readonly string[], after: readonly string[]): strin
   ];
 }
 
-/** Keeps the longest common subsequence. */
+/** Diffs two lists of lines by finding their longest common subsequence. */
 function changedLines(before: readonly string[], after: readonly string[]): string[] {
   if (before.length * after.length > maxPairs)
     return [...before.map((line) => `-${line}`), ...after.map((line) => `+${line}`)];
-  // [i][j]: how many lines can be kept of `before` from i and `after` from j.
+  // kept[i][j] is the length of the longest common subsequence of before[i..] and after[j..].
   const kept = [...before, ''].map(() => new Uint32Array(after.length + 1));
   const keptAt = (i: number, j: number): number => kept[i]?.[j] ?? 0;
   for (let i = before.length - 1; i >= 0; i--)

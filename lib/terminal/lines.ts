@@ -1,12 +1,12 @@
 /**
- * A stream of bytes as lines of text, without their line feeds; the last one may lack its own. Of a line without end
- * no more than 64 million characters are kept: it comes in pieces.
+ * Splits a byte stream into lines of text without line feeds. The last line need not end with one. To bound
+ * memory, a line longer than 64 million characters is yielded in pieces.
  */
 const maxLineCharacters = 64 * 1024 ** 2;
 
 export async function* lines(stream: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   const decoder = new TextDecoder();
-  // Joined once, at its end: a long line comes in many pieces.
+  // Collect the pieces and join them once, because a long line arrives in many chunks.
   let pieces: string[] = [];
   let characters = 0;
   const takeLine = (end: string): string => {

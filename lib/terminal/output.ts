@@ -1,9 +1,9 @@
 /**
- * Where a command's words go: standard output for results, standard error for everything else.
- * Commands write through this and nothing else, so tests read what a user would.
+ * The output streams of a command: stdout for results, and stderr for everything else. Commands write only
+ * through this interface, so tests see exactly what a user sees.
  *
- * Invariant: on a terminal no control character of an object's text reaches the screen unescaped. `out` and `err` of
- * the process escape everything; only `styled` lets escape sequences through.
+ * Invariant: control characters in an object's text never reach a terminal unescaped. `out` and `err` escape
+ * them all; only `styled` passes escape sequences through.
  */
 
 export interface Output {
@@ -11,13 +11,16 @@ export interface Output {
   out(text: string): void;
   /** Writes to standard error; no line feed is added. */
   err(text: string): void;
-  /** The same without escaping; use `styled()`. Absent where `out` and `err` escape nothing. */
+  /**
+   * Variants of `out` and `err` that do not escape control characters; access them with `styled()`. Unset if
+   * `out` and `err` do no escaping.
+   */
   readonly unescaped?: Pick<Output, 'out' | 'err'>;
-  /** Whether standard output is a terminal a person looks at. */
+  /** Whether standard output is a terminal. */
   readonly isTerminal: boolean;
-  /** Whether colours are wanted: a terminal, and no NO_COLOR. */
+  /** Whether to use colors: standard output is a terminal that supports them, and NO_COLOR is unset. */
   readonly colours: boolean;
-  /** Whether standard error is a terminal, on which a line can be written over. */
+  /** Whether standard error is a terminal that supports redrawing a progress line. */
   readonly progressIsTerminal?: boolean;
 }
 
@@ -45,7 +48,10 @@ export function processOutput(
   };
 }
 
-/** For text with Gantry's own colours or cursor movements. The caller passes all other text in it through `printable`. */
+/**
+ * Returns writers that allow Gantry's own colors and cursor movements. The caller must pass any other text
+ * through `printable`.
+ */
 export function styled<Stream extends 'out' | 'err'>(
   io: Pick<Output, Stream | 'unescaped'>,
 ): Pick<Output, Stream> {
@@ -55,7 +61,10 @@ export function styled<Stream extends 'out' | 'err'>(
 // biome-ignore lint/suspicious/noControlCharactersInRegex: finding them is the point
 const controlCharacters = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g;
 
-/** Makes control characters (escape sequences, direction changes) visible, on a terminal only; tabs and line feeds stay. */
+/**
+ * Escapes control characters (escape sequences, bidirectional overrides) if the output is a terminal. Tabs
+ * and line feeds are preserved.
+ */
 export function printable(text: string, { isTerminal }: Pick<Output, 'isTerminal'>): string {
   return isTerminal ? text.replace(controlCharacters, escaped) : text;
 }
@@ -63,7 +72,10 @@ export function printable(text: string, { isTerminal }: Pick<Output, 'isTerminal
 // biome-ignore lint/suspicious/noControlCharactersInRegex: finding them is the point
 const colourCode = /(\u001b\[[\d;]*m)/;
 
-/** The same for what a task wrote, where colours are wanted and do no harm. */
+/**
+ * Like `printable`, but for task logs: harmless color codes are preserved if colors are enabled, and removed
+ * otherwise.
+ */
 export function printableLog(text: string, { isTerminal, colours }: Output): string {
   if (!isTerminal) return text;
   const parts = text.split(colourCode).filter((part) => colours || !colourCode.test(part));

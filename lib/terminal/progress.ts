@@ -1,19 +1,20 @@
 /**
- * What a command is doing, for whoever waits: nothing in the first two seconds, then on a terminal one line that is kept up
- * to date, and in a log a line now and then. On standard error; results are not mixed with it.
+ * Reports the progress of a slow command on stderr, separately from its results. Nothing is shown for the
+ * first two seconds. After that, a terminal gets one continuously updated line, and a log gets a new line
+ * periodically.
  */
 import { type Clock, sleep } from '../clock.ts';
 import { type Output, printable, styled } from './output.ts';
 
 const quietMs = 2000;
 const redrawMs = 500;
-/** Between two lines of a log. */
+/** The interval between progress lines when stderr is not a terminal. */
 const logMs = 10_000;
 const clearLine = '\r\u001b[K';
 
 type ProgressOutput = Pick<Output, 'err' | 'unescaped' | 'progressIsTerminal'>;
 
-/** Does `work`. `describe` says how far it is, whenever it is asked. */
+/** Runs `work` while showing progress. `describe` is polled for the current progress text. */
 export async function withProgress<T>(
   { io, clock }: { io: ProgressOutput; clock: Clock },
   describe: () => string,

@@ -1,11 +1,14 @@
 /**
- * Text tables as kubectl prints them: upper-case headers, columns as wide as their widest cell, three
- * spaces between, nothing after the last cell.
+ * Formats text tables as kubectl does: upper-case headers, columns as wide as their widest cell, three spaces
+ * between columns, and no trailing spaces.
  */
 
 const gap = 3;
 
-/** Remembers the widths, so rows that come later (a watch) line up with those above. */
+/**
+ * Writes table rows and remembers the column widths, so that later rows (from a watch) line up with earlier
+ * ones.
+ */
 export class TableWriter {
   readonly #write: (text: string) => void;
   #widths: number[] = [];
@@ -31,7 +34,7 @@ export class TableWriter {
   }
 }
 
-/** A table at once. */
+/** Formats a complete table as a string. */
 export function formatTable(rows: readonly (readonly string[])[]): string {
   let text = '';
   new TableWriter((line) => {
@@ -40,7 +43,7 @@ export function formatTable(rows: readonly (readonly string[])[]): string {
   return text;
 }
 
-/** `Last Seen` becomes `LAST SEEN`. */
+/** Converts column names to upper-case headers: `Last Seen` becomes `LAST SEEN`. */
 export function header(names: readonly string[]): string[] {
   return names.map((name) => name.toUpperCase());
 }
@@ -54,7 +57,10 @@ const colourCodes = /\u001b\[\d+m/g;
 const wide =
   /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{1f300}-\u{1faff}]/u;
 
-/** Columns a text takes on a terminal: colour codes none, East Asian wide characters and emoji two. */
+/**
+ * Returns the width of text in terminal columns. Color codes count as zero, and East Asian wide characters
+ * and emoji as two.
+ */
 function displayWidth(text: string): number {
   if (/^[\x20-\x7e]*$/.test(text)) return text.length;
   let width = 0;

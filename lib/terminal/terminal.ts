@@ -1,6 +1,6 @@
 /**
- * The standard streams as bytes, and the terminal a person may sit at: for commands that hand both to a
- * task. Everything else of the CLI writes text through `Output`.
+ * Raw access to the standard streams and the terminal, for commands that connect them to a task. The rest of
+ * the CLI writes text through `Output`.
  */
 import type { Readable, Writable } from 'node:stream';
 
@@ -10,16 +10,16 @@ export interface TerminalSize {
 }
 
 export interface Terminal {
-  /** What is typed or piped in, from the first read on. */
+  /** Standard input. It is not consumed until the first read. */
   readonly input: AsyncIterable<Buffer>;
-  /** Whether a person types: standard input and output are a terminal. */
+  /** Whether both standard input and standard output are terminals. */
   readonly isInteractive: boolean;
-  /** Resolves when more may be written. */
+  /** Writes bytes, and resolves when the stream is ready for more. */
   write(to: 'stdout' | 'stderr', bytes: Buffer): Promise<void>;
   size(): TerminalSize;
-  /** Calls back at every change of size, until the returned function is called. */
+  /** Calls `callback` whenever the terminal is resized. Returns a function that unsubscribes. */
   onResize(callback: () => void): () => void;
-  /** Raw: every key, Ctrl-C too, is handed on as it is. */
+  /** Enables or disables raw mode, in which every key, including Ctrl-C, is passed through unprocessed. */
   setRaw(raw: boolean): void;
 }
 

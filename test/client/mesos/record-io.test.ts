@@ -22,6 +22,6 @@ describe('RecordIO', () => {
   });
 
   it.each(['{"type":"HEARTBEAT"}\n', 'twelve\n', '-1\n', '99999999999999'])('is not %j', (garbage) => {
-    expect(() => new RecordReader().read(Buffer.from(garbage))).toThrow('no RecordIO');
+    expect(() => new RecordReader().read(Buffer.from(garbage))).toThrow('invalid RecordIO');
   });
 });
