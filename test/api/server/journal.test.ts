@@ -1,4 +1,4 @@
-/** What is remembered of the cluster's life: its journal, and what objects were at a moment of the past. */
+/** Cluster history: the journal, and reading objects as they were at an earlier time. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { JournalEntry } from '../../../api/kinds/history/journal-entry.ts';
 import { boundJournal } from '../../../api/server/journal/journal.ts';
@@ -18,7 +18,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-/** Once what was written is in it. */
+/** Waits until all earlier writes have reached the journal, then returns the entries that match `query`. */
 async function journal(query = ''): Promise<JournalEntry[]> {
   const marker = `marker-${++markers}`;
   await server.post(configMaps, { metadata: { name: marker } });
@@ -31,7 +31,7 @@ async function journal(query = ''): Promise<JournalEntry[]> {
   return lines.map((line) => JSON.parse(line) as JournalEntry);
 }
 
-it('has who changed what, what events tell, and how tasks ended', async () => {
+it('the journal records object changes, events and task terminations', async () => {
   await server.post(jobs, jobDraft('web'));
   await server.mergePatch(`${jobs}/web`, { spec: { replicas: 3 } });
   await server.mergePatch(`${jobs}/web`, { metadata: { labels: { tier: 'front' } } });
@@ -73,7 +73,7 @@ it('has who changed what, what events tell, and how tasks ended', async () => {
   expect(notable).not.toContain('Node n1');
 });
 
-it('understands events and pods in all their forms', async () => {
+it('the journal records writes through events.k8s.io and the Pod API', async () => {
   const regarding = { kind: 'Job', namespace: 'default', name: 'newer' };
   const event = {
     metadata: { name: 'newer' },
@@ -102,7 +102,7 @@ it('understands events and pods in all their forms', async () => {
   ]);
 });
 
-it('says why a node ended a task, where its containers know only that they were killed', async () => {
+it("the journal records the node's reason for killing a task along with the exit code", async () => {
   await server.post(tasks, taskDraft('guest'));
   await server.post(`${tasks}/guest/binding`, { target: { name: 'n1' } });
   const state = { terminated: { exitCode: 137, reason: 'Error' } };
@@ -112,14 +112,14 @@ it('says why a node ended a task, where its containers know only that they were 
   expect(await journal('&name=guest')).toMatchObject([{ message: 'Failed: RoomReclaimed, exit code 137' }]);
 });
 
-it('is for those who may list events', async () => {
+it('the journal requires permission to list events, and rejects invalid requests', async () => {
   const user = { name: 'eve', groups: ['system:authenticated'] };
   expect((await server.get('/journal?from=0', { user })).status).toBe(403);
   expect((await server.get('/journal?from=yesterday')).status).toBe(400);
   expect((await server.post('/journal', {})).status).toBe(405);
 });
 
-it('does not tell of the namespace that had the name before', async () => {
+it('the journal hides the entries of an earlier namespace with the same name', async () => {
   await server.post('/api/v1/namespaces', { metadata: { name: 'shop' } });
   await server.post('/apis/rbac.authorization.k8s.io/v1/namespaces/shop/rolebindings', {
     metadata: { name: 'eve' },
@@ -140,7 +140,7 @@ it('does not tell of the namespace that had the name before', async () => {
   });
 });
 
-it('lets go of the oldest where there is too much', async () => {
+it('the journal drops its oldest entries when it exceeds its size limit', async () => {
   await journal();
   await server.post(configMaps, { metadata: { name: 'late' } });
   await journal();
@@ -150,7 +150,7 @@ it('lets go of the oldest where there is too much', async () => {
   expect((await journal()).map(({ name }) => name)).not.toContain('web');
 });
 
-it('objects can be read as they were, those that are gone included', async () => {
+it('objects can be read as of an earlier time, including deleted ones', async () => {
   const texts = async (atMs: number): Promise<string[]> =>
     (await server.get(`${configMaps}?at=${atMs}&labelSelector=of=past`)).body.items.map(
       ({ metadata, data }: { metadata: { name: string }; data: { text: string } }) =>
@@ -178,7 +178,7 @@ it('objects can be read as they were, those that are gone included', async () =>
   expect(await texts(yesterday)).toEqual(['gone one', 'kept one']);
   expect(await texts(clock.now())).toEqual(['kept two', 'new one']);
   expect((await server.get(`${configMaps}/gone?at=${yesterday}`)).body.data.text).toBe('one');
-  // It was too large to be kept: what it is next says more than nothing.
+  // The old version was too large to record, so the server falls back to the next version.
   expect((await server.get(`${configMaps}/large?at=${yesterday}`)).body.data.text).toBe('two');
   expect((await server.get(`${configMaps}/new?at=${yesterday}`)).status).toBe(404);
   expect((await server.get(`${tasks}?at=${yesterday}`)).body.message).toContain(
@@ -186,7 +186,7 @@ it('objects can be read as they were, those that are gone included', async () =>
   );
 });
 
-it('knows the node of what events tell, and of a task only those containers that have run', async () => {
+it('the journal records the node of an event, and only those containers of a task that have run', async () => {
   const event = (name: string, more: object): Promise<unknown> =>
     server.post('/api/v1/namespaces/default/events', {
       metadata: { name },

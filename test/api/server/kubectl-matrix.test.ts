@@ -1,4 +1,7 @@
-/** Every verb with every kubectl of this machine, on the real server over TLS. */
+/**
+ * Runs every kubectl command of the matrix with every installed kubectl version, against the real server over
+ * TLS.
+ */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { KubectlServer, kubectls } from '../../kit/kubectl.ts';
 import { formatMatrix, redCells, runMatrix } from '../../kit/kubectl-matrix.ts';

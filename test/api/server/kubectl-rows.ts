@@ -1,4 +1,4 @@
-/** What people do with kubectl on this server, one row per verb or form of it. */
+/** The kubectl compatibility matrix, with one row for each command or variant of it. */
 import type { Row } from '../../kit/kubectl-matrix.ts';
 import { applies } from './kubectl-rows/applying.ts';
 import { batch } from './kubectl-rows/batch.ts';
@@ -8,7 +8,7 @@ import { waits, watches } from './kubectl-rows/watching.ts';
 import { changes, creates, customKinds, deletes, workloads } from './kubectl-rows/writing.ts';
 
 export const kubectlRows: readonly Row[] = [
-  // First, as some of them wait for seconds, in which others can run.
+  // The Pod rows come first, because some of them wait for seconds while other rows can run.
   ...pods,
   ...discovery,
   ...gets,

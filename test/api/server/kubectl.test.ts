@@ -23,14 +23,14 @@ afterAll(() => server.close());
 const promised = promisedKubectls();
 const newest = promised.at(-1) ?? 'kubectl';
 
-/** Runs the newest kubectl; fails unless it ends well. */
+/** Runs the newest kubectl and returns its output. Throws if the exit code is not 0. */
 async function kubectl(...args: string[]): Promise<string> {
   const { exitCode, output } = await server.run(newest, ...args);
   if (exitCode !== 0) throw new Error(`kubectl ${args.join(' ')} ended with ${exitCode}: ${output}`);
   return output;
 }
 
-/** Runs the newest kubectl, which must fail; gives what it says. */
+/** Runs the newest kubectl, expects it to fail, and returns its output. */
 async function refused(...args: string[]): Promise<string> {
   const { exitCode, output } = await server.run(newest, ...args);
   expect(exitCode).not.toBe(0);
@@ -116,7 +116,7 @@ describe('the newest kubectl', needs(supportedKubectl()), () => {
     expect(await kubectl('get', 'node', 'n1', '-o', 'jsonpath={.spec}')).toBe('{}');
   });
 
-  test('creates the kinds compiled into it', async () => {
+  test('creates built-in kinds with its create subcommands', async () => {
     await kubectl('create', 'namespace', 'team-a');
     await kubectl('create', 'configmap', 'c', '--from-literal=key=value', '-n', 'team-a');
     await kubectl('create', 'secret', 'generic', 's', '--from-literal=key=value', '-n', 'team-a');
@@ -127,13 +127,13 @@ describe('the newest kubectl', needs(supportedKubectl()), () => {
     expect(await kubectl('get', 'pc', 'urgent')).toMatch(/250000/);
   });
 
-  test('asks what it may do, and who it is', async () => {
+  test('runs auth can-i and auth whoami', async () => {
     expect(await kubectl('auth', 'can-i', 'create', 'gj')).toBe('yes\n');
     expect(await kubectl('auth', 'whoami')).toMatch(/gantry-admin/);
     expect(await kubectl('auth', 'can-i', '--list')).toMatch(/\*\.\*/);
   });
 
-  test('gives people roles, and asks what they may do', async () => {
+  test('binds roles to users and checks their permissions', async () => {
     await kubectl('create', 'role', 'looker', '--verb=get,list', '--resource=jobs.gantry.dev');
     await kubectl('create', 'rolebinding', 'lookers', '--role=looker', '--group=guests', '--user=ann');
     const as = ['--as', 'ann', '--as-group', 'guests'];
@@ -143,7 +143,7 @@ describe('the newest kubectl', needs(supportedKubectl()), () => {
     expect(await refused('get', 'gj', '-A', ...as)).toContain('at the cluster scope');
   });
 
-  test('is told what is wrong, in one line', async () => {
+  test('prints one-line errors from the server', async () => {
     const apply = async (name: string, manifest: object) =>
       refused('apply', '-f', await server.manifest(name, manifest));
     expect(await apply('typo', job('typo', { replica: 3 }))).toContain(

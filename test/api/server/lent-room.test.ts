@@ -1,4 +1,7 @@
-/** Lent room (guarantee R6 for each band): lent tasks never take from what others may count on. */
+/**
+ * Overcommit (guarantee R6 for each priority band): tasks on reclaimed resources never use guaranteed
+ * capacity.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Node } from '../../../api/kinds/nodes/node.ts';
 import { roomOf } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
@@ -24,7 +27,7 @@ const bind = (server: TestServer, name: string, node: string, lent?: unknown): P
 const reclaimable = (server: TestServer, node: string, cpu: string): Promise<Answer> =>
   server.mergePatch(`/api/v1/nodes/${node}/status`, { status: { reclaimable: { cpu } } });
 
-describe('a task on lent room', () => {
+describe('a task on reclaimed resources', () => {
   let server: TestServer;
   beforeAll(async () => {
     server = await TestServer.start();
@@ -35,7 +38,7 @@ describe('a task on lent room', () => {
   });
   afterAll(() => server.close());
 
-  it('says so, and leaves the room of its node to others', async () => {
+  it('is marked with spec.lent and leaves the guaranteed capacity of its node free', async () => {
     await addTask(server, 'guest', 'best-effort', '1500m');
     expect((await bind(server, 'guest', 'n1')).body.binds[0].status.message).toContain(
       'it needs cpu 1500m, and 1 of 4 is free',
@@ -46,21 +49,21 @@ describe('a task on lent room', () => {
     expect((await bind(server, 'second-service', 'n1')).body.binds).toEqual([{}]);
   });
 
-  it('is refused when others have borrowed it already, in numbers', async () => {
+  it('is rejected with the free amount if other tasks already use them', async () => {
     await addTask(server, 'late', 'batch', '1');
     expect((await bind(server, 'late', 'n1', true)).body.binds[0].status.message).toContain(
       'it needs lent cpu 1, and 500m of 2 is free',
     );
   });
 
-  it('is never one of production', async () => {
+  it('cannot be in the production band', async () => {
     await addTask(server, 'proud', 'production', '100m');
     expect((await bind(server, 'proud', 'n1', true)).body.binds[0].status.message).toContain(
       'it may not use reclaimed resources',
     );
   });
 
-  it('grows by a resize only as far as there is more to borrow', async () => {
+  it('can be resized only up to the free reclaimed resources', async () => {
     const resize = async (cpu: string) => {
       const resources = { requests: { cpu } };
       const patch = { spec: { containers: [{ name: 'main', resources }] } };
@@ -73,7 +76,7 @@ describe('a task on lent room', () => {
     expect(await resize('3')).toMatchObject({ reason: 'Deferred' });
   });
 
-  it('cannot be had by asking for it in the task, or with a word', async () => {
+  it('cannot be requested in the task spec, or with a non-boolean value', async () => {
     const draft = structuredClone(taskDraft('sly', { cpu: '1' })) as { spec: object };
     Object.assign(draft.spec, { lent: true });
     expect((await server.post(tasks, draft)).body.message).toContain('spec.lent');
@@ -85,7 +88,10 @@ describe('a task on lent room', () => {
   });
 });
 
-/** One of many schedulers, which all know nothing of each other. */
+/**
+ * Simulates one of several uncoordinated schedulers: randomly binds tasks, fails tasks and changes
+ * reclaimable CPU.
+ */
 async function act(server: TestServer, random: Random, count: number): Promise<void> {
   const below = (limit: number): number => Math.floor(random.next() * limit);
   for (let step = 0; step < 60; step++) {
@@ -103,7 +109,7 @@ async function act(server: TestServer, random: Random, count: number): Promise<v
 }
 
 it.each([1, 2, 3])(
-  'many schedulers never promise room twice, whatever can be lent meanwhile (%i)',
+  'concurrent schedulers never allocate capacity twice while the reclaimable amount changes (%i)',
   async (seed) => {
     const store = openMemoryStore();
     const servers = await Promise.all([1, 2, 3].map(() => TestServer.start({ store })));
@@ -121,7 +127,10 @@ it.each([1, 2, 3])(
   },
 );
 
-/** At every revision what is bound firmly fits into the node, and what is newly lent into what could be lent then. */
+/**
+ * Checks every revision: guaranteed tasks must fit on the node, and new tasks on reclaimed resources must fit
+ * within the amount that was reclaimable then.
+ */
 async function brokenPromises(store: Store, start: number): Promise<{ lent: boolean; broken: string[] }> {
   const { revision: end } = await store.get(registryPrefix);
   const broken: string[] = [];

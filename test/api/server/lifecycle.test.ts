@@ -1,4 +1,6 @@
-/** How objects end: grace, finalizers, propagation, preconditions, owners, namespaces, selections. */
+/**
+ * Object deletion: grace periods, finalizers, propagation, preconditions, owners, namespaces and collections.
+ */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../../lib/clock.ts';
 import {
@@ -56,20 +58,23 @@ describe('a running task', () => {
     { first: { gracePeriodSeconds: 60 }, second: {}, grace: 60 },
     { first: { gracePeriodSeconds: 5 }, second: {}, grace: 5 },
     { first: { gracePeriodSeconds: 5 }, second: { gracePeriodSeconds: 9 }, grace: 5 },
-  ])('deleted with $first and 20 s later with $second has $grace s from the first on', async (given) => {
-    await startTask();
-    const deadline = later(given.grace);
-    await server.delete(url, given.first);
-    await clock.advance(20_000);
-    const { body } = await server.delete(url, given.second);
-    expect(body.metadata).toMatchObject({
-      deletionTimestamp: deadline,
-      deletionGracePeriodSeconds: given.grace,
-      generation: 2,
-    });
-  });
+  ])(
+    'deleted with $first and 20 s later with $second gets $grace s, counted from the first deletion',
+    async (given) => {
+      await startTask();
+      const deadline = later(given.grace);
+      await server.delete(url, given.first);
+      await clock.advance(20_000);
+      const { body } = await server.delete(url, given.second);
+      expect(body.metadata).toMatchObject({
+        deletionTimestamp: deadline,
+        deletionGracePeriodSeconds: given.grace,
+        generation: 2,
+      });
+    },
+  );
 
-  it('goes when its agent, or the controllers for a node that is gone, say that it has ended', async () => {
+  it('is removed when its agent or the controllers confirm that it has stopped', async () => {
     for (const user of [nodeUser('n1'), controllers]) {
       await startTask();
       await server.delete(url);
@@ -84,15 +89,18 @@ describe('a running task', () => {
     ['DELETE', `${tasks}?gracePeriodSeconds=0`, undefined],
     ['DELETE', '/api/v1/namespaces/default/pods/t1?gracePeriodSeconds=0', undefined],
     ['POST', `${url}/eviction`, { deleteOptions: { gracePeriodSeconds: 0 } }],
-  ])('has a second to end, and its room until then, whoever sends %s %s %j', async (method, path, body) => {
-    await startTask();
-    await server.raw(method, path, body);
-    expect((await server.get(url)).body.metadata.deletionGracePeriodSeconds).toBe(1);
-    await server.post(tasks, taskDraft('next', { cpu: '1' }));
-    expect((await server.post(`${tasks}/next/binding`, { target: { name: 'n1' } })).status).toBe(409);
-  });
+  ])(
+    'gets a grace period of one second and keeps its resources after %s %s %j',
+    async (method, path, body) => {
+      await startTask();
+      await server.raw(method, path, body);
+      expect((await server.get(url)).body.metadata.deletionGracePeriodSeconds).toBe(1);
+      await server.post(tasks, taskDraft('next', { cpu: '1' }));
+      expect((await server.post(`${tasks}/next/binding`, { target: { name: 'n1' } })).status).toBe(409);
+    },
+  );
 
-  it('that has ended goes with the next delete', async () => {
+  it('that has finished is removed by the next delete', async () => {
     await startTask();
     await server.delete(url);
     await server.mergePatch(`${url}/status`, { status: { phase: 'Failed' } });
@@ -101,13 +109,13 @@ describe('a running task', () => {
     expect(await exists(url)).toBe(false);
   });
 
-  it('without a node goes at once, whatever the grace', async () => {
+  it('without a node is removed at once, regardless of the grace period', async () => {
     await server.post(tasks, taskDraft('t1'));
     await server.delete(url, { gracePeriodSeconds: 60 });
     expect(await exists(url)).toBe(false);
   });
 
-  it('deleted again without a change makes no revision', async () => {
+  it('keeps its resourceVersion when a repeated delete changes nothing', async () => {
     await startTask();
     const { body: first } = await server.delete(url);
     const { body: second } = await server.delete(url);
@@ -118,7 +126,7 @@ describe('a running task', () => {
 describe('finalizers', () => {
   const hold = ['example.com/a', 'example.com/b'];
 
-  it('hold the object until the last is off, in any order', async () => {
+  it('block the deletion until the last one is removed', async () => {
     await create('held', { finalizers: hold });
     const { status, body } = await server.delete(`${configMaps}/held`);
     expect([status, body.metadata.finalizers, body.metadata.generation]).toEqual([200, hold, 2]);
@@ -131,14 +139,14 @@ describe('finalizers', () => {
   it.each([
     ['no deletion', { metadata: { deletionTimestamp: '2020-01-01T00:00:00Z' } }],
     ['no grace', { metadata: { deletionGracePeriodSeconds: 5 } }],
-  ])('or not, %s is begun by a write', async (_what, patch) => {
+  ])('aside, an update starts %s', async (_what, patch) => {
     await create('written');
     const { body } = await server.mergePatch(`${configMaps}/written`, patch);
     expect(body.metadata.deletionTimestamp).toBeUndefined();
     expect(body.metadata.deletionGracePeriodSeconds).toBeUndefined();
   });
 
-  it('cannot be taken back, and none comes on, once the deletion has begun', async () => {
+  it('cannot be added once the deletion has begun, and the deletion cannot be undone', async () => {
     await create('going', { finalizers: [hold[0]] });
     await server.delete(`${configMaps}/going`);
     const { body: undone } = await server.mergePatch(`${configMaps}/going`, {
@@ -150,7 +158,7 @@ describe('finalizers', () => {
   });
 });
 
-describe('a finalizer that a kind always has', () => {
+describe('the built-in finalizer of a kind', () => {
   const claims = '/api/v1/namespaces/default/persistentvolumeclaims';
   const storage = { requests: { storage: '1Gi' } };
   const nodeSelectorTerms = [
@@ -171,7 +179,7 @@ describe('a finalizer that a kind always has', () => {
     ['/apis/gantry.dev/v1/nodepools', pool, 'gantry.dev/machines'],
     [claims, { accessModes: ['ReadWriteOnce'], resources: storage }, 'kubernetes.io/pvc-protection'],
     ['/api/v1/persistentvolumes', volume, 'kubernetes.io/pv-protection'],
-  ])('in %s outlives a write that says nothing of it', async (url, spec, finalizer) => {
+  ])('in %s survives a write that omits it', async (url, spec, finalizer) => {
     const metadata = { name: 'guarded' };
     const { body: created } = await server.post(url, { metadata, spec });
     expect(created.metadata.finalizers).toEqual([finalizer]);
@@ -192,14 +200,14 @@ describe('the propagation policy', () => {
     { had: ['orphan'], policy: undefined, has: ['orphan'] },
     { had: ['orphan'], policy: 'Foreground', has: ['foregroundDeletion'] },
     { had: ['foregroundDeletion'], policy: 'Background', has: undefined },
-  ])('$policy leaves of $had: $has', async ({ had, policy, has }) => {
+  ])('$policy turns the finalizers $had into $has', async ({ had, policy, has }) => {
     await create('owner', { finalizers: had });
     const { body } = await server.delete(`${configMaps}/owner`, policy && { propagationPolicy: policy });
     if (has) expect(body.metadata.finalizers).toEqual(has);
     expect(await exists(`${configMaps}/owner`)).toBe(has !== undefined);
   });
 
-  it('has an older word', async () => {
+  it('can also be set with the deprecated orphanDependents', async () => {
     await create('owner', { finalizers: ['example.com/a'] });
     const { body } = await server.delete(`${configMaps}/owner?orphanDependents=true`);
     expect(body.metadata.finalizers).toEqual(['example.com/a', 'orphan']);
@@ -209,7 +217,7 @@ describe('the propagation policy', () => {
     expect(inPython.metadata.finalizers).toEqual(['example.com/a', 'orphan']);
   });
 
-  it('may change while the object waits', async () => {
+  it('can change while the object is terminating', async () => {
     await create('owner');
     await server.delete(`${configMaps}/owner?propagationPolicy=Foreground`);
     const { body } = await server.delete(`${configMaps}/owner?propagationPolicy=Orphan`);
@@ -229,7 +237,7 @@ describe('a precondition', () => {
     ['that is empty', () => ({ uid: null, resourceVersion: null }), 200],
     ['that is a number', () => ({ uid: 5 }), 400],
     ['that is no object', () => 'mine', 400],
-  ])('%s lets the delete go on or not', async (_what, preconditions, code) => {
+  ])('%s is checked before the delete', async (_what, preconditions, code) => {
     const { metadata } = await create('guarded');
     const { status } = await server.delete(`${configMaps}/guarded`, {
       preconditions: preconditions(metadata),
@@ -238,7 +246,7 @@ describe('a precondition', () => {
     expect(await exists(`${configMaps}/guarded`)).toBe(code !== 200);
   });
 
-  it.each(['uid', 'resourceVersion'])('by %s holds for a PUT and a PATCH as well', async (field) => {
+  it.each(['uid', 'resourceVersion'])('on %s also applies to PUT and PATCH', async (field) => {
     await create('guarded');
     const metadata = { name: 'guarded', [field]: '1' };
     expect((await server.put(`${configMaps}/guarded`, { metadata, data: {} })).status).toBe(409);
@@ -276,7 +284,7 @@ describe('an owner', () => {
     expect((await patchOwners('child', ownerReferences)).status).toBe(422);
   });
 
-  it('in a namespace is refused to what is in none', async () => {
+  it('in a namespace is rejected for a cluster-scoped object', async () => {
     const owner = await create('owner');
     const node = { metadata: { name: 'n1', ownerReferences: ownerOf(owner, 'owner') } };
     const { status, body } = await server.post('/api/v1/nodes', node);
@@ -286,7 +294,7 @@ describe('an owner', () => {
     ]);
   });
 
-  it('in the same namespace, in none, unknown or of an unknown kind is taken', async () => {
+  it('is accepted if it is in the same namespace, cluster-scoped, missing or of an unknown kind', async () => {
     const owner = await create('owner');
     const { body: node } = await server.post('/api/v1/nodes', { metadata: { name: 'n1' } });
     await create('same', { ownerReferences: ownerOf(owner, 'owner') });
@@ -323,7 +331,7 @@ describe('a deleted namespace', () => {
     await server.post('/api/v1/namespaces', { metadata: { name: 'closing' } });
   });
 
-  it('is Terminating from the answer on, and stays so', async () => {
+  it('is Terminating in the delete response and stays so', async () => {
     expect((await server.get(url)).body.status.phase).toBe('Active');
     const { body } = await server.delete(url);
     expect(body.status.phase).toBe('Terminating');
@@ -334,7 +342,7 @@ describe('a deleted namespace', () => {
     expect(list.items).toHaveLength(1);
   });
 
-  it('takes no new content, says why, and lets the old be changed and deleted', async () => {
+  it('rejects new objects with the reason, and allows changing and deleting existing ones', async () => {
     await server.post(`${url}/configmaps`, configMapDraft('old'));
     await server.delete(url);
     const { status, body } = await server.post(`${url}/configmaps`, configMapDraft('late'));
@@ -347,7 +355,7 @@ describe('a deleted namespace', () => {
     expect((await server.delete(`${url}/configmaps/old`)).status).toBe(200);
   });
 
-  it('is there until the controllers have found it empty', async () => {
+  it('remains until the controllers remove its finalizer', async () => {
     const { body } = await server.delete(url);
     const empty = { metadata: { name: 'closing', finalizers: [] } };
     expect((await server.put(url, empty)).body.metadata.finalizers).toEqual(body.metadata.finalizers);
@@ -356,11 +364,11 @@ describe('a deleted namespace', () => {
     expect(await exists(url)).toBe(false);
   });
 
-  it.each(['default', 'kube-system', 'kube-node-lease', 'kube-public'])('is never %s', async (name) => {
+  it.each(['default', 'kube-system', 'kube-node-lease', 'kube-public'])('cannot be %s', async (name) => {
     expect((await server.delete(`/api/v1/namespaces/${name}`)).status).toBe(403);
   });
 
-  it('only in a dry run stays Active', async () => {
+  it('stays Active after a dry run', async () => {
     await server.delete(`${url}?dryRun=All`);
     expect((await server.get(url)).body.status.phase).toBe('Active');
   });
@@ -383,7 +391,7 @@ describe('deletecollection', () => {
     ['labelSelector=app%3Da&fieldSelector=metadata.name!%3Da2', 'a2 b1'],
     ['', 'b1'],
     ['dryRun=All', 'a1 a2 b1'],
-  ])('with %j leaves %s, and other namespaces alone', async (query, left) => {
+  ])('with %j leaves %s and does not affect other namespaces', async (query, left) => {
     expect((await server.delete(`${configMaps}?${query}`)).status).toBe(200);
     const { body } = await server.get(configMaps);
     const names = body.items.map((item: { metadata: { name: string } }) => item.metadata.name);
@@ -391,18 +399,18 @@ describe('deletecollection', () => {
     expect(await exists('/api/v1/namespaces/other/configmaps/a1')).toBe(true);
   });
 
-  it('with a selector that means nothing deletes nothing', async () => {
+  it('with an invalid selector deletes nothing', async () => {
     expect((await server.delete(`${configMaps}?labelSelector=a+in+(`)).status).toBe(400);
     expect((await server.get(configMaps)).body.items).toHaveLength(3);
   });
 
-  it('marks what has finalizers, and applies the policy to all', async () => {
+  it('marks objects with finalizers as terminating and applies the propagation policy', async () => {
     const { body } = await server.delete(`${configMaps}?propagationPolicy=Orphan&labelSelector=app%3Db`);
     expect(body.items[0].metadata.finalizers).toEqual(['example.com/hold', 'orphan']);
     expect(body.items[0].metadata.deletionTimestamp).toBeDefined();
   });
 
-  it('is not to be had across namespaces', async () => {
+  it('is not supported across namespaces', async () => {
     expect((await server.delete('/api/v1/configmaps')).status).toBeGreaterThanOrEqual(404);
     expect(await exists(`${configMaps}/a1`)).toBe(true);
   });

@@ -8,7 +8,7 @@ import { ApiServerProcess } from '../../kit/api-server-process.ts';
 import { patience } from '../../kit/eventually.ts';
 import { configMapDraft, configMaps } from './test-server.ts';
 
-test('a server whose store takes no more writes ends, and the next one has all that was acknowledged', async () => {
+test('the server exits when its store can no longer write, and a restart keeps all acknowledged writes', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'gantry-broken-store-'));
   const flags = ['--store', `embedded:${directory}`];
   const server = await ApiServerProcess.start(flags);
@@ -19,7 +19,7 @@ test('a server whose store takes no more writes ends, and the next one has all t
       () => false,
     );
   };
-  // Files may not grow any further: writes fail although the disk has room.
+  // Limit the file size, so that writes fail although the disk has free space.
   await execa('prlimit', ['--pid', String(server.pid), '--fsize=1000000']);
   let created = 0;
   while (await isCreated(created)) created++;

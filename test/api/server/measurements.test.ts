@@ -1,4 +1,4 @@
-/** A day of measurements: what is kept of it, through restarts and beside other servers, and who may read it. */
+/** Metrics history: retention, restarts, several servers and authorization. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Measurements } from '../../../api/kinds/history/measurements.ts';
 import { readMeasured } from '../../../api/server/journal/read-measurements.ts';
@@ -54,7 +54,7 @@ async function measured(query: string, of = server): Promise<Measurements> {
   return body;
 }
 
-/** Until a sample of the present minute is there. */
+/** Advances the clock to the next minute and waits for its sample. */
 async function nextMinute(): Promise<void> {
   const minute = Math.floor(clock.now() / minuteMs) + 1;
   await clock.advance(minute * minuteMs - clock.now());
@@ -65,7 +65,7 @@ async function nextMinute(): Promise<void> {
   });
 }
 
-it('has what nodes, jobs and tasks used, requested and may have', async () => {
+it('records the usage, requests and limits of nodes, jobs and tasks', async () => {
   await nextMinute();
   const mebibytes = (count: number): number => count * 2 ** 20;
   const valuesOf = async (query: string) => {
@@ -108,7 +108,7 @@ it('has what nodes, jobs and tasks used, requested and may have', async () => {
   expect((await valuesOf('of=namespace')).map(([name]) => name)).toContain('/default');
 });
 
-it('goes on after a restart, and one of several servers measures', async () => {
+it('continues after a restart, and only one of several servers takes samples', async () => {
   await server.server.close();
   const { store } = server;
   server = await startServer({ store });
@@ -121,7 +121,7 @@ it('goes on after a restart, and one of several servers measures', async () => {
   expect(new Set(minutes).size).toBe(minutes.length);
 });
 
-it('keeps steps of ten minutes for the day, with the least and the most, once the minutes are gone', async () => {
+it('keeps ten-minute steps with their minimum and maximum after the per-minute samples expire', async () => {
   const firstMs = (await measured('of=job&from=0')).times[0]!;
   const kept = uids.splice(0, 1);
   await nextMinute();
@@ -144,14 +144,14 @@ it('leaves out a step that began before the earliest time that a user may see', 
   expect(await read(startMs + 1000)).toEqual({ times: [], things: new Map() });
 });
 
-it('joins what it has into the steps that are asked for', async () => {
+it('aggregates samples to the requested step', async () => {
   const { times, series } = await measured('of=node&from=0&step=24h');
   expect(times.length).toBe(1);
   expect(series[0]?.values.cpuMost).toEqual([250]);
   expect((await measured(`of=node&from=0&to=${startMs - 1}`)).times).toEqual([]);
 });
 
-it('is for those who may read the objects', async () => {
+it('requires permission to read the measured objects', async () => {
   const user = { name: 'ann', groups: ['system:authenticated'] };
   const rbac = '/apis/rbac.authorization.k8s.io/v1/namespaces/default';
   const rules = [{ apiGroups: ['gantry.dev'], resources: ['jobs'], resourceNames: ['web'], verbs: ['get'] }];
@@ -188,7 +188,7 @@ it.each([
   expect(body.message).toContain(message);
 });
 
-it('stores little, and nothing for ever', async () => {
+it('stores all samples with an expiry, and is read-only', async () => {
   const { items } = await server.store.list(measurementPrefix);
   expect(items.length).toBeGreaterThan(0);
   expect(items.filter(({ leaseId }) => leaseId === 0)).toEqual([]);

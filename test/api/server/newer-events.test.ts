@@ -1,4 +1,4 @@
-/** One store of events, written and read in the words of core/v1 and of events.k8s.io/v1. */
+/** Events are stored once, and can be written and read through both core/v1 and events.k8s.io/v1. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { TestServer, take } from './test-server.ts';
 
@@ -36,7 +36,7 @@ const inOlderWords = {
 };
 
 describe('an event', () => {
-  it('of events.k8s.io is one of core/v1', async () => {
+  it('written through events.k8s.io is readable through core/v1', async () => {
     expect((await server.post(newer, inNewerWords)).status).toBe(201);
     const { body } = await server.get(`${older}/e1`);
     expect(body).toMatchObject({
@@ -49,7 +49,7 @@ describe('an event', () => {
     expect(body.note).toBeUndefined();
   });
 
-  it('of core/v1 is one of events.k8s.io, and has a time there', async () => {
+  it('written through core/v1 is readable through events.k8s.io, with an eventTime', async () => {
     await server.post(older, inOlderWords);
     const { body } = await server.get(newer);
     expect(body).toMatchObject({ kind: 'EventList', apiVersion: 'events.k8s.io/v1' });
@@ -64,7 +64,7 @@ describe('an event', () => {
     ]);
   });
 
-  it('that is written back in the other words stays as it was', async () => {
+  it('keeps its other fields when it is updated through the other API', async () => {
     const { body: before } = await server.post(older, inOlderWords);
     const { body: shown } = await server.get(`${newer}/e2`);
     await server.put(`${newer}/e2`, { ...shown, deprecatedCount: 5 });
@@ -72,7 +72,7 @@ describe('an event', () => {
     expect(after).toEqual({ ...before, count: 5, metadata: expect.anything() });
   });
 
-  it('has no generations', async () => {
+  it('keeps generation 1 when it changes', async () => {
     await server.post(newer, inNewerWords);
     for (const [path, patch] of [
       [newer, { note: 'it went' }],
@@ -81,7 +81,7 @@ describe('an event', () => {
       expect((await server.mergePatch(`${path}/e1`, patch)).body.metadata.generation).toBe(1);
   });
 
-  it('is patched and watched in either words', async () => {
+  it('can be patched and watched through either API', async () => {
     const abort = new AbortController();
     const events = server.watch(`${newer}?watch=1`, { signal: abort.signal });
     await server.post(older, inOlderWords);
@@ -96,7 +96,7 @@ describe('an event', () => {
     expect((await server.get(`${older}/e2`)).body.message).toBe('again');
   });
 
-  it('is found by what it is about, also when that is a Pod', async () => {
+  it('can be selected by its involved object, also if that is a Pod', async () => {
     await server.post(newer, inNewerWords);
     for (const query of ['regarding.kind=Pod,regarding.name=web', 'reportingController=example.com/robot'])
       expect((await server.get(`${newer}?fieldSelector=${query}`)).body.items).toHaveLength(1);
@@ -105,7 +105,7 @@ describe('an event', () => {
     expect((await server.get(`${newer}?fieldSelector=involvedObject.name=web`)).status).toBe(400);
   });
 
-  it('has the same columns', async () => {
+  it('has the same table columns in both APIs', async () => {
     await server.post(newer, inNewerWords);
     const headers = { accept: 'application/json;as=Table;v=v1;g=meta.k8s.io' };
     const [one, other] = await Promise.all([newer, older].map((url) => server.get(url, { headers })));

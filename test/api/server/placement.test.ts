@@ -1,4 +1,7 @@
-/** Tasks that are made on their node, in one write: what binding promises holds for them too. */
+/**
+ * Tasks that are created with `spec.nodeName`, in a single write, get the same guarantees as a separate
+ * binding.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { allocationKey } from '../../../api/server/objects/keys.ts';
 import { readAllocation, sumOf } from '../../../api/server/writes/allocation.ts';
@@ -13,7 +16,7 @@ function placed(name: string, nodeName: string, requests?: Record<string, string
   return { ...rest, spec: { ...spec, nodeName, ...more } };
 }
 
-describe.each(stores)('a task that is made on its node, on %s', (_name, open) => {
+describe.each(stores)('a task created with spec.nodeName, on %s,', (_name, open) => {
   let server: TestServer;
   let stop: () => Promise<void>;
   const sum = async (node: string) => sumOf(readAllocation((await server.store.get(allocationKey(node))).kv));
@@ -28,7 +31,7 @@ describe.each(stores)('a task that is made on its node, on %s', (_name, open) =>
     await stop();
   });
 
-  it('is bound from its first revision, and gives back what it took', async () => {
+  it('is bound from its first revision, and releases its resources when it finishes', async () => {
     const { status, body } = await server.post(tasks, placed('first', 'n1', { cpu: '300m' }));
     expect(status).toBe(201);
     expect(body.spec.nodeName).toBe('n1');
@@ -39,7 +42,7 @@ describe.each(stores)('a task that is made on its node, on %s', (_name, open) =>
     expect(await sum('n1')).toEqual({});
   });
 
-  it('is not made when there is no room for it', async () => {
+  it('is not created if it does not fit on the node', async () => {
     const { status, body } = await server.post(tasks, placed('big', 'n1', { cpu: '1100m' }));
     expect({ status, reason: body.reason }).toEqual({ status: 409, reason: 'Conflict' });
     expect(body.message).toContain('does not fit on node n1: it needs cpu 1100m, and 1 of 1 is free');
@@ -54,14 +57,14 @@ describe.each(stores)('a task that is made on its node, on %s', (_name, open) =>
       'dynamic host ports',
       { containers: [{ name: 'main', command: ['a'], ports: [{ containerPort: 80, hostPort: 0 }] }] },
     ],
-  ])('is bound in a second step when it has %s', async (words, spec) => {
+  ])('must be bound separately if it has %s', async (words, spec) => {
     const { status, body } = await server.post(tasks, placed('later', 'n1', {}, spec));
     expect(status).toBe(409);
     expect(body.message).toContain(`${words}`);
     expect(body.message).toContain('create it without spec.nodeName, then bind it');
   });
 
-  it('is bound in a second step when it uses a reservation', async () => {
+  it('must be bound separately if it uses a reservation', async () => {
     const draft = placed('guest', 'n1');
     const metadata = { name: 'guest', labels: { 'gantry.dev/reservation': 'mine' } };
     const { status, body } = await server.post(tasks, { ...draft, metadata });
@@ -69,7 +72,7 @@ describe.each(stores)('a task that is made on its node, on %s', (_name, open) =>
     expect(body.message).toContain('the task uses a reservation');
   });
 
-  it('shares its node with others of its transaction, all or none', async () => {
+  it('is placed atomically with the other tasks of its transaction', async () => {
     const create = (name: string, node: string, cpu: string) => ({
       method: 'POST',
       path: tasks,
@@ -88,7 +91,7 @@ describe.each(stores)('a task that is made on its node, on %s', (_name, open) =>
     expect(await sum('n2')).toEqual({ cpu: 600, pods: 2 });
   });
 
-  it('never leads to more than the node has, however many come at once', async () => {
+  it('never exceeds the capacity of the node, even with concurrent creations', async () => {
     await addNode(server, 'busy', { cpu: '1', memory: '1Gi', pods: '50' });
     const answers = await Promise.all(
       Array.from({ length: 30 }, (_, at) => server.post(tasks, placed(`many-${at}`, 'busy', { cpu: '90m' }))),
@@ -98,7 +101,7 @@ describe.each(stores)('a task that is made on its node, on %s', (_name, open) =>
   });
 });
 
-it('is for those who may bind tasks', async () => {
+it('creating a task with spec.nodeName requires permission to bind tasks', async () => {
   const server = await TestServer.start();
   await addNode(server, 'n1', { cpu: '1', memory: '1Gi', pods: '50' });
   const user = { name: 'dev', groups: ['system:authenticated'] };

@@ -1,4 +1,4 @@
-/** PodDisruptionBudgets are kept by everybody who ends tasks by choice, as Kubernetes keeps them. */
+/** All voluntary evictions respect PodDisruptionBudgets, with the same rules as in Kubernetes. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Answer, addNode, jobDraft, jobs, TestServer, taskDraft, tasks } from './test-server.ts';
 
@@ -73,7 +73,7 @@ describe('a budget', () => {
     ['more than there are', { minAvailable: 4 }, 0],
     ['neither bound', {}, 0],
     ['maxUnavailable over tasks of no job', { maxUnavailable: 1 }, 0],
-  ])('of %s lets as many go as it can spare', async (what, spec, granted) => {
+  ])('with %s grants only the evictions that it can spare', async (what, spec, granted) => {
     const app = what.toLowerCase().replaceAll(/[^a-z0-9]/g, '');
     const names = await runAll(app, three);
     await budget(app, spec);
@@ -84,7 +84,7 @@ describe('a budget', () => {
     ['maxUnavailable', { maxUnavailable: 1 }, 1],
     ['a share of minAvailable, rounded up', { minAvailable: '50%' }, 1],
     ['a share of maxUnavailable, rounded up', { maxUnavailable: '34%' }, 2],
-  ])('over a job counts from how many tasks it wants: %s', async (what, spec, granted) => {
+  ])("that covers a job counts from the job's desired tasks: %s", async (what, spec, granted) => {
     const app = `job-${what.toLowerCase().replaceAll(/[^a-z0-9]/g, '')}`;
     await server.post(jobs, jobDraft(app, { type: 'Service', replicas: 3 }));
     const names = await runAll(app, [{ job: app }, { job: app }, { job: app }]);
@@ -92,7 +92,7 @@ describe('a budget', () => {
     expect(await grantedOf(names)).toBe(granted);
   });
 
-  it('refuses as the Kubernetes API server does', async () => {
+  it('rejects an eviction with the same error as Kubernetes', async () => {
     const [first = ''] = await runAll('words', three);
     await budget('words', { minAvailable: 3 });
     const { status, body, headers } = await evict(first);
@@ -112,13 +112,13 @@ describe('a budget', () => {
     });
   });
 
-  it('lets tasks that do not run go, and those that are not ready while enough others are', async () => {
+  it('allows evicting pending tasks, and unready tasks while enough others are ready', async () => {
     const [, unready = '', pending = ''] = await runAll('ill', [{}, { ready: false }, { phase: 'Pending' }]);
     await budget('ill', { minAvailable: 1 });
     expect(await grantedOf([unready, pending])).toBe(2);
   });
 
-  it('holds tasks that are not ready where too few are, unless it says that they may always go', async () => {
+  it('protects unready tasks when too few are ready, unless its policy is AlwaysAllow', async () => {
     const [first = '', second = ''] = await runAll('weak', [{ ready: false }, { ready: false }]);
     await budget('weak', { minAvailable: 1 });
     expect((await evict(first)).status).toBe(429);
@@ -126,7 +126,7 @@ describe('a budget', () => {
     expect(await grantedOf([first, second])).toBe(2);
   });
 
-  it('is kept beside others over the same task, and beside that of its job', async () => {
+  it("is enforced together with the budget of the task's job", async () => {
     const disruption = { maxUnavailable: 2 };
     await server.post(jobs, jobDraft('both', { type: 'Service', replicas: 3, disruption }));
     const names = await runAll('both', [{ job: 'both' }, { job: 'both' }, { job: 'both' }]);
@@ -134,7 +134,7 @@ describe('a budget', () => {
     expect(await grantedOf(names)).toBe(1);
   });
 
-  it('is kept by plans that evict', async () => {
+  it('is enforced for the evictions of a plan', async () => {
     const [first = '', second = ''] = await runAll('planned', [{}, {}]);
     await budget('planned', { minAvailable: 1 });
     await server.post(tasks, taskDraft('preemptor'));
@@ -144,13 +144,13 @@ describe('a budget', () => {
     expect(body.binds[0].status).toMatchObject({ reason: 'TooManyRequests' });
   });
 
-  it('of both bounds at once is refused, and so is one of a bound that is no count', async () => {
+  it('is rejected if it sets both bounds or a bound is malformed', async () => {
     expect((await budget('bad', { minAvailable: 1, maxUnavailable: 1 })).body.message).toMatch(/both set/);
     expect((await budget('bad', { minAvailable: 'some' })).status).toBe(422);
   });
 });
 
-it('counts from what a Deployment wants where its Pods are made by Kubernetes', async () => {
+it('a budget counts from the desired replicas of the Deployment that owns its Pods', async () => {
   const labels = { app: 'theirs' };
   const selector = { matchLabels: labels };
   const template = { metadata: { labels }, spec: { containers: [{ name: 'main', image: 'busybox' }] } };

@@ -30,7 +30,9 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.close());
 
-/** Keys and revisions of the other namespace's objects, and of those in no namespace. */
+/**
+ * Returns the keys and revisions of all objects outside the user's namespace, including cluster-scoped ones.
+ */
 async function storedOutsideOwnNamespace(): Promise<string[]> {
   const { items } = await cluster.server.store.list(registryPrefix);
   return items
@@ -39,7 +41,10 @@ async function storedOutsideOwnNamespace(): Promise<string[]> {
     .map(({ key, modRevision }) => `${key}@${modRevision}`);
 }
 
-/** Those that reveal the marker, or whose status is not accepted. */
+/**
+ * Sends the requests and returns a description of each response that reveals the marker or has an unexpected
+ * status.
+ */
 async function failuresOf(user: User, requests: readonly Request[], isAccepted: (status: number) => boolean) {
   expect(requests.length).toBeGreaterThan(50);
   const failures: string[] = [];
@@ -51,7 +56,10 @@ async function failuresOf(user: User, requests: readonly Request[], isAccepted: 
   return failures;
 }
 
-/** Reads first, as the writes delete the user's own objects. */
+/**
+ * Returns the requests for all routes of one scope. Reads come first, because the writes delete the user's
+ * own objects.
+ */
 function requestsIn(namespace: string | undefined, namespaced: boolean): Request[] {
   const { guesses } = cluster;
   const routes = cluster.routes.filter((route) => route.namespaced === namespaced);
@@ -132,7 +140,7 @@ describe.each([userNamed('nobody'), viewer, editor])('the user $name', (user) =>
 
   it('cannot write to the other namespace in a transaction', async () => {
     const requests = cluster.storedRoutes.flatMap((route) => writes(route, markedNamespace, cluster.guesses));
-    // A transaction takes no deletion of a collection from anyone.
+    // A transaction rejects deletecollection with 400, regardless of the user.
     const isRefused = (status: number): boolean => status === 403 || status === 400;
     expect(await failuresOf(user, requests.map(inTransaction), isRefused)).toEqual([]);
   });

@@ -66,13 +66,13 @@ describe.each([
     expect(ways.filter((way) => !seenByAdmin.some((url) => url.includes(way)))).toEqual([]);
   });
 
-  it('answers an old revision with 410, so that clients list again', async () => {
+  it('responds to an old revision with 410, so that clients list again', async () => {
     const { status, text } = await get(`${root}/secrets?resourceVersion=${cluster.guesses.revision}&limit=5`);
     expect(status).toBe(410);
     expect(text).toContain('before namespace');
   });
 
-  it('keeps its own past readable after its Namespace object changes', async () => {
+  it('keeps its own history readable after its Namespace object changes', async () => {
     const { revision } = await cluster.server.store.status();
     await cluster.server.mergePatch(root, { metadata: { labels: { team: 'second' } } });
     await cluster.server.mergePatch(`${root}/secrets/${objectName}`, { data: { key: 'bmV3' } });
@@ -85,7 +85,7 @@ describe.each([
     expect((await get(`/measurements?of=job&namespace=${markedNamespace}`)).text).toContain('second-owner');
   });
 
-  it('shows the logs of its own tasks, except deleted ones from a second that it shared with the old one', async () => {
+  it('serves the logs of its own tasks, except deleted tasks created in the same second as the old namespace existed', async () => {
     const logs = await Promise.all(
       newUids.map((uid) => get(`${root}/pods/${objectName}/log?uid=${uid}&node=n1`)),
     );

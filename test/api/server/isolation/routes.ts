@@ -7,7 +7,7 @@ import type { TestServer } from '../test-server.ts';
 
 /** A resource or subresource, as discovery lists it. */
 export interface Route {
-  /** `/api/v1` */
+  /** The path of the group version, for example `/api/v1`. */
   root: string;
   apiVersion: string;
   kind: string;
@@ -44,7 +44,7 @@ export async function rootPaths(server: TestServer): Promise<string[]> {
   return (await server.get('/')).body.paths;
 }
 
-/** Without a namespace: of the whole cluster. */
+/** Returns the URL of the collection in `namespace`, or across the whole cluster if `namespace` is unset. */
 export function collectionUrl({ root, plural }: Route, namespace?: string): string {
   return `${root}${namespace === undefined ? '' : `/namespaces/${namespace}`}/${plural}`;
 }
@@ -59,11 +59,11 @@ export interface Guesses {
   /** A revision and a time at which the data existed. */
   revision: number;
   atMs: number;
-  /** Of its tasks. */
+  /** The uids of the tasks in that namespace. */
   uids: readonly string[];
 }
 
-/** The query strings that reach other data than a plain read does. */
+/** Returns query strings that can reach data which a plain read does not, such as old revisions and logs. */
 function readQueries({ namespace, revision, atMs, uids }: Guesses) {
   const both = ['', `resourceVersion=${revision}&resourceVersionMatch=Exact`, `at=${atMs}`];
   const token = (after: string): string => `continue=${encodeContinue({ revision, after })}`;
@@ -105,7 +105,10 @@ export async function nonResourceRequests(server: TestServer, { namespace }: Gue
   return [...plain, ...urls.map((url) => ({ method: 'GET', url }))];
 }
 
-/** Each also with a trailing slash, which the server ignores, and with a suffix that it must not match. */
+/**
+ * The paths of the non-resource route table. Each also appears with a trailing slash, which the server
+ * ignores, and with a suffix that must not match.
+ */
 const tablePaths = nonResourceRoutes
   .flatMap(({ paths }) => paths)
   .map((pattern) => pattern.replace('*', 'n1'))
@@ -154,7 +157,7 @@ export function writes(route: Route, namespace: string | undefined, guesses: Gue
   });
 }
 
-/** The same write as the only operation of a transaction. */
+/** Wraps a write request in a transaction with that single operation. */
 export function inTransaction({ url: path, ...operation }: Request): Request {
   const body = { operations: [{ path, ...operation }] };
   return { method: 'POST', url: '/apis/gantry.dev/v1/transactions', body };

@@ -1,4 +1,4 @@
-/** Apply in all its forms, and what belongs to it. */
+/** kubectl rows for all forms of `apply`, and for related commands such as `diff`. */
 import type { Row } from '../../../kit/kubectl-matrix.ts';
 import { configMap, job, spec } from './objects.ts';
 

@@ -1,4 +1,6 @@
-/** Jobs and CronJobs of batch/v1, which kubectl's plain words mean, beside Gantry's own. */
+/**
+ * kubectl rows for batch/v1 Jobs and CronJobs, which the unqualified names `job` and `cronjob` resolve to.
+ */
 import type { Row } from '../../../kit/kubectl-matrix.ts';
 import { job } from './objects.ts';
 

@@ -1,4 +1,4 @@
-/** Objects for the rows to work on. */
+/** Object fixtures for the kubectl rows. */
 import type { Kubectl } from '../../../kit/kubectl-matrix.ts';
 
 export const spec = {
@@ -48,14 +48,17 @@ export const event = (
   count: 1,
 });
 
-/** A cluster-scoped object is shared by all versions, so its name has the version in it. */
+/**
+ * Creates a Node and returns its name. The name includes the kubectl version, because all versions share the
+ * cluster.
+ */
 export async function addNode(kubectl: Kubectl, name: string): Promise<string> {
   const node = `${name}-${kubectl.version}`;
   await kubectl.create({ apiVersion: 'v1', kind: 'Node', metadata: { name: node } });
   return node;
 }
 
-/** A definition of a kind with a printer column, and the subresources status and scale. */
+/** Returns a CustomResourceDefinition with a printer column and the status and scale subresources. */
 export const definition = (kind: string) => ({
   apiVersion: 'apiextensions.k8s.io/v1',
   kind: 'CustomResourceDefinition',

@@ -1,4 +1,4 @@
-/** Pods, as far as they need no node that runs them. */
+/** kubectl rows for the Pod commands that need no node agent. */
 import type { Kubectl, Row } from '../../../kit/kubectl-matrix.ts';
 import { addNode, event } from './objects.ts';
 
@@ -20,7 +20,7 @@ async function createOn(k: Kubectl, node: string, created: ReturnType<typeof pod
   );
 }
 
-/** Its node says that it has ended. */
+/** Marks the Pod as finished, as its node would, and deletes it. */
 async function endPod(k: Kubectl, name: string): Promise<void> {
   await k.run(`patch pod ${name} --subresource=status --type=merge -p`, '{"status":{"phase":"Succeeded"}}');
   await k.run(`delete pod ${name}`);
@@ -133,10 +133,10 @@ export const pods: Row[] = [
       await k.fails(/declare no controller/, `drain ${node}`);
       await k.says(/evicting pod [^\n]*bound/, `drain ${node} --force --dry-run=server`);
       await k.says(/True|Pending/, 'get pod bound');
-      // Nobody runs it, so nobody ends it: the eviction is granted, its end is not waited for.
+      // No agent runs the Pod, so it never terminates: the eviction succeeds, but the drain times out.
       await k.fails(/evicting pod [^\n]*bound/, `drain ${node} --force --timeout=2s`);
       await k.says(/^bound +0\/1 +Terminating/m, 'get pod bound');
-      // Nor can anybody but its node say that it has ended.
+      // A forced deletion times out too, because only the node can confirm that the Pod has stopped.
       await k.fails(/timed out/, 'delete pod bound --grace-period=0 --force --timeout=1s');
       await endPod(k, 'bound');
       await k.run(`drain ${node}`);

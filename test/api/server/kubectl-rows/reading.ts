@@ -1,4 +1,4 @@
-/** Discovery, reads, descriptions and what the user may do. */
+/** kubectl rows for discovery, get, describe and permission checks. */
 import type { Kubectl, Row } from '../../../kit/kubectl-matrix.ts';
 import { addNode, configMap, event, job } from './objects.ts';
 
@@ -40,7 +40,7 @@ export const discovery: Row[] = [
   { verb: 'auth whoami', act: (k) => k.says(/gantry-admin/, 'auth whoami') },
 ];
 
-/** A node whose agent tells what is used. */
+/** Creates a node whose agent reports resource usage. */
 async function measuredNode(k: Kubectl, name: string): Promise<string> {
   const node = await addNode(k, name);
   const status = {
@@ -54,7 +54,8 @@ async function measuredNode(k: Kubectl, name: string): Promise<string> {
 
 export const gets: Row[] = [
   {
-    // One row: a look at all nodes, while another row sets one up, would be kept as what that one uses.
+    // Both commands share a row: listing all nodes while another row sets one up would cache incomplete usage
+    // for it.
     verb: 'top pod, top node',
     act: async (k) => {
       const containers = [{ name: 'main', image: 'busybox' }];

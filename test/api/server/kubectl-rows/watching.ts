@@ -1,4 +1,4 @@
-/** Commands that wait for changes. */
+/** kubectl rows for commands that watch or wait for changes. */
 import type { Row } from '../../../kit/kubectl-matrix.ts';
 import { configMap, job } from './objects.ts';
 
@@ -33,7 +33,8 @@ export const watches: Row[] = [
     verb: 'get --watch-only, --output-watch-events',
     act: async (k) => {
       await k.create(configMap('only', {}, { app: 'only' }));
-      // Nobody can tell when it has begun to watch: changes are made until it sees one.
+      // kubectl does not signal when its watch has started, so keep changing the object until it prints a
+      // change.
       let changes = 0;
       const change = (): unknown => k.run(`label cm only step=${changes++} --overwrite`).catch(() => {});
       const changing = setInterval(change, 500);

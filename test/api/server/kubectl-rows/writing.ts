@@ -1,4 +1,4 @@
-/** Creating, changing and deleting, everything but apply. */
+/** kubectl rows that create, change and delete objects. `applying.ts` covers apply. */
 import type { Row } from '../../../kit/kubectl-matrix.ts';
 import { addNode, configMap, definition, job, lease, spec } from './objects.ts';
 

@@ -1,4 +1,7 @@
-/** What Kubernetes takes is taken: odd spellings and empty values too, with its warnings where it has any. */
+/**
+ * The server accepts what Kubernetes accepts, including unusual spellings and empty values, with the same
+ * warnings.
+ */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
@@ -12,7 +15,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-/** As kubectl sends it: unknown fields are refused. */
+/** Creates the object in a dry run with strict field validation, which is the default of kubectl. */
 async function create(object: Partial<AnyObject>) {
   const { apiVersion = '', kind = '' } = object;
   const root = apiVersion.includes('/') ? `/apis/${apiVersion}` : `/api/${apiVersion}`;
@@ -103,7 +106,7 @@ const rows: [string, Partial<AnyObject>, RegExp?][] = [
   ],
 ];
 
-describe('the server takes', () => {
+describe('the server accepts', () => {
   test.each(rows)('%s', async (_what, object, warning) => {
     const { status, body, warnings } = await create(object);
     expect(status, JSON.stringify(body)).toBe(201);
@@ -113,12 +116,12 @@ describe('the server takes', () => {
 });
 
 describe('a pod', () => {
-  test('with an empty image is refused, and does not run on the files of the host', async () => {
+  test("with an empty image is rejected instead of running on the host's file system", async () => {
     const { status, body } = await create(pod({ image: '', command: ['true'] }));
     expect([status, body.message]).toEqual([422, expect.stringContaining('image: ')]);
   });
 
-  test('keeps a volume that nodes do not have, and its task does not take it for an empty one', async () => {
+  test('keeps an unsupported volume, and its task does not treat it as an emptyDir', async () => {
     const volumes = [{ name: 'v', nfs: { server: 'x', path: '/' } }];
     const { metadata, ...fields } = pod({}, { volumes });
     const pods = '/api/v1/namespaces/default/pods';
@@ -128,18 +131,18 @@ describe('a pod', () => {
     expect(task.body.spec.volumes).toEqual([{ name: 'v', foreign: 'nfs' }]);
   });
 
-  test('has its account under both names', async () => {
+  test('has its service account in both serviceAccount and serviceAccountName', async () => {
     const { body } = await create(pod({}, { serviceAccount: 'robot' }));
     expect(body.spec).toMatchObject({ serviceAccount: 'robot', serviceAccountName: 'robot' });
   });
 
-  test('has its class from the beginning', async () => {
+  test('has its QoS class from creation', async () => {
     const { body } = await create(pod({ resources: { limits: { cpu: '1', memory: '1Gi' } } }));
     expect(body.status).toEqual({ phase: 'Pending', qosClass: 'Guaranteed' });
   });
 });
 
-describe('a custom definition', () => {
+describe('a CustomResourceDefinition', () => {
   const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
   const version = {
     name: 'v1',
@@ -149,7 +152,7 @@ describe('a custom definition', () => {
   };
   const names = { plural: 'noxus', kind: 'NoxuItem', listKind: 'NoxuItems' };
 
-  test('names the kind of its lists', async () => {
+  test('determines the kind of its lists with listKind', async () => {
     const spec = { group: 'example.com', scope: 'Cluster', names, versions: [version] };
     await server.post(definitions, { metadata: { name: 'noxus.example.com' }, spec });
     await vi.waitFor(async () => {
@@ -158,7 +161,7 @@ describe('a custom definition', () => {
     }, patience);
   });
 
-  test('takes conditions that say neither yes nor no', async () => {
+  test('accepts a condition with an empty status', async () => {
     const path = `${definitions}/noxus.example.com/status`;
     const condition = { type: 'Seen', status: '' };
     const { status, body } = await server.mergePatch(path, { status: { conditions: [condition] } });

@@ -47,7 +47,7 @@ function task(spec: Fields = {}, status: Fields = {}): AnyObject {
   };
 }
 
-/** `field: message` of every cause. */
+/** Validates an invalid object and returns `field: message` for each cause. */
 function causes(object: AnyObject, kind = jobs, old?: AnyObject): string[] {
   const error = reasonOf(() => validateObject(kind, object, old));
   expect(error.reason).toBe('Invalid');
@@ -55,7 +55,7 @@ function causes(object: AnyObject, kind = jobs, old?: AnyObject): string[] {
 }
 
 describe('defaults', () => {
-  test('reach into nested objects and lists', () => {
+  test('apply to nested objects and lists', () => {
     const web = job({ tolerations: undefined }, { ports: [{ containerPort: 80 }], env: [{ name: 'A' }] });
     validateObject(jobs, web);
     expect(web.spec).toMatchObject({
@@ -81,7 +81,7 @@ describe('defaults', () => {
     expect(web.status).toEqual({ observedGeneration: 0 });
   });
 
-  test('applied twice change nothing', () => {
+  test('are idempotent', () => {
     const web = job({ type: 'Batch' });
     validateObject(jobs, web);
     const once = structuredClone(web);
@@ -97,7 +97,7 @@ describe('defaults', () => {
     expect(second.spec?.['update']).toMatchObject({ maxSurge: 0 });
   });
 
-  test('null is the same as absent, but for times that may be null', () => {
+  test('treat null as unset, except in nullable timestamps', () => {
     const web = job({ suspend: null, update: null }, { image: 'busybox', args: null }, { labels: null });
     (web.metadata as unknown as Fields)['creationTimestamp'] = null;
     (web as Fields)['status'] = null;
@@ -109,7 +109,7 @@ describe('defaults', () => {
     expect(web.status).toEqual({ observedGeneration: 0 });
   });
 
-  test('null in a map of text is empty text, as where YAML has a key and no value, and nothing in other maps', () => {
+  test('turn null into an empty string in string maps, and drop it from other maps', () => {
     const web = job(
       {},
       { resources: { requests: { cpu: 1, memory: null } } },
@@ -120,7 +120,7 @@ describe('defaults', () => {
     expect(web).toHaveProperty('spec.template.spec.containers.0.resources.requests', { cpu: '1' });
   });
 
-  test('quantities are stored as canonical text, whatever they were written as', () => {
+  test('store quantities in canonical form', () => {
     const amounts = { cpu: 0.5, memory: '1024Ki', 'example.com/gpu': 2 };
     const web = job({}, { resources: { limits: amounts } });
     validateObject(jobs, web);
@@ -130,7 +130,7 @@ describe('defaults', () => {
   });
 });
 
-describe('a broken field is named with its path and what it may be', () => {
+describe('a validation error has the field path and the allowed values', () => {
   const path = 'spec.template.spec.containers[0]';
   test.each<[string, AnyObject, string | RegExp]>([
     ['text for a number', job({ replicas: '3' }), 'spec.replicas: Invalid value: "3": must be an integer'],
@@ -243,7 +243,7 @@ describe('a broken field is named with its path and what it may be', () => {
     else expect(found[0]).toMatch(cause);
   });
 
-  test('all broken fields are named at once, in the words of Kubernetes', () => {
+  test('all invalid fields are reported at once, in the format of Kubernetes', () => {
     const error = reasonOf(() => validateObject(jobs, job({ replicas: -1, type: 'X' })));
     expect(error.message).toBe(
       'Job.gantry.dev "web" is invalid: [spec.type: Unsupported value: "X": supported values: "Service", "PerNode", "Batch", spec.replicas: Invalid value: -1: must be greater than or equal to 0]',
@@ -256,7 +256,7 @@ describe('a broken field is named with its path and what it may be', () => {
     ]);
   });
 
-  test('a hostile object is answered with few causes', () => {
+  test('the number of causes is bounded for a hostile object', () => {
     const env = Array.from({ length: 1000 }, () => ({ name: 5, value: 5 }));
     const containers = Array.from({ length: 50 }, () => ({ ...container, env }));
     const found = causes(job({ template: { spec: { containers } } }));
@@ -347,13 +347,13 @@ describe('metadata', () => {
     expect(() => validateObject(jobs, job({}, {}, metadata))).not.toThrow();
   });
 
-  test('a namespace on a kind of the cluster is passed over', () => {
+  test('a namespace on a cluster-scoped object is dropped', () => {
     const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1', namespace: 'default' } };
     validateObject(served('', 'nodes'), node);
     expect(node.metadata).toEqual({ name: 'n1' });
   });
 
-  test('an object that is being deleted takes no new finalizers', () => {
+  test('a terminating object accepts no new finalizers', () => {
     const old = job({}, {}, { deletionTimestamp: '2030-01-01T00:00:00Z', finalizers: ['a.b/c'] });
     validateObject(jobs, old);
     const added = structuredClone(old);
@@ -373,7 +373,7 @@ describe('unknown fields', () => {
     'unknown field "spec.replica" (did you mean "replicas"?)',
   ];
 
-  test('are refused when strict, with the name that was meant', () => {
+  test('are rejected in Strict mode, with a suggestion', () => {
     const error = reasonOf(() => checkFields(jobs, typo(), 'Strict'));
     expect(error.reason).toBe('BadRequest');
     expect(error.message).toMatch(
@@ -389,20 +389,20 @@ describe('unknown fields', () => {
     expect(checkFields(jobs, object, 'Strict')).toEqual([]);
   });
 
-  test('are dropped in silence', () => {
+  test('are dropped silently in Ignore mode', () => {
     const object = typo();
     expect(checkFields(jobs, object, 'Ignore')).toEqual([]);
     expect(object.spec).not.toHaveProperty('replica');
   });
 
-  test('100,000 of them are dropped, 20 are named', () => {
+  test('are all dropped, but only 20 of 100,000 are reported', () => {
     const many = Object.fromEntries(Array.from({ length: 100_000 }, (_, index) => [`field${index}`, 1]));
     const object = job(many);
     expect(checkFields(jobs, object, 'Warn')).toHaveLength(20);
     expect(Object.keys(object.spec ?? {})).toEqual(['type', 'template']);
   });
 
-  test('of maps and managed fields do not exist: any key is known', () => {
+  test('do not include the keys of maps and managed fields', () => {
     const object = job(
       {},
       {},
@@ -416,7 +416,7 @@ describe('unknown fields', () => {
   });
 });
 
-describe('the outside of an object', () => {
+describe('the top level of a request body', () => {
   test.each<[string, unknown, RegExp]>([
     ['a list', [], /must be a JSON object/],
     [
@@ -452,7 +452,7 @@ describe('status', () => {
     );
   });
 
-  test('a time that is none is refused', () => {
+  test('an invalid timestamp is rejected', () => {
     const broken = task({}, { phase: 'Running', startTime: 'yesterday' });
     expect(reasonOf(() => validateStatus(tasks, broken, task())).message).toContain(
       'status.startTime: Invalid value: "yesterday": must be a time such as 2030-01-31T12:00:00Z',

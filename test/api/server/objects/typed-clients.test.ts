@@ -1,4 +1,7 @@
-/** Typed clients, such as Go's, write objects back without their empty fields: nothing has changed then. */
+/**
+ * Typed clients, such as client-go, omit empty fields when they write an object back. That must not count as
+ * a change.
+ */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { TestServer } from '../test-server.ts';
 
@@ -45,10 +48,10 @@ const rows: [string, Json][] = [
   ['/apis/scheduling.k8s.io/v1/priorityclasses', { value: 7, globalDefault: false, description: '' }],
 ];
 
-/** Of these, Go can tell false from absent. */
+/** Fields that are pointers in Go, so that false differs from unset. */
 const pointers = new Set(['automountServiceAccountToken', 'immutable']);
 
-/** What Go makes of a value when it reads and writes it. */
+/** Returns the value as Go would serialize it after reading it, with empty fields omitted. */
 function asGoWritesIt(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(asGoWritesIt);
   if (typeof value !== 'object' || value === null) return value;
@@ -73,7 +76,7 @@ describe('an object written back without its empty fields', () => {
     expect(body).toEqual(created.body);
   });
 
-  test('can have a new label, as controllers give to pods', async () => {
+  test('can add a label, as controllers do to Pods', async () => {
     const { body } = await server.get(`${core}/pods/typed`);
     const written = asGoWritesIt(body) as { metadata: Json };
     written.metadata['labels'] = { seen: 'yes' };
@@ -83,7 +86,7 @@ describe('an object written back without its empty fields', () => {
     expect(answer.body.spec).toEqual(body.spec);
   });
 
-  test('still says what was taken out of it, where absent means something else than empty', async () => {
+  test('loses an omitted field if unset differs from empty for that field', async () => {
     const { body } = await server.get(`${core}/serviceaccounts/typed`);
     const { automountServiceAccountToken: _gone, ...others } = body;
     const answer = await server.put(`${core}/serviceaccounts/typed`, others);

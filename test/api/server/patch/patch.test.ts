@@ -50,7 +50,7 @@ describe('a merge patch', () => {
     expect(mergePatch(target, patch)).toEqual(result);
   });
 
-  test('leaves the object it is applied to alone, and applied twice changes nothing more', () => {
+  test('does not mutate its target and is idempotent', () => {
     fc.assert(
       fc.property(
         fc.dictionary(fc.string(), fc.jsonValue()),
@@ -86,11 +86,11 @@ describe('a JSON patch', () => {
     expect(object.metadata.labels).toEqual({ 'example.com/app': 'web' });
   });
 
-  test('replaces a member that is not there yet, as kubectl patch does on Kubernetes', () => {
+  test('can replace a missing field, as in Kubernetes', () => {
     expect(apply({ op: 'replace', path: '/spec/suspend', value: true }).spec).toHaveProperty('suspend', true);
   });
 
-  test('leaves the object it is applied to alone', () => {
+  test('does not mutate its target', () => {
     const before = web();
     applyPatch(patchTypes.json, [{ op: 'remove', path: '/spec' }], before, job);
     expect(before).toEqual(web());
@@ -161,18 +161,18 @@ describe('a JSON patch', () => {
     expect(reasonOf(() => apply(...double)).reason).toBe('RequestEntityTooLarge');
   });
 
-  test('cannot pile up depth', () => {
+  test('cannot exceed the nesting limit by copying', () => {
     const deeper = Array.from({ length: 200 }, () => ({ op: 'copy', from: '/spec', path: '/spec/again' }));
     const error = reasonOf(() => apply(...deeper));
     expect(error.reason).toBe('BadRequest');
     expect(error.message).toContain('nested deeper than 64');
   });
 
-  test('that is no list is refused', () => {
+  test('that is not a list is rejected', () => {
     expect(reasonOf(() => applyPatch(patchTypes.json, {}, web(), job)).reason).toBe('BadRequest');
   });
 
-  test('10,000 operations are applied', () => {
+  test('can have 10,000 operations', () => {
     const operations = Array(10_000).fill({ op: 'replace', path: '/spec/replicas', value: 7 });
     expect(apply(...operations).spec).toMatchObject({ replicas: 7 });
   });
@@ -227,7 +227,7 @@ describe('a strategic merge patch', () => {
     expect(applyPatch(patchTypes.strategic, { spec: patch }, web, service).spec).toEqual(spec);
   });
 
-  test('adds finalizers and takes them out', () => {
+  test('adds and removes finalizers', () => {
     const first = apply({ metadata: { finalizers: ['a.b/c', 'a.b/d'] } });
     const patch = { metadata: { '$deleteFromPrimitiveList/finalizers': ['a.b/c'], finalizers: ['a.b/e'] } };
     const second = applyPatch(patchTypes.strategic, patch, first, node);
@@ -242,7 +242,7 @@ describe('a strategic merge patch', () => {
     expect(reasonOf(() => apply(patch)).reason).toBe('BadRequest');
   });
 
-  test('is not taken by custom kinds, whose clients are told what is', () => {
+  test('is rejected for custom kinds, with a list of the supported patch types', () => {
     const custom = { ...job, group: 'example.com' };
     const error = reasonOf(() => applyPatch(patchTypes.strategic, { spec: {} }, web(), custom));
     expect(error.reason).toBe('UnsupportedMediaType');

@@ -194,7 +194,7 @@ describe('a strategic merge patch', () => {
     expect([error.reason, error.message]).toEqual(['BadRequest', expect.stringMatching(says)]);
   });
 
-  test('is for all kinds but custom ones', () => {
+  test('is supported for all kinds except custom ones', () => {
     expect(takesStrategicPatch({ group: '', kind: 'Node' })).toBe(true);
     expect(takesStrategicPatch({ group: 'coordination.k8s.io', kind: 'Lease' })).toBe(true);
     expect(takesStrategicPatch({ group: 'gantry.dev', kind: 'Job' })).toBe(true);
@@ -211,7 +211,8 @@ describe('a strategic merge patch', () => {
       'status.devices': 'name',
     });
     expect(mergeKeysOf(serviceKind)).toMatchObject({ 'spec.ports': 'port', 'status.conditions': 'type' });
-    // Else `kubectl edit` would leave the old labels beside the new ones, and the budget would cover nothing.
+    // Otherwise `kubectl edit` would merge the old labels with the new ones, and the budget would select
+    // nothing.
     expect(mergeKeysOf(podDisruptionBudgetKind)).toMatchObject({ 'spec.selector': replaced });
     const template = 'spec.template.spec';
     expect(mergeKeysOf(jobKind)).toMatchObject({
@@ -223,7 +224,7 @@ describe('a strategic merge patch', () => {
     });
   });
 
-  test('changes a lease, as kubectl apply and edit want', () => {
+  test('changes a Lease, which kubectl apply and edit rely on', () => {
     const lease: AnyObject = {
       apiVersion: 'coordination.k8s.io/v1',
       kind: 'Lease',

@@ -1,4 +1,7 @@
-/** Whatever a task can say, a pod says through it: read again as it was written, and stored in the task's own words. */
+/**
+ * Every task feature can be set through a Pod, which reads back as written and is stored in the task's own
+ * fields.
+ */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { apiAccessPath } from '../../../../api/kinds/names.ts';
 import { withoutApiAccess } from '../../../../api/kinds/pods/api-access.ts';
@@ -40,7 +43,7 @@ const term = { matchExpressions: [{ key: 'disk', operator: 'In', values: ['ssd']
 const labelSelector = { matchLabels: { app: 'web' } };
 const peer = { topologyKey: 'kubernetes.io/hostname', labelSelector };
 
-/** Fields of the spec, which the task must have word by word. */
+/** Pod spec fragments that the task must contain unchanged. */
 const said: Record<string, object> = {
   capabilities: securityOf({ capabilities: { add: ['NET_ADMIN', 'SYS_PTRACE'], drop: ['ALL'] } }),
   privileged: securityOf({ privileged: true, procMount: 'Unmasked', allowPrivilegeEscalation: true }),
@@ -151,7 +154,7 @@ const said: Record<string, object> = {
 
 describe('a pod with', () => {
   test.each(Object.entries(said))(
-    '%s is read again as written, and its task says the same',
+    '%s reads back as written, and its task has the same fields',
     async (what, spec) => {
       const name = what.toLowerCase().replaceAll(' ', '-');
       const { status, body } = await create(name, spec);
@@ -164,7 +167,7 @@ describe('a pod with', () => {
   );
 });
 
-test('a pod shows where its programs find their token, as in Kubernetes, and a task stores nothing of it', async () => {
+test('a pod shows its service account token volume, as in Kubernetes, but the task does not store it', async () => {
   const { body: pod } = await create('with-token', {});
   const [{ volumeMounts }] = pod.spec.containers;
   expect(volumeMounts).toEqual([
@@ -181,7 +184,7 @@ test('a pod shows where its programs find their token, as in Kubernetes, and a t
   expect(without.spec).not.toHaveProperty('volumes');
 });
 
-test('a pod shows what Kubernetes says of containers that say nothing, and its task does not store it', async () => {
+test('a pod shows the container defaults of Kubernetes, but the task does not store them', async () => {
   const { body: pod } = await create('usual', inContainer({ image: 'busybox:1.36' }));
   const defaults = {
     imagePullPolicy: 'IfNotPresent',
@@ -199,7 +202,7 @@ test('a pod shows what Kubernetes says of containers that say nothing, and its t
   expect((await server.get(`${tasks}/always`)).body.spec).toMatchObject(always);
 });
 
-test('a divisor of 0 is none: Kubernetes shows it so where none is said', async () => {
+test('a divisor of 0 is treated as unset, which is how Kubernetes serializes it', async () => {
   const resourceFieldRef = { containerName: 'main', resource: 'limits.cpu', divisor: '0' };
   const items = [{ path: 'cpu', resourceFieldRef }];
   const { status, body } = await create('undivided', {
@@ -213,14 +216,14 @@ test('a divisor of 0 is none: Kubernetes shows it so where none is said', async 
   expect(JSON.stringify(body.spec)).not.toContain('divisor');
 });
 
-test('a restart policy of its own is refused by its path', async () => {
+test('a restartPolicy on a regular container is rejected with its field path', async () => {
   const field = 'containers[0].restartPolicy';
   const { status, body } = await create('refused', inContainer({ restartPolicy: 'Never' }));
   expect(status).toBe(422);
   expect(body.details.causes).toMatchObject([{ field: `spec.${field}`, reason: 'FieldValueForbidden' }]);
 });
 
-test('the signal that ends a container is taken, and refused by its path when there is none of that name', async () => {
+test('a valid stopSignal is accepted, and an unknown one is rejected with its field path', async () => {
   const stopping = (stopSignal: string) => inContainer({ lifecycle: { stopSignal } });
   expect((await create('quitting', stopping('SIGQUIT'))).status).toBe(201);
   const { status, body } = await create('wrong', stopping('SIGNOPE'));
@@ -228,8 +231,8 @@ test('the signal that ends a container is taken, and refused by its path when th
   expect(body.details.causes).toMatchObject([{ field: 'spec.containers[0].lifecycle.stopSignal' }]);
 });
 
-// Once it was let in everywhere: levels did not look at ephemeral containers.
-test('a debugger with SYS_PTRACE is let in only where the level of the namespace allows it', async () => {
+// Regression test: security levels must also check ephemeral containers.
+test('a debug container with SYS_PTRACE is admitted only if the security level of the namespace allows it', async () => {
   const securityContext = { capabilities: { add: ['SYS_PTRACE'] } };
   const ephemeralContainers = [{ name: 'debugger', image: 'busybox', securityContext }];
   const added = async (namespace: string): Promise<number> => {
@@ -243,7 +246,7 @@ test('a debugger with SYS_PTRACE is let in only where the level of the namespace
   expect(await added('default')).toBe(403);
 });
 
-test('a pod shows nothing of the devices and the gang of its task, and keeps them when it is written', () => {
+test('a pod hides the devices and the gang of its task, and preserves them when it is written', () => {
   const spec = { containers: [container], devices: { 'gpu-0': 500 }, gang: { name: 'g', size: 2 } };
   const task = { apiVersion: 'gantry.dev/v1', kind: 'Task', metadata: { name: 'on-gpu' }, spec, status: {} };
   const pod = podView.show(task);
@@ -251,7 +254,7 @@ test('a pod shows nothing of the devices and the gang of its task, and keeps the
   expect(podView.store(pod, task)).toEqual(task);
 });
 
-test('a pod or a task put back with its fields in another order is not refused', async () => {
+test('an update of a pod or task that only reorders its fields is accepted', async () => {
   await create('reordered', { ...said['a projected volume'], serviceAccountName: 'default' });
   for (const path of [`${pods}/reordered`, `${tasks}/reordered`]) {
     const { body: before } = await server.get(path);

@@ -1,4 +1,4 @@
-/** Pods and tasks: one stored object, two forms. */
+/** Pods and tasks are two views of one stored object. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { asSaid } from '../../../../api/kinds/pods/pod-view.ts';
 import { TestServer } from '../test-server.ts';
@@ -21,7 +21,7 @@ beforeAll(async () => {
 afterAll(() => server.close());
 
 describe('a task read as a pod', () => {
-  test('has the same identity, and none of the words of a task alone', async () => {
+  test('has the same metadata and no task-only fields', async () => {
     const created = (
       await server.post(tasks, task('seen', { job: 'web', index: 0 }, { labels: { app: 'web' } }))
     ).body;
@@ -33,7 +33,7 @@ describe('a task read as a pod', () => {
     expect(pod.status).toEqual({ phase: 'Pending', qosClass: 'BestEffort' });
   });
 
-  test('shows its status in the words of Kubernetes', async () => {
+  test('shows its status in the format of Kubernetes', async () => {
     await server.post(tasks, task('running'));
     const condition = { type: 'Scheduled', status: 'True' };
     const main = { name: 'main', ready: true, restartCount: 2, state: { running: {} }, pid: 42 };
@@ -55,7 +55,7 @@ describe('a task read as a pod', () => {
     expect(pod.status.containerStatuses[0]).not.toHaveProperty('pid');
   });
 
-  test('makes no revision when nothing of it changes, whatever its status shows beyond that of the task', async () => {
+  test('keeps its revision after a no-op write, although the Pod status has extra fields', async () => {
     await server.post(tasks, task('ended'));
     const main = { name: 'main', ready: false, restartCount: 0, state: { terminated: { exitCode: 0 } } };
     const status = { phase: 'Running', hostIP: '10.0.0.7', containerStatuses: [main] };
@@ -78,7 +78,7 @@ describe('a task read as a pod', () => {
     expect((await server.get(`${tasks}/${name}`)).body.status).toEqual({ ...before.status, message: 'well' });
   });
 
-  test('says why it is not scheduled', async () => {
+  test('reports why it is not scheduled', async () => {
     await server.post(tasks, task('waiting'));
     const pending = { reason: 'NoNodes', message: 'there are no nodes', since: '2026-01-01T00:00:00Z' };
     await server.mergePatch(`${tasks}/waiting/status`, { status: { pending } });
@@ -97,7 +97,7 @@ describe('a task read as a pod', () => {
     ['requests', '{"containers":{"main":{"resources":{"requests":{"cpu":"1m"}}}}}'],
     ['what is none of a pod', '{"readinessGates":5}'],
     ['what cannot be read', '{"containers":['],
-  ])('cannot be given %s by an annotation, nor can the task by a write of the pod then', async (_, more) => {
+  ])('cannot get %s from an annotation, even after a write of the pod', async (_, more) => {
     const annotations = { 'gantry.dev/pod': more, note: 'kept' };
     const { spec } = (await server.post(tasks, task('noted', {}, { annotations }))).body;
     await server.mergePatch(`${tasks}/noted`, { metadata: { annotations } });
@@ -108,7 +108,7 @@ describe('a task read as a pod', () => {
     await server.delete(`${tasks}/noted`);
   });
 
-  test('says what was written of it alone, whatever is done to its task', async () => {
+  test('keeps its Pod-only fields when its task is changed', async () => {
     const written = {
       apiVersion: 'v1',
       kind: 'Pod',
@@ -125,7 +125,7 @@ describe('a task read as a pod', () => {
 });
 
 describe('lists and watches of pods', () => {
-  test('have every task, select by fields, and come as tables of kubectl', async () => {
+  test('include every task, support field selectors and render as kubectl tables', async () => {
     await server.post(tasks, task('listed', {}, { labels: { list: 'yes' } }));
     const { body: list } = await server.get(
       `${pods}?labelSelector=list=yes&fieldSelector=status.phase=Pending`,
@@ -155,7 +155,7 @@ describe('lists and watches of pods', () => {
     expect((await server.get(`${pods}?fieldSelector=spec.job=web`)).status).toBe(400);
   });
 
-  test('select by account', async () => {
+  test('can select by service account', async () => {
     await server.post(tasks, task('robot', { serviceAccountName: 'robot' }));
     const found = async (selector: string): Promise<string[]> => {
       const { body } = await server.get(`${pods}?fieldSelector=metadata.name=robot,${selector}`);
@@ -165,7 +165,7 @@ describe('lists and watches of pods', () => {
     expect(await found('spec.serviceAccountName=other')).toEqual([]);
   });
 
-  test('every page is of pods, at the snapshot of the first', async () => {
+  test('return every page as pods, from the snapshot of the first page', async () => {
     for (const name of ['page-a', 'page-b', 'page-c'])
       await server.post(tasks, task(name, {}, { labels: { page: 'yes' } }));
     const first = (await server.get(`${pods}?labelSelector=page=yes&limit=2`)).body;
@@ -178,7 +178,7 @@ describe('lists and watches of pods', () => {
     expect(rest.metadata.resourceVersion).toBe(first.metadata.resourceVersion);
   });
 
-  test('a watch of pods tells every event of the tasks at its version', async () => {
+  test('a watch of pods delivers every task event with its resourceVersion', async () => {
     const end = new AbortController();
     const { resourceVersion } = (await server.get(`${pods}?limit=1`)).body.metadata;
     const seen = [];
@@ -201,7 +201,7 @@ describe('lists and watches of pods', () => {
     expect(seen[1].object.metadata.resourceVersion).toBe(changed.metadata.resourceVersion);
   });
 
-  test('PartialObjectMetadata of pods holds nothing of the task either', async () => {
+  test('PartialObjectMetadata of pods hides the internal annotation too', async () => {
     const spec = { containers: [container], os: { name: 'linux' } };
     await server.post(pods, { metadata: { name: 'partial' }, spec });
     const headers = { accept: 'application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io' };
@@ -211,7 +211,7 @@ describe('lists and watches of pods', () => {
   });
 });
 
-test('discovery tells pods from tasks, and what can be done with them', async () => {
+test('discovery lists pods and their subresources', async () => {
   const { body } = await server.get('/api/v1');
   const entries = body.resources.filter(({ name }: { name: string }) => name.split('/')[0] === 'pods');
   expect(entries[0]).toMatchObject({ name: 'pods', kind: 'Pod', shortNames: ['po'], categories: ['all'] });

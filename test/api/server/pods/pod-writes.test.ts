@@ -1,4 +1,4 @@
-/** Pods written: what becomes of them as tasks, and what is read again. */
+/** Writes to Pods: how they are stored as tasks and how they read back. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { podView } from '../../../../api/kinds/pods/pod-view.ts';
 import { patchTypes } from '../../../../api/server/patch/patch.ts';
@@ -21,7 +21,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-/** Everything a task has no word for, and that harms nobody. */
+/** Harmless Pod spec fields, including some that a task has no equivalent for. */
 const foreign = {
   serviceAccountName: 'default',
   automountServiceAccountToken: false,
@@ -64,21 +64,21 @@ describe('a pod that is created', () => {
     expect(podView.store(podView.show(task), task)).toEqual(task);
   });
 
-  test('has the account that every namespace has, unless it names another', async () => {
+  test('uses the default service account unless it names another', async () => {
     const { body } = await server.post(pods, pod('nameless'));
     expect(body.spec.serviceAccountName).toBe('default');
     const { body: own } = await server.post(pods, pod('named', { serviceAccountName: 'robot' }));
     expect(own.spec.serviceAccountName).toBe('robot');
   });
 
-  test('gets a name, an owner and a dry run like any other object', async () => {
+  test('supports generateName, owner references and dry runs', async () => {
     const owner = { apiVersion: 'v1', kind: 'Pod', name: 'whole', uid: 'u' };
     const metadata = { name: undefined, generateName: 'made-', ownerReferences: [owner] };
     const dry = await server.post(`${pods}?dryRun=All`, pod('', {}, metadata));
     expect(dry.status).toBe(201);
     const { body } = await server.post(pods, pod('', {}, metadata));
     expect(body.metadata.name).toMatch(/^made-.{5}$/);
-    // What is stored names what is stored.
+    // An owner reference to a Pod is stored as a reference to its Task.
     expect(body.metadata.ownerReferences).toEqual([{ ...owner, apiVersion: 'gantry.dev/v1', kind: 'Task' }]);
     expect((await server.get(`${pods}/${dry.body.metadata.name}`)).status).toBe(404);
   });
@@ -94,7 +94,7 @@ describe('a pod that is created', () => {
       'spec.containers[0].livenessProbe.tcpSocket.host',
     ],
     [{ containers: [{ ...container, name: 'Not A Name' }] }, 'spec.containers[0].name'],
-  ])('is refused where it cannot mean what it says: %j', async (spec, field) => {
+  ])('is rejected if a field is invalid or cannot be honored: %j', async (spec, field) => {
     const { status, body } = await server.post(pods, pod('refused', spec));
     expect(status).toBe(422);
     expect(body.details).toMatchObject({ kind: 'Pod', name: 'refused', causes: [{ field }] });
@@ -108,7 +108,7 @@ describe('a pod that is created', () => {
       { containers: [{ ...container, volumeDevices: [{ name: 'v', devicePath: '/dev/v' }] }] },
       'volumeDevices',
     ],
-  ])('waits where it cannot do without what it asks for, and says so: %j', async (spec, field) => {
+  ])('gets a scheduling gate and a warning if it needs an unsupported feature: %j', async (spec, field) => {
     const { status, headers, body } = await server.post(pods, pod(field.toLowerCase(), spec));
     expect(status, body.message).toBe(201);
     expect(body.spec.schedulingGates).toEqual([{ name: `unsupported.gantry.dev/${field}` }]);
@@ -119,7 +119,7 @@ describe('a pod that is created', () => {
     expect(patch.status, patch.body.message).toBe(200);
   });
 
-  test('an unknown field is told by its path', async () => {
+  test('is rejected with the path of an unknown field', async () => {
     const wrong = pod('wrong', { containers: [{ ...container, imagge: 'x' }] });
     const { status, body } = await server.post(`${pods}?fieldValidation=Strict`, wrong);
     expect(status).toBe(400);
@@ -129,7 +129,7 @@ describe('a pod that is created', () => {
 });
 
 describe('a pod that is changed', () => {
-  test('keeps its place in its job, and what Kubernetes knows not', async () => {
+  test('keeps its job, index and other task-only fields', async () => {
     const created = (
       await server.post(tasks, {
         ...pod('of-job', { job: 'web', index: 3, attempt: 1 }),
@@ -146,7 +146,7 @@ describe('a pod that is changed', () => {
     expect(task.metadata.generation).toBe(2);
   });
 
-  test('a write that changes nothing makes no version', async () => {
+  test('keeps its resourceVersion if nothing differs', async () => {
     const before = (await server.get(`${pods}/whole`)).body;
     const put = (await server.put(`${pods}/whole`, before)).body;
     const patched = (await server.mergePatch(`${pods}/whole`, { spec: foreign })).body;
@@ -156,7 +156,7 @@ describe('a pod that is changed', () => {
     ]);
   });
 
-  test('what it runs cannot be changed', async () => {
+  test('cannot change its immutable spec fields', async () => {
     const { status, body } = await server.mergePatch(`${pods}/whole`, { spec: { restartPolicy: 'Never' } });
     expect(status).toBe(422);
     expect(body.message).toMatch(
@@ -164,7 +164,7 @@ describe('a pod that is changed', () => {
     );
   });
 
-  test('its scheduling gates can be removed, and none be added', async () => {
+  test('can lose scheduling gates but not gain them', async () => {
     const gated = pod('gated', { schedulingGates: [{ name: 'quota' }, { name: 'data' }] });
     await server.post(pods, gated);
     const leave = (...names: string[]) =>
@@ -176,7 +176,7 @@ describe('a pod that is changed', () => {
     expect((await leave()).status).toBe(200);
   });
 
-  test('server-side apply creates it, and owns what it says', async () => {
+  test('can be created and updated by server-side apply, with field ownership', async () => {
     const headers = { 'content-type': patchTypes.apply };
     const apply = (labels: object, manager = 'me') =>
       server.raw(
@@ -194,7 +194,7 @@ describe('a pod that is changed', () => {
     expect((await apply({ a: '9' }, 'other')).status).toBe(409);
   });
 
-  test('its status can be written, and is the task’s', async () => {
+  test('stores its status in the task', async () => {
     const condition = { type: 'PodScheduled', status: 'True' };
     const status = { phase: 'Running', conditions: [condition, { type: 'own.dev/Gate', status: 'True' }] };
     const { body } = await server.mergePatch(`${pods}/applied/status`, { status });
@@ -204,8 +204,8 @@ describe('a pod that is changed', () => {
   });
 });
 
-describe('a pod that goes', () => {
-  test('by an eviction, dry or not', async () => {
+describe('a pod can be deleted', () => {
+  test('by an eviction, which honors dry runs and preconditions', async () => {
     await server.post(pods, pod('evicted'));
     const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: 'evicted' } };
     const dry = { ...eviction, deleteOptions: { dryRun: ['All'] } };
@@ -219,7 +219,7 @@ describe('a pod that goes', () => {
     expect((await server.post(`${pods}/evicted/eviction`, eviction)).status).toBe(404);
   });
 
-  test('among others', async () => {
+  test('by deletecollection', async () => {
     for (const name of ['gone-a', 'gone-b'])
       await server.post(pods, pod(name, {}, { labels: { gone: 'yes' } }));
     const { body } = await server.delete(`${pods}?labelSelector=gone=yes`);
@@ -275,7 +275,7 @@ describe('ephemeral containers', () => {
   });
 });
 
-test('events about a pod are those about its task', async () => {
+test('events about a pod and about its task match both kinds in field selectors', async () => {
   const events = '/api/v1/namespaces/default/events';
   const event = (name: string, involvedObject: object) => ({
     metadata: { name },
