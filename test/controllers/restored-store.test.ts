@@ -1,4 +1,7 @@
-/** A backup of the store is put back while the controllers run: what they remember is of another history. */
+/**
+ * Tests restoring the store from a backup while the controllers run, so that their caches reflect a history
+ * that no longer exists.
+ */
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ownerReference } from '../../api/meta/object-meta.ts';
@@ -42,7 +45,7 @@ describe.each(backedUpStores)('after a restore of %s', (_name, make) => {
       return store.open();
     });
 
-  test('what was deleted since the backup is back, and stays', async () => {
+  test('objects that were deleted after the backup are restored and not garbage collected', async () => {
     await createFamily('web');
     await restartAfter(() => store.save());
     await plane.client.delete(ConfigMap, { namespace, name: 'web' });
@@ -50,7 +53,7 @@ describe.each(backedUpStores)('after a restore of %s', (_name, make) => {
     await restartAfter(() => store.restore());
     await createFamily('later');
     await expectConfigMaps('later', 'later-child', 'web', 'web-child');
-    // Its end shows that the collector has looked at all there is.
+    // Once this dependent is collected, the garbage collector has caught up with all objects.
     await plane.client.delete(ConfigMap, { namespace, name: 'later' });
     await expectConfigMaps('web', 'web-child');
   });

@@ -1,4 +1,4 @@
-/** What a pool asks for and returns, whatever its provider does. */
+/** Tests which machines a node pool provisions and deprovisions, with working and faulty providers. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { newPool, PoolWorld, taskOn } from './world.ts';
 
@@ -7,14 +7,14 @@ beforeEach(() => {
   world = new PoolWorld();
 });
 
-/** As many as are awaited join, each under its own name. */
+/** Joins every pending machine as a node that is named after its machine ID. */
 function allJoin(): void {
   for (const id of world.machines('Arriving')) world.join(id);
   world.settle();
 }
 
-describe('a pool', () => {
-  test('fetches what is wanted, each machine once, and says that it has it', () => {
+describe('a node pool', () => {
+  test('provisions each desired machine once and reports that it is complete', () => {
     world.want(3);
     world.settle();
     expect(world.machines('Arriving')).toHaveLength(3);
@@ -25,7 +25,7 @@ describe('a pool', () => {
     expect(world.condition('Provisioned')).toBe('AsWanted');
   });
 
-  test('has its least without anybody wanting it, and never more than its most', () => {
+  test('provisions spec.min machines without demand, and never more than spec.max', () => {
     world = new PoolWorld(newPool({ min: 2, max: 4 }));
     world.settle();
     expect(world.rented.size).toBe(2);
@@ -34,7 +34,7 @@ describe('a pool', () => {
     expect(world.rented.size).toBe(4);
   });
 
-  test('knows of a machine before its provider does, so that a crash fetches none twice', () => {
+  test('records a machine before calling the provider, so that a crash provisions none twice', () => {
     world.want(2);
     world.turn(0);
     expect([world.machines('Asked').length, world.calls.length]).toEqual([2, 0]);
@@ -44,7 +44,7 @@ describe('a pool', () => {
     expect(world.rented.size).toBe(2);
   });
 
-  test('empties a node, deletes it, and returns its machine then', () => {
+  test('drains a node, deletes it, and then deprovisions its machine', () => {
     world.want(1);
     world.settle();
     allJoin();
@@ -60,7 +60,7 @@ describe('a pool', () => {
     expect([world.nodes.size, world.rented.size, world.machines().length]).toEqual([0, 0, 0]);
   });
 
-  test('takes a node back that is wanted again before it is empty', () => {
+  test('uncordons a draining node that is needed again', () => {
     world.want(1);
     world.settle();
     allJoin();
@@ -75,7 +75,7 @@ describe('a pool', () => {
     expect(world.calls).toHaveLength(1);
   });
 
-  test('that is deleted returns all it has', () => {
+  test('deprovisions all its machines when it is deleted', () => {
     world.want(3);
     world.settle();
     allJoin();
@@ -84,7 +84,7 @@ describe('a pool', () => {
     expect([world.nodes.size, world.rented.size, world.machines()]).toEqual([0, 0, []]);
   });
 
-  test('asks for nothing while it has no provider, and says what to do', () => {
+  test('provisions nothing without a provider, and reports NoProvider', () => {
     world.problem = 'start the controllers with --machine-providers';
     world.want(3);
     world.settle();
@@ -93,7 +93,7 @@ describe('a pool', () => {
 });
 
 describe('a machine', () => {
-  test('that never arrives is returned, and ever fewer are asked for until one joins', () => {
+  test('that never joins is deprovisioned, and provisioning backs off until one joins', () => {
     world.want(4);
     world.settle();
     world.pass(5);
@@ -112,7 +112,7 @@ describe('a machine', () => {
     expect(world.condition('Provisioned')).toBe('AsWanted');
   });
 
-  test('that joins after it was given up, and before it was returned, stays', () => {
+  test('that joins after its timeout but before it is deprovisioned is retained', () => {
     world.want(1);
     world.settle();
     const [id = ''] = world.machines();
@@ -124,7 +124,7 @@ describe('a machine', () => {
     expect(world.machines('Joined')).toContain(id);
   });
 
-  test('that joins after it was returned counts, and can be returned again', () => {
+  test('that joins after it was deprovisioned is counted and can be deprovisioned again', () => {
     world.want(1);
     world.settle();
     const [id = ''] = world.machines();
@@ -139,20 +139,21 @@ describe('a machine', () => {
     expect(world.nodes.size).toBe(0);
   });
 
-  test('that comes under a foreign name costs no other its machine', () => {
+  test('that joins under an unknown name causes no other machine to be deprovisioned', () => {
     world.want(2);
     world.settle();
     const [first = '', second = ''] = world.machines();
     world.join('ip-10-0-0-7');
     world.join(second);
     world.pass(6);
-    // It may be the first: whoever returned that one could take the node from under its tasks.
+    // The unknown node may be the first machine, so deprovisioning that machine could destroy a node with
+    // running tasks.
     expect(world.calls.filter((call) => call.startsWith('release'))).toEqual([]);
     expect(world.machines()).toEqual([second, 'ip-10-0-0-7']);
     expect(world.machines()).not.toContain(first);
   });
 
-  test('is known by the name that the provider answered with, or by its label', () => {
+  test("is matched to its node by the name in the provider's response or by its label", () => {
     world.want(2);
     world.provide = ({ id }) => (id.endsWith('-1') ? { ok: true, node: 'host-a' } : { ok: true });
     world.settle();
@@ -166,7 +167,7 @@ describe('a machine', () => {
     ]);
   });
 
-  test('that the provider hands out twice is not returned from under the first', () => {
+  test("is not deprovisioned if the provider responds with another machine's node", () => {
     world.want(2);
     world.provide = () => ({ ok: true, node: 'host-a' });
     world.settle();
@@ -179,8 +180,9 @@ describe('a machine', () => {
     );
   });
 
-  // Found on a cluster whose provider named a busy node: it went with the pool.
-  test('is no node that was there before, though the pool knows of it by the answer alone', () => {
+  // Regression test: a provider responded with the name of a busy existing node, which was then deleted with
+  // the pool.
+  test('is never matched to a node that existed before the request', () => {
     world.join('control', {});
     world.nowMs += 3_600_000;
     world.want(1);
@@ -193,7 +195,7 @@ describe('a machine', () => {
     expect(world.calls).toHaveLength(1);
   });
 
-  test('that nobody asked for is used, and returned when it is to leave', () => {
+  test('that was not requested is adopted, and deprovisioned on scale-down', () => {
     world.join('extra');
     world.settle();
     expect([world.pool.status.nodes, world.machines()]).toEqual([1, ['extra']]);
@@ -202,7 +204,7 @@ describe('a machine', () => {
     expect([world.calls, world.nodes.size]).toEqual([['release extra'], 0]);
   });
 
-  test('whose node is not heard of any more is replaced, returned, and deleted last', () => {
+  test('whose node is lost is replaced and deprovisioned before its Node is deleted', () => {
     world = new PoolWorld(newPool({ min: 2 }));
     world.settle();
     allJoin();
@@ -218,7 +220,7 @@ describe('a machine', () => {
     expect(world.rented.size).toBe(2);
   });
 
-  test('whose node somebody deleted is returned', () => {
+  test('whose Node was deleted is deprovisioned', () => {
     world.want(1);
     world.settle();
     allJoin();
@@ -228,7 +230,7 @@ describe('a machine', () => {
     expect(world.rented.size).toBe(0);
   });
 
-  test('that cannot be returned is tried again for as long as it takes', () => {
+  test('that fails to deprovision is retried until it succeeds', () => {
     world.want(1);
     world.settle();
     allJoin();
@@ -245,7 +247,7 @@ describe('a machine', () => {
   });
 });
 
-test('a machine that is not heard of says what will become of it, until it is heard again', () => {
+test('an unreachable machine reports when it will be deprovisioned, until it is reachable again', () => {
   world.want(1);
   world.settle();
   allJoin();

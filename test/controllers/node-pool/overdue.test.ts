@@ -1,4 +1,4 @@
-/** A machine that takes much longer than the others of its pool did. */
+/** Tests overdue machines, which take much longer to join than earlier machines of their pool did. */
 import { beforeEach, expect, test } from 'vitest';
 import { arrivalSecondsAfter } from '../../../api/kinds/autoscaling/pool-arrivals.ts';
 import { nextLookMs } from '../../../controllers/node-pool/next-look.ts';
@@ -23,7 +23,7 @@ beforeEach(() => {
   after(60, want(1));
 });
 
-test('another is fetched for it, and its end is nothing against the provider', () => {
+test('an overdue machine gets a replacement, and its timeout does not count as a provider failure', () => {
   expect(world.pool.status.arrivalSeconds).toBe(60);
   const [lost] = want(2);
   after(80);
@@ -40,14 +40,14 @@ test('another is fetched for it, and its end is nothing against the provider', (
   expect([world.condition('Provisioned'), world.rented.size]).toEqual(['AsWanted', 2]);
 });
 
-test('when it comes after all it is a node like the others, and the next may take as long', () => {
+test('an overdue machine that joins becomes a normal node and raises the expected join time', () => {
   const [late = ''] = want(2);
   after(90);
   after(30, [late]);
   expect(world.pool.status).toMatchObject({ ready: 2, arriving: 1, arrivalSeconds: 120 });
 });
 
-test('where none comes any more, each has one other fetched for it, and no more', () => {
+test('each overdue machine gets only one replacement when no machines join', () => {
   want(4);
   for (let turn = 0; turn < 29; turn++) after(10);
   expect(world.machines('Arriving')).toHaveLength(6);
@@ -55,13 +55,13 @@ test('where none comes any more, each has one other fetched for it, and no more'
   expect([world.condition('Provisioned'), world.rented.size <= 2]).toEqual(['ProviderFails', true]);
 });
 
-test('no other is fetched beyond max', () => {
+test('replacements never take the pool above spec.max', () => {
   want(9);
   after(200);
   expect(world.rented.size).toBe(10);
 });
 
-test('the time of a machine is taken from its node, however late the controller looks', () => {
+test("the join time comes from the Node's creation time, however late the controller reconciles", () => {
   const [id = ''] = want(2);
   world.nowMs += 70_000;
   world.join(id);
@@ -69,7 +69,7 @@ test('the time of a machine is taken from its node, however late the controller 
   expect(world.pool.status.arrivalSeconds).toBe(70);
 });
 
-test('a slow one is forgotten as quick ones come', () => {
+test('the expected join time decays after a slow machine as fast ones join', () => {
   let seconds = arrivalSecondsAfter(60, 280);
   expect(arrivalSecondsAfter(seconds, 60)).toBeGreaterThan(260);
   for (let machine = 0; machine < 60; machine++) seconds = arrivalSecondsAfter(seconds, 60);

@@ -1,7 +1,7 @@
 /**
- * A pool against a provider that does what it likes, and a controller that is killed between any two steps: no node with a
- * task is ever returned, no more machines are rented than the pool allows, and when all is well again the pool has what
- * it is to have.
+ * Property test for a node pool with an unreliable provider and a controller that crashes between any two
+ * steps. A node with tasks is never deprovisioned, the pool never exceeds its maximum size, and it reaches
+ * its desired size once the faults stop.
  */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -44,7 +44,7 @@ const max = 5;
 
 class History {
   readonly world = new PoolWorld(newPool({ max }));
-  /** The machine that each node really is. */
+  /** Maps each node name to the ID of the machine that really backs it. */
   readonly #machines = new Map<string, string>();
   #does: 'works' | 'fails' | 'failsLate' | 'namesOne' = 'works';
   #names = 0;
@@ -85,7 +85,7 @@ class History {
         this.#join(step);
         return;
       case 'task':
-        // Schedulers leave cordoned nodes alone.
+        // The scheduler does not place tasks on cordoned nodes.
         if (one !== undefined && !world.nodes.get(one)?.spec.unschedulable && !world.lost.has(one))
           world.tasks.set(one, [...(world.tasks.get(one) ?? []), taskOn(one, `task-${world.nowMs}`)]);
         return;
@@ -106,7 +106,10 @@ class History {
     }
   }
 
-  /** The provider works, what is awaited joins, nobody wants another number: it has what it is to have. */
+  /**
+   * Stops the faults: the provider works, pending machines join and the desired size stays fixed, so the pool
+   * should converge.
+   */
   recover(): void {
     const { world } = this;
     this.#does = 'works';
@@ -139,7 +142,7 @@ class History {
   }
 }
 
-test('a provider that does what it likes takes nothing that is in use, and the pool recovers', () => {
+test('an unreliable provider never causes a node in use to be deprovisioned, and the pool recovers', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const history = new History();

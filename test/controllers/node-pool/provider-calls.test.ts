@@ -1,4 +1,4 @@
-/** Calls to providers that take their time, against a webhook on this machine. */
+/** Tests calls to slow providers, against a webhook that the test starts on loopback. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -11,7 +11,7 @@ import { newPool } from './world.ts';
 
 const machineOf = (id: string): Machine => ({ id, phase: 'Asked', since: '2026-01-01T00:00:00Z' });
 
-test('a provider that hangs holds up neither other pools nor the return of its own machines', async () => {
+test('a provider that hangs blocks neither other pools nor the deprovisioning of its own machines', async () => {
   const asked: string[] = [];
   const server = createServer(({ url = '' }, answer) => {
     asked.push(url);
@@ -31,7 +31,7 @@ test('a provider that hangs holds up neither other pools nor the return of its o
   });
   const [hangs, works] = [poolOf('hangs'), poolOf('works')];
   const calls = new ProviderCalls({ signal: term.signal });
-  // Only a webhook with a secret asks the API server.
+  // The client is unused, because only a webhook with a Secret calls the API server.
   const client = {} as Client;
   for (let at = 0; at < 30; at++)
     calls.start(hangs, { verb: 'provision', machine: machineOf(`h${at}`), client });

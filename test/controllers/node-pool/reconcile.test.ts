@@ -1,4 +1,4 @@
-/** Node pools on the real API server, with all controllers and real programs as providers. */
+/** Tests node pools against the real API server, with all controllers and real programs as providers. */
 import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -61,7 +61,7 @@ const says = (type: string, pattern: RegExp): Promise<true> =>
     return pattern.test(`${reason}: ${message}`) || undefined;
   });
 
-test('a machine comes, is furnished, emptied and returned, by a program of the operator', async () => {
+test("a machine is provisioned by the operator's program, labeled, drained and deprovisioned", async () => {
   await program(
     `echo "$GANTRY_DO $GANTRY_MACHINE $1 $GANTRY_CPU \${GANTRY_NODE:-none} $GANTRY_TAINTS $(cat | head -c 6)" >> ${directory}/log`,
   );
@@ -87,7 +87,7 @@ test('a machine comes, is furnished, emptied and returned, by a program of the o
   await eventually('a task', async () => (await plane.taskNames()).length === 1);
   await plane.report(['web-0-0'], 'Running', id);
   await wants(0, [id]);
-  // Nobody ends it but its agent, which the test plays.
+  // Only the node agent removes an evicted task, so the test does it in the agent's place.
   await eventually('its eviction', async () => (await plane.tasks())[0]?.metadata.deletionTimestamp);
   expect((await log()).length).toBe(1);
   await plane.end('web-0-0');
@@ -99,7 +99,7 @@ test('a machine comes, is furnished, emptied and returned, by a program of the o
   ]);
 }, 100_000);
 
-test('no program is run that the operator has not put there, and the pool says what to do', async () => {
+test('only programs in the provider directory are run, and the pool reports how to add one', async () => {
   plane.startControllers();
   await createPool({ command: ['machines'] }, { min: 1 });
   await says(
@@ -114,7 +114,7 @@ test('no program is run that the operator has not put there, and the pool says w
   await eventually('its end', async () => (await plane.client.list(NodePool)).items.length === 0);
 }, 100_000);
 
-test('the last words of a program that fails stand in the condition, as plain text', async () => {
+test("the condition shows the end of a failed program's stderr as plain text", async () => {
   await program(`printf 'long story\\n\\033[31mquota\\033[0m exceeded\\a' >&2; exit 3`);
   plane.startControllers(undefined, { machineProviders: directory });
   await createPool({ command: ['machines'] }, { min: 1 });
@@ -124,7 +124,7 @@ test('the last words of a program that fails stand in the condition, as plain te
   );
 }, 100_000);
 
-test('a program that hangs is ended with all that it has started', async () => {
+test('a program that times out is killed with its child processes', async () => {
   await program(`sleep 1000 & echo $! > ${directory}/log; wait`);
   plane.startControllers(undefined, { machineProviders: directory });
   await createPool({ command: ['machines'], timeout: '1s' }, { min: 1 });
@@ -139,7 +139,7 @@ test('a program that hangs is ended with all that it has started', async () => {
   });
 }, 100_000);
 
-test('a webhook is asked on this machine, with the token of a secret that is for it alone', async () => {
+test("a webhook on loopback is called with a Secret's token only if the Secret is for that host", async () => {
   const asked: string[] = [];
   const server: Server = createServer((request, response) => {
     let body = '';

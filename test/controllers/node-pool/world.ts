@@ -1,6 +1,6 @@
 /**
- * A pool, its provider and its nodes, without any process: what the pure decisions of the node pool controller are played
- * against. The controller may be killed after the status is written, or after any step.
+ * Simulates a node pool, its provider and its nodes in memory, to test the controller's pure decision logic.
+ * The controller can crash after the status write or after any step.
  */
 import type { Machine, Node, NodePool, PersistentVolume, Task } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
@@ -38,15 +38,15 @@ export class PoolWorld {
   readonly nodes = new Map<string, Node>();
   /** Tasks by node. */
   readonly tasks = new Map<string, Task[]>();
-  /** Volumes with data, by node. */
+  /** The volumes that hold data, by node. */
   readonly volumes = new Map<string, PersistentVolume[]>();
-  /** Machines that the provider has handed out and not taken back: these cost. */
+  /** The machines that the provider has provisioned and not yet deprovisioned, which cost money. */
   readonly rented = new Set<string>();
-  /** Calls in the order they were made: `provision big-…-1`. */
+  /** The provider calls in order, such as `provision big-…-1`. */
   readonly calls: string[] = [];
   readonly lost = new Set<string>();
   problem: string | undefined;
-  /** What the provider does; it is told whether it was asked for this machine before. */
+  /** Simulates the provider's response. `again` is true if this machine was requested before. */
   provide: (machine: Machine, again: boolean) => Answer = () => ({ ok: true });
   takeBack: (machine: Machine) => Answer = () => ({ ok: true });
   readonly #answers = new Map<string, { about: string; answer: Answer }>();
@@ -55,10 +55,13 @@ export class PoolWorld {
     this.pool = pool;
   }
 
-  /** One turn of the controller. `steps`: after so many it is killed, and forgets how its calls ended. */
+  /**
+   * Runs one reconcile. The controller crashes after `steps` steps and loses the results of its provider
+   * calls.
+   */
   turn(steps = Number.POSITIVE_INFINITY): string[] {
     const decision = decidePool(this.pool, {
-      // Its controller looks at those that it knows to be of the pool, and at no others.
+      // The real controller considers only the nodes that it knows to belong to the pool.
       nodes: [...this.nodes.values()].filter((node) => this.#mayBeOfPool(node)),
       nodeNamed: (name) => this.nodes.get(name),
       nowMs: this.nowMs,
@@ -80,7 +83,7 @@ export class PoolWorld {
     return decision.happenings.map(({ reason }) => reason);
   }
 
-  /** Turns until nothing changes; time stands still. */
+  /** Reconciles until nothing changes, without advancing the clock. */
   settle(): void {
     for (let turns = 0, before = ''; turns < 50; turns++) {
       this.turn();
@@ -91,7 +94,7 @@ export class PoolWorld {
     throw new Error('it never settles');
   }
 
-  /** Settles once a minute for so long. */
+  /** Advances the clock one minute at a time, and settles after each. */
   pass(minutes: number): void {
     for (let minute = 0; minute < minutes; minute++) {
       this.nowMs += 60_000;

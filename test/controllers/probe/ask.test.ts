@@ -1,4 +1,4 @@
-/** What probes make of servers of the test's own. */
+/** Tests HTTP, TCP and DNS probes against servers that the test starts. */
 
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -25,7 +25,7 @@ function answerTo(asked: Partial<Probe['spec']>, allowed = addressRanges('127.0.
   return ask(spec, { outgoing: way, clock: systemClock, signal });
 }
 
-test('a page is good with the right status and text, also behind a redirect', async () => {
+test('an HTTP probe succeeds with the expected status and text, including after a redirect', async () => {
   const address = await listening(({ url }, response) => {
     if (url === '/moved') response.writeHead(302, { location: '/' });
     else if (url === '/broken') response.writeHead(500);
@@ -45,7 +45,7 @@ test('a page is good with the right status and text, also behind a redirect', as
   });
 });
 
-test('each redirect is asked about, and followed only where it may lead', async () => {
+test('a redirect is followed only if its target is allowed', async () => {
   let calls = 0;
   const inner = await listening((_request, response) => void response.end(String(calls++)));
   const address = await listening((_request, response) => {
@@ -61,7 +61,7 @@ test('each redirect is asked about, and followed only where it may lead', async 
   expect(calls).toBe(0);
 });
 
-test('a certificate is checked, and the end of the first to end is told', async () => {
+test('an HTTPS probe verifies certificates and reports the earliest expiry', async () => {
   const authority = await createCertificateAuthority();
   const pages = async (days: number, location?: string): Promise<string> => {
     const wanted = { commonName: 'a', hosts: ['127.0.0.1'], usage: 'server' as const, days };
@@ -83,7 +83,7 @@ test('a certificate is checked, and the end of the first to end is told', async 
   expect(await answerTo({ http: { url: `https://${last}` } })).toMatchObject({ isGood: false });
 });
 
-test('a port is good when somebody listens', async () => {
+test('a TCP probe succeeds if the port accepts connections', async () => {
   const server = createServer((socket) => socket.destroy());
   onTestFinished(() => void server.close());
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -97,7 +97,7 @@ test('a port is good when somebody listens', async () => {
   expect(answer.message).toContain('nowhere.example has no address');
 });
 
-test('a name is good with the right answer', async () => {
+test('a DNS probe succeeds with the expected answer', async () => {
   const socket = createSocket('udp4');
   onTestFinished(() => void socket.close());
   socket.on('message', (message, { port, address }) => {

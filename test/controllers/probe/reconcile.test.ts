@@ -1,4 +1,4 @@
-/** Probes on the real API server and a virtual clock: what their status says, and who is told. */
+/** Tests the status and notifications of Probes against the real API server with a virtual clock. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { stateOf } from '../../../api/kinds/probes/probe-state.ts';
 import { Probe } from '../../../api/kinds/resources.ts';
@@ -67,7 +67,7 @@ const create = (spec: object = {}) =>
   });
 const probe = () => cluster.client.get(Probe, key);
 
-test('two bad answers in a row make it Down, and a good one Up again; both are told', async () => {
+test('a probe is Down after two failures and Up after one success, and both changes are notified', async () => {
   await create();
   await cluster.clock.advance(10 * seconds);
   expect((await probe()).status).toMatchObject({ state: 'Up', latencyMilliseconds: 7 });
@@ -85,7 +85,7 @@ test('two bad answers in a row make it Down, and a good one Up again; both are t
   ]);
 });
 
-test('what was never up is Down, and has no availability', async () => {
+test('a probe that never succeeded is Down and has no availability history', async () => {
   isUp = false;
   await create();
   await cluster.clock.advance(100 * seconds);
@@ -93,7 +93,7 @@ test('what was never up is Down, and has no availability', async () => {
   expect([status.state, status.history]).toEqual(['Down', undefined]);
 });
 
-test('time in which nobody asks is unknown, and counts for neither side', async () => {
+test('time without a running controller is Unknown and counts as neither up nor down', async () => {
   await create();
   await cluster.clock.advance(300 * seconds);
   await runtime.stop({ graceMs: 0 });
@@ -108,7 +108,7 @@ test('time in which nobody asks is unknown, and counts for neither side', async 
   expect(status.history?.days?.[0]?.good).toBeLessThan(20);
 });
 
-test('answers that cannot be written count later, and nobody is asked more often for them', async () => {
+test('results that cannot be written are counted later and cause no extra checks', async () => {
   await runtime.stop({ graceMs: 0 });
   const faulty = new FaultyClient(cluster.clientAs(user));
   faulty.inject({ verb: 'updateStatus', kind: 'Probe', times: 5, fault: 'unavailable' });
@@ -120,7 +120,7 @@ test('answers that cannot be written count later, and nobody is asked more often
   expect(status.history?.days?.[0]?.good).toBeGreaterThan(5);
 });
 
-test('a hundred probes are asked at their times, and written once a minute', async () => {
+test('a hundred probes run on schedule and write their status once a minute', async () => {
   for (let at = 0; at < 100; at++)
     await cluster.client.create(Probe, {
       metadata: { namespace: 'default', name: `p-${at}` },

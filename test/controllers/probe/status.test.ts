@@ -1,17 +1,17 @@
-/** What a probe's status keeps of earlier answers. */
+/** Tests what a Probe's status retains from earlier results. */
 import { expect, test } from 'vitest';
 import type { Probe } from '../../../api/kinds/resources.ts';
 import type { Answer } from '../../../controllers/probe/ask.ts';
 import { type ProbeStatus, withAnswer } from '../../../controllers/probe/status.ts';
 
-test('the end of a certificate is known until another question, or a good answer without one', () => {
+test('the certificate expiry is retained until the spec changes or a check succeeds without a certificate', () => {
   const http = { url: 'http://shop.example' };
   const after = (before: ProbeStatus, answer: Partial<Answer>, generation = 1): ProbeStatus => {
     const probe = { metadata: { name: 'shop', generation }, spec: { http, failureThreshold: 2 } };
     return withAnswer(probe as Probe, before, { isGood: false, latencyMs: 1, ...answer }, 0);
   };
   const certificateEndTime = '2030-01-01T00:00:00Z';
-  // A redirect led to https.
+  // The HTTP URL has a certificate because it redirected to HTTPS.
   const good = after({}, { isGood: true, certificateEndTime });
   expect(good.certificateEndTime).toBe(certificateEndTime);
   expect(after(good, {}).certificateEndTime).toBe(certificateEndTime);

@@ -1,4 +1,4 @@
-/** What the queue controller makes of jobs and tasks as they are: how much each wants, has and takes. */
+/** Tests how the queue controller derives demand and usage from jobs and tasks. */
 import { expect, test } from 'vitest';
 import type { Job, PriorityClass, Queue, Task } from '../../../api/kinds/resources.ts';
 import { decideQueues, type QueueView } from '../../../controllers/queue/decide.ts';
@@ -48,7 +48,7 @@ function taskOf(uid: string, { kind = 'Job', label = 'q', cpu = '1' } = {}): Tas
 
 const small = queue('q', { limit: { cpu: '2' } });
 
-test('a task counts until it has ended when its job is gone or in another queue, and never without a job', () => {
+test('a task counts until it finishes even if its job was deleted or changed queue, but not if it has no job', () => {
   const jobs = [job('new', { replicas: 2 }), job('moved', { queue: 'other' })];
   const decided = (...tasks: Task[]) => decide({ queues: [small], jobs, tasks })['new'];
   expect(decided(taskOf('gone'))).toBe(1);
@@ -65,18 +65,18 @@ test('a task of a job counts whatever owner a user gives it', () => {
   }
 });
 
-test('a gang of which some have succeeded is let in with those that are left', () => {
+test('a partly finished gang is admitted with its remaining tasks', () => {
   const gang = { type: 'Batch', completions: 4, gang: { minMember: 4 } };
   expect(decide({ jobs: [job('gang', gang, { succeeded: 1 })] })).toEqual({ gang: 3 });
 });
 
-test('while an update is tried out, each task counts as the larger of both templates', () => {
+test('during a canary rollout, each task counts as the larger of the two templates', () => {
   const trial = { replicas: 10, template: templateOf('10m'), update: { canary: 1 } };
   const jobs = [job('trial', trial, { stableTemplate: templateOf('1') })];
   expect(decide({ queues: [small], jobs })).toEqual({ trial: 2 });
 });
 
-test('an update has room to surge, but not while it waits to be promoted', () => {
+test('a rollout is admitted with its surge, except while it waits for promotion', () => {
   const update = { canary: 1, maxSurge: 2, maxUnavailable: 0 };
   const trial = { replicas: 4, template: templateOf('2'), update };
   const tasksWith = (replicas: number, updatedReplicas: number) =>
@@ -99,13 +99,13 @@ test('a job without a priority class has the default one, as its tasks do', () =
   expect(decide({ queues: [small], jobs, priorityClasses })).toEqual({ a: 0, b: 2 });
 });
 
-test('a queue that is being deleted lets nobody in, and ends nothing', () => {
+test('a queue that is being deleted admits no new tasks and keeps the admitted ones', () => {
   const doomed = { ...small, metadata: { name: 'q', deletionTimestamp: '2030-01-01T00:00:00Z' } };
   const jobs = [job('old', { replicas: 2 }, given(1)), job('new', {})];
   expect(decide({ queues: [doomed], jobs })).toEqual({ old: 1, new: 0 });
 });
 
-test('amounts are written as the API stores them, so that a second turn has nothing to write', () => {
+test("quantities are written in the API's canonical form, so that the next reconcile writes nothing", () => {
   const containers = [{ name: 'main', resources: { requests: { memory: '1G' } } }];
   const jobs = [job('large', { replicas: 1000, template: { metadata: {}, spec: { containers } } })];
   const [decision] = decideQueues({ queues: [queue('q')], jobs, priorityClasses: [], tasks: [] });

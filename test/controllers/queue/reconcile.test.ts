@@ -1,4 +1,7 @@
-/** Queues on the real API server, with all controllers: who gets in, who gives back, and that no limit is ever exceeded. */
+/**
+ * Tests queues against the real API server with all controllers: admission, reclaiming, and that no limit is
+ * ever exceeded.
+ */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { frameworkLabel, queueLabel } from '../../../api/kinds/jobs/job-labels.ts';
 import { Framework, Job, Queue, Task } from '../../../api/kinds/resources.ts';
@@ -34,7 +37,7 @@ async function expectTasks(...names: string[]): Promise<void> {
   await vi.waitFor(async () => expect(await plane.taskNames()).toEqual(names), patience);
 }
 
-test('a job waits until its queue has room for it, and says so', async () => {
+test('a job waits until its queue has capacity, and reports that it is queued', async () => {
   await createQueue('small', { limit: { cpu: '2' } });
   plane.startControllers();
   await createJob('a', 'small', { replicas: 2 });
@@ -64,7 +67,7 @@ test('a job waits until its queue has room for it, and says so', async () => {
   );
 });
 
-test('what was borrowed comes back when its owner wants it, once the tasks have ended', async () => {
+test("borrowed capacity is reclaimed for its owner once the borrower's tasks have terminated", async () => {
   await createQueue('owner', { guaranteed: { cpu: '2' } });
   await createQueue('guest', {});
   plane.startControllers();
@@ -74,7 +77,7 @@ test('what was borrowed comes back when its owner wants it, once the tasks have 
   await expectTasks('guest-0-0', 'owner-0-0');
 });
 
-test('an update to larger tasks waits for the queue, and goes on with as many as it lets in', async () => {
+test('a rollout to larger tasks waits for the queue and continues with as many as it admits', async () => {
   await createQueue('small', { limit: { cpu: '2' } });
   plane.startControllers();
   await createJob('a', 'small', { replicas: 2 });
@@ -88,7 +91,7 @@ test('an update to larger tasks waits for the queue, and goes on with as many as
   }, patience);
 });
 
-test('a service without tasks is let in once its tasks are small enough, however late its status says so', async () => {
+test('a waiting service is admitted once its requests are lowered, even if status updates are slow', async () => {
   await createQueue('small', { limit: { cpu: '1' } });
   plane.startControllers((client) =>
     interceptClient(client, {
@@ -106,7 +109,7 @@ test('a service without tasks is let in once its tasks are small enough, however
   await expectTasks('a-0-0');
 });
 
-test('what a job was to get is not given to another that has taken its name', async () => {
+test('an admission is not applied to a new job with the same name', async () => {
   await createQueue('large', {});
   await createQueue('small', { limit: { cpu: '1' } });
   const { metadata } = await createJob('a', 'large', { replicas: 5 });
@@ -127,7 +130,7 @@ test('what a job was to get is not given to another that has taken its name', as
   expect((await jobNamed('a')).status.admission?.tasks).toBe(1);
 });
 
-test('whatever is given changes its queue, so that nobody else can give on what was before', async () => {
+test('every admission updates the Queue, so that a concurrent admission from stale data conflicts', async () => {
   await createQueue('small', { limit: { cpu: '1' } });
   const { metadata } = await createJob('a', 'small');
   const queue = () => plane.client.get(Queue, { name: 'small' });
@@ -148,14 +151,14 @@ test('whatever is given changes its queue, so that nobody else can give on what 
   expect(after.resourceVersion).not.toBe(before.metadata.resourceVersion);
 });
 
-test('more jobs are let in than a transaction takes', async () => {
+test('a queue admits more jobs than fit into one transaction', async () => {
   await createQueue('large', {});
   for (let serial = 0; serial < 120; serial++) await createJob(`job-${serial}`, 'large');
   plane.startControllers();
   await vi.waitFor(async () => expect(await plane.taskNames()).toHaveLength(120), patience);
 });
 
-test('a queue that is deleted lets nobody in, and goes when its jobs have no tasks', async () => {
+test('a deleted queue admits nothing and is removed when its jobs have no tasks', async () => {
   await createQueue('old', {});
   plane.startControllers();
   const { metadata } = await createJob('a', 'old');
@@ -169,7 +172,7 @@ test('a queue that is deleted lets nobody in, and goes when its jobs have no tas
   expect(await plane.taskNames()).toEqual([]);
 });
 
-test('a job whose queue is not there says so, and begins when it is', async () => {
+test('a job reports that its queue does not exist, and starts once it is created', async () => {
   plane.startControllers();
   await createJob('a', 'late');
   await vi.waitFor(async () => {
@@ -180,7 +183,7 @@ test('a job whose queue is not there says so, and begins when it is', async () =
   await expectTasks('a-0-0');
 });
 
-test('no queue ever has more than its limit, whatever comes and goes', async () => {
+test('no queue exceeds its limit while jobs are created and deleted', async () => {
   const limits = { left: 3, right: 5 };
   for (const [name, cpu] of Object.entries(limits))
     await createQueue(name, { guaranteed: { cpu: '2' }, limit: { cpu: String(cpu) } });
@@ -229,7 +232,7 @@ test('no queue ever has more than its limit, whatever comes and goes', async () 
   expect(most['right']).toBeLessThanOrEqual(limits.right);
 });
 
-test('what frameworks have launched counts until it has ended, whoever was to hear of it', async () => {
+test('a task that a Mesos framework launched counts against the queue until it finishes', async () => {
   const { client } = plane;
   const framework = await client.create(Framework, { metadata: { namespace: 'default', name: 'fw' } });
   await createQueue('small', { limit: { cpu: '2' } });

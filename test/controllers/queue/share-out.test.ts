@@ -1,4 +1,7 @@
-/** How queues share: the worked examples of the papers and peers, and what must hold of any. */
+/**
+ * Tests how queues share capacity, with worked examples from papers and comparable systems, and with general
+ * invariants.
+ */
 import fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import { Ledger, type QueueTerms } from '../../../controllers/queue/ledger.ts';
@@ -33,8 +36,8 @@ const job = (uid: string, queueName: string, facts: Partial<Applicant> = {}): Ap
 const tasksOf = (queues: QueueTerms[], jobs: Applicant[]): Record<string, number> =>
   Object.fromEntries(shareOut({ queues, jobs }).tasks);
 
-describe('what is idle', () => {
-  it('goes by dominant shares: the example of the DRF paper', () => {
+describe('idle capacity', () => {
+  it('is divided by dominant share, as in the example of the DRF paper', () => {
     const queues = [queue('a'), queue('b'), queue('cell', { guaranteed: { cpu: 9, memory: 18 } })];
     const jobs = [
       job('a', 'a', { requests: { cpu: 1, memory: 4 } }),
@@ -43,29 +46,29 @@ describe('what is idle', () => {
     expect(tasksOf(queues, jobs)).toEqual({ a: 3, b: 2 });
   });
 
-  it('goes by weight', () => {
+  it('is divided by weight', () => {
     const queues = [queue('a', { weight: 2 }), queue('b'), queue('cell', { guaranteed: { cpu: 9 } })];
     expect(tasksOf(queues, [job('a', 'a'), job('b', 'b')])).toEqual({ a: 6, b: 3 });
   });
 
-  it('is lent up to the limit of a queue', () => {
+  it('can be borrowed up to the limit of a queue', () => {
     const queues = [queue('a', { limit: { cpu: 2 } }), queue('b', { guaranteed: { cpu: 9 } })];
     expect(tasksOf(queues, [job('a', 'a')])).toEqual({ a: 2 });
   });
 
-  it('has no end where nobody has a guarantee of it', () => {
+  it('is unlimited if no queue has a guarantee for the resource', () => {
     expect(tasksOf([queue('a')], [job('a', 'a', { wanted: 100_000 })])).toEqual({ a: 100_000 });
   });
 });
 
-describe('what is guaranteed', () => {
+describe('guaranteed capacity', () => {
   const queues = [
     queue('a', { guaranteed: { cpu: 3 } }),
     queue('b', { guaranteed: { cpu: 3 } }),
     queue('c', { guaranteed: { cpu: 3 } }),
   ];
 
-  it('comes back from who has borrowed most, the last job first (Kueue: reclaim)', () => {
+  it('is reclaimed from the queue that borrowed most, newest job first (Kueue: reclaim)', () => {
     const jobs = [
       job('a', 'a', { tasks: 4 }),
       job('b', 'b', { tasks: 4 }),
@@ -80,12 +83,12 @@ describe('what is guaranteed', () => {
     expect(tasksOf(queues, ended)).toEqual({ a: 3, b: 3, c: 3 });
   });
 
-  it('is not taken from who has no more than its own', () => {
+  it('is not reclaimed from a queue that is within its guarantee', () => {
     const jobs = queues.map(({ name }) => job(name, name, { tasks: 3 }));
     expect(tasksOf(queues, jobs)).toEqual({ a: 3, b: 3, c: 3 });
   });
 
-  it('takes whole gangs, and gives them', () => {
+  it('is reclaimed and granted in whole gangs', () => {
     const gang = { minMember: 3, wanted: 3 };
     const jobs = [
       job('a', 'a', { tasks: 3 }),
@@ -100,7 +103,10 @@ describe('what is guaranteed', () => {
   });
 });
 
-/** What jobs are told, turn after turn; all that is to end ends at once. */
+/**
+ * Runs the allocation repeatedly, with preempted tasks terminating immediately. Returns the admitted tasks
+ * per job.
+ */
 function settle(queues: QueueTerms[], jobs: Applicant[]): Record<string, number> {
   for (let turn = 0; turn < 20; turn++) {
     const { tasks, reserved } = shareOut({ queues, jobs });
@@ -112,14 +118,14 @@ function settle(queues: QueueTerms[], jobs: Applicant[]): Record<string, number>
   return Object.fromEntries(jobs.map(({ uid, tasks }) => [uid, tasks]));
 }
 
-describe('more is taken than there is to share', () => {
-  it('ends no more tasks than the first guarantee needs', () => {
+describe('when usage exceeds the shared capacity', () => {
+  it('a new guarantee preempts only as many tasks as it needs', () => {
     const queues = [queue('new', { guaranteed: { cpu: 4 } }), queue('old', { limit: { cpu: 200 } })];
     const running = job('old', 'old', { tasks: 100 });
     expect(settle(queues, [running, job('new', 'new', { wanted: 1 })])).toEqual({ old: 99, new: 1 });
   });
 
-  it('ends no more than that when another guarantee was lowered, however slowly they end', () => {
+  it('a lowered guarantee causes no extra preemptions, however slowly tasks terminate', () => {
     const queues = [
       queue('lender', { guaranteed: { cpu: 50 } }),
       queue('guest', { guaranteed: { cpu: 10 } }),
@@ -140,13 +146,13 @@ describe('more is taken than there is to share', () => {
     expect([guest.tasks, lender.tasks]).toEqual([50, 25]);
   });
 
-  it('ends no more for a job that displaces others of its queue, even where the limit is reached as well', () => {
+  it("a job preempts only as many tasks of its own queue as it needs, even at the queue's limit", () => {
     const queues = [queue('new', { guaranteed: { cpu: 4 } }), queue('old', { limit: { cpu: 100 } })];
     const jobs = [job('lesser', 'old', { tasks: 100 }), job('urgent', 'old', { priority: 1, wanted: 5 })];
     expect(settle(queues, jobs)).toEqual({ lesser: 95, urgent: 5 });
   });
 
-  it('keeps no room for a job that a lower limit keeps out', () => {
+  it('no capacity is reserved for a job that a lowered limit excludes', () => {
     const cell = queue('cell', { guaranteed: { cpu: 10 } });
     const jobs = [
       job('lesser', 'a', { tasks: 6, wanted: 6 }),
@@ -157,7 +163,7 @@ describe('more is taken than there is to share', () => {
     expect(settle(queues, jobs)).toEqual({ lesser: 6, urgent: 0, other: 4 });
   });
 
-  it('lends nothing before less is taken', () => {
+  it('no queue borrows more until usage drops', () => {
     const queues = [queue('a', { guaranteed: { cpu: 4 } }), queue('b')];
     const jobs = [job('old', 'b', { tasks: 10, wanted: 10 }), job('new', 'b')];
     expect(settle(queues, jobs)).toEqual({ old: 10, new: 0 });
@@ -166,7 +172,7 @@ describe('more is taken than there is to share', () => {
   });
 });
 
-test('within a queue the higher priority goes first, then the older; what does not fit lets others go ahead', () => {
+test('a queue admits by priority, then by age, and skips jobs that do not fit', () => {
   const queues = [queue('a', { limit: { cpu: 4 } })];
   const jobs = [
     job('old', 'a', { wanted: 1 }),
@@ -177,7 +183,7 @@ test('within a queue the higher priority goes first, then the older; what does n
   expect(tasksOf(queues, jobs)).toEqual({ old: 1, large: 0, new: 1, important: 2 });
 });
 
-test('a job displaces others of its queue by the rules of preemption, and only if that is enough', () => {
+test('a job preempts others in its queue by the preemption rules, and only if that frees enough', () => {
   const queues = [queue('a', { limit: { cpu: 4 } })];
   const [batch, production] = [100_000, 200_000];
   const running = [
@@ -202,7 +208,7 @@ test('a job displaces others of its queue by the rules of preemption, and only i
   expect(asking({ wanted: 1, priority: batch })).toEqual({ batch: 2, web: 2, new: 0 });
 });
 
-test('a job displaces only tasks that have something of what it lacks', () => {
+test('a job preempts only tasks that use a resource that it lacks', () => {
   const queues = [queue('a', { limit: { cpu: 100, gpu: 2 } })];
   const jobs = [
     job('gpu', 'a', { tasks: 2, wanted: 2, requests: { cpu: 1, gpu: 1 } }),
@@ -212,7 +218,7 @@ test('a job displaces only tasks that have something of what it lacks', () => {
   expect(settle(queues, jobs)).toEqual({ gpu: 1, cpu: 50, urgent: 1 });
 });
 
-test('room that a job made by displacing others is not lent to another queue', () => {
+test('capacity that a job freed by preemption is not borrowed by another queue', () => {
   const queues = [queue('a'), queue('b'), queue('cell', { guaranteed: { cpu: 20 } })];
   const jobs = [
     job('lesser', 'a', { tasks: 20, wanted: 20 }),
@@ -223,7 +229,7 @@ test('room that a job made by displacing others is not lent to another queue', (
 });
 
 const amounts = (max: number) => fc.record({ cpu: fc.nat(max), memory: fc.nat(max) });
-/** A limit is never less than the guarantee: the API sees to that. */
+/** Generates queue settings. A limit is never below the guarantee, because API validation enforces that. */
 const terms = fc
   .record({ guaranteed: amounts(8), above: fc.option(amounts(8)), weight: fc.integer({ min: 1, max: 3 }) })
   .map(({ guaranteed, above, weight }): Omit<QueueTerms, 'name'> => {
@@ -247,10 +253,10 @@ const world = fc.record({
   ends: fc.infiniteStream(fc.nat(3)),
 });
 
-/** From this turn on, some queues have other guarantees and limits. */
+/** The iteration at which some queues change their guarantees and limits. */
 const changeAt = 20;
 
-test('no limit is exceeded while jobs come, and it ends with nobody kept from what is theirs', () => {
+test('no limit is exceeded while jobs arrive, and every queue eventually gets its fair share', () => {
   fc.assert(
     fc.property(world, ({ queues: all, jobs: drafts, ends }) => {
       let queues = all.map(({ first }, index) => queue(`q${index}`, first));
@@ -298,7 +304,10 @@ function usedBy({ name }: QueueTerms, jobs: readonly Applicant[]): Record<string
   return used;
 }
 
-/** `had`: the jobs before. Where they had more than there is by now, it has not become more. */
+/**
+ * Checks that usage is within the limits and the shared capacity, or at least has not grown since the
+ * previous state `had`.
+ */
 function expectWithin(
   queues: readonly QueueTerms[],
   jobs: readonly Applicant[],
@@ -322,7 +331,10 @@ function expectWithin(
   }
 }
 
-/** Whoever still waits fits into nothing that is idle, into nothing of its own that others have, nor in place of lesser jobs. */
+/**
+ * Checks that no waiting job would fit into idle capacity, into its queue's guarantee, or in place of
+ * lower-priority jobs.
+ */
 function expectFair(queues: readonly QueueTerms[], jobs: readonly Applicant[]): void {
   const ledger = new Ledger(queues);
   for (const one of jobs)

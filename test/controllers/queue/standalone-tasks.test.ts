@@ -1,4 +1,7 @@
-/** Tasks without a job and Reservations in the queue of their namespace, with the real API server and scheduler on a virtual clock. */
+/**
+ * Tests how standalone tasks and Reservations count in their namespace's queue, with the real API server and
+ * scheduler on a virtual clock.
+ */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Job, Namespace, Queue, Reservation, ResourceQuota, Task } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
@@ -16,7 +19,7 @@ const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry
 let cell: SchedulerCell;
 let client: Client;
 let runtime: ControllerRuntime;
-/** Transactions that are still to fail: before they are sent, or after they were stored. */
+/** The faults for the next transactions. Each fails either before it is sent or after it is stored. */
 let faults: ('before' | 'after')[];
 
 beforeEach(async () => {
@@ -40,7 +43,7 @@ beforeEach(async () => {
   await cell.cluster.until(() => runtime.hasSynced);
   await started;
   cell.startScheduler();
-  // Each has 4 CPUs.
+  // Each node has 4 CPUs.
   for (const name of ['n1', 'n2']) await cell.createNode(name);
 });
 afterEach(async () => {
@@ -48,7 +51,7 @@ afterEach(async () => {
   await cell.close();
 });
 
-/** A namespace with a queue of the same name. */
+/** Creates a namespace with a queue of the same name. */
 async function team(name: string, spec: Partial<Queue['spec']>): Promise<void> {
   await client.create(Queue, { metadata: { name }, spec });
   await client.create(Namespace, { metadata: { name, labels: { 'gantry.dev/queue': name } } });
@@ -75,7 +78,7 @@ const accepted = async () =>
   conditionOf((await client.get(Reservation, night)).status.conditions, 'Accepted');
 const statusOf = async (name: string) => (await client.get(Queue, { name })).status;
 
-/** When everything has settled: the tasks that have a node and are not being deleted. */
+/** Lets the cluster settle, then returns the tasks that are bound and not being deleted. */
 async function placed(namespace: string): Promise<string[]> {
   for (let step = 0; step < 40; step++) await cell.cluster.clock.advance(100);
   const { items } = await client.list(Task, { namespace });
@@ -101,7 +104,7 @@ test('tasks without a job share the limit with jobs, and wait until there is cap
   expect(await placed('a')).toEqual(['second', 'web-0-0']);
 });
 
-test('a task with a gate of its own takes nothing from the queue until that is removed', async () => {
+test('a task with its own scheduling gate uses no queue capacity until the gate is removed', async () => {
   await team('a', {});
   const { metadata } = await createTask('a', 'held', '1', {
     schedulingGates: [{ name: 'example.com/hold' }],
@@ -116,7 +119,7 @@ test('a task with a gate of its own takes nothing from the queue until that is r
 });
 
 test.each([[[]], [['before']], [['after']], [['after', 'before', 'after']]] as (typeof faults)[][])(
-  "a task without a job gives back another queue's guarantee, with transactions that fail: %j",
+  "a standalone task is preempted for another queue's guarantee, even if transactions fail: %j",
   async (failures) => {
     await team('a', {});
     await team('b', { guaranteed: { cpu: '2' } });
@@ -131,7 +134,7 @@ test.each([[[]], [['before']], [['after']], [['after', 'before', 'after']]] as (
   },
 );
 
-test('a Reservation beyond the limit of its queue preempts nothing, and says what it waits for', async () => {
+test("a Reservation above its queue's limit preempts nothing and reports what it waits for", async () => {
   await team('a', { limit: { cpu: '500m' } });
   await team('b', { guaranteed: { cpu: '3' } });
   await createJob('b', 'web', 3, { spec: { ...asking('800m'), priorityClassName: 'production' } });
@@ -144,7 +147,7 @@ test('a Reservation beyond the limit of its queue preempts nothing, and says wha
   });
 });
 
-test('units count in the queue, and the tasks that use them do not count again', async () => {
+test('Reservation units count in the queue, and the tasks that use them do not count again', async () => {
   await team('a', { limit: { cpu: '4' } });
   await reserve(2, '2');
   await placed('a');
@@ -159,7 +162,7 @@ test('units count in the queue, and the tasks that use them do not count again',
   expect((await statusOf('a')).used['cpu']).toBe('4');
 });
 
-test('a queue gives up its units when tasks that were to use them run elsewhere', async () => {
+test('a queue releases Reservation units when the tasks meant for them run elsewhere', async () => {
   await team('a', { limit: { cpu: '2' } });
   const on = (node: string) => ({ nodeSelector: { 'kubernetes.io/hostname': node } });
   await reserve(1, '2', on('n1'));

@@ -1,4 +1,7 @@
-/** What `gantry why` says of a job that waits in its queue; each idea must hold when it is done. */
+/**
+ * Tests what `gantry why` reports for a job that waits in its queue. Each suggestion must really get the job
+ * admitted.
+ */
 import { expect, test } from 'vitest';
 import type { Job, Queue, Task } from '../../../api/kinds/resources.ts';
 import { decideQueues, type QueueView } from '../../../controllers/queue/decide.ts';
@@ -29,7 +32,7 @@ function job(name: string, queueName: string, { cpu, replicas }: { cpu: string; 
   } as unknown as Job;
 }
 
-/** The queues have decided, and the tasks are there. */
+/** Returns the state after the queues have admitted the jobs and their tasks exist. */
 function settled(queues: Queue[], jobs: Job[]): QueueView {
   const view = { queues, jobs, priorityClasses: [], tasks: [] };
   const admissions = decideQueues(view).flatMap((one) => one.admissions);
@@ -56,7 +59,7 @@ const lines = (view: QueueView, name: string): string[] => {
   return [message, ...ideas.map(({ text, tasks }) => `${text}: ${tasks}`)];
 };
 
-test('a limit that is reached: whose end, which limit, and which requests would help', () => {
+test("at a queue's limit, it suggests a job to wait for, a higher limit and smaller requests", () => {
   const jobs = [
     job('a', 'small', { cpu: '1500m', replicas: 1 }),
     job('b', 'small', { cpu: '1', replicas: 1 }),
@@ -69,7 +72,7 @@ test('a limit that is reached: whose end, which limit, and which requests would 
   ]);
 });
 
-test('nothing left to borrow: who lends, and what of its own would do', () => {
+test('with nothing left to borrow, it suggests a job to wait for and a guarantee', () => {
   const queues = [queue('guest', {}), queue('owner', { guaranteed: { cpu: '2' } })];
   const jobs = [
     job('lender', 'owner', { cpu: '1', replicas: 2 }),
@@ -82,7 +85,7 @@ test('nothing left to borrow: who lends, and what of its own would do', () => {
   ]);
 });
 
-test('a queue that is not there, or not for long', () => {
+test('it reports a queue that does not exist or is being deleted', () => {
   const view = {
     queues: [],
     jobs: [job('a', 'typo', { cpu: '1', replicas: 1 })],

@@ -1,4 +1,4 @@
-/** Reservations on the real API server with the real scheduler, on a virtual clock. */
+/** Tests Reservations against the real API server and scheduler with a virtual clock. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Job, Node, NodePool, Reservation, Task } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
@@ -52,8 +52,8 @@ async function untilReason(reason: string): Promise<Reservation> {
 const messageOf = ({ status }: Reservation) => conditionOf(status.conditions, 'Accepted')?.message;
 const isBound = async (name: string) => (await cell.nodeOfTask(name)) !== undefined;
 
-describe('a reservation from now on', () => {
-  test('keeps its room for tasks with its label', async () => {
+describe('a reservation that starts immediately', () => {
+  test('holds its capacity for tasks with its label', async () => {
     await reserve({ count: 2 });
     expect((await untilReason('Kept')).status).toMatchObject({ placed: 2, tasks: 0 });
     await cell.createTask('stranger', { requests: { cpu: '2' }, ...production });
@@ -66,7 +66,7 @@ describe('a reservation from now on', () => {
     await cell.cluster.client.delete(Reservation, key);
   });
 
-  test('that is larger than the cell is refused at once, and accepted when the cell has grown', async () => {
+  test('is rejected if it is larger than the cluster, and accepted once the cluster has grown', async () => {
     await reserve({ count: 3 });
     expect(messageOf(await untilReason('TooLarge'))).toBe(
       'even an empty cluster has capacity for only 2 of 3 units',
@@ -75,7 +75,7 @@ describe('a reservation from now on', () => {
     await untilReason('Kept');
   });
 
-  test('waits for room that is taken, and says until when', async () => {
+  test('waits for capacity that is in use, and reports the earliest start', async () => {
     const deadline = { activeDeadlineSeconds: 3600, ...production };
     for (const name of ['a', 'b']) await cell.createTask(name, { requests: { cpu: '4' }, ...deadline });
     await cell.cluster.until(async () => (await isBound('a')) && (await isBound('b')));
@@ -93,7 +93,7 @@ describe('a reservation from now on', () => {
     await untilReason('Kept');
   });
 
-  test('gets as many units as it asks for now', async () => {
+  test('follows changes to the count and size of its units', async () => {
     await reserve({ count: 2 });
     const { spec } = await untilReason('Kept');
     const patch = (body: object) =>
@@ -107,14 +107,14 @@ describe('a reservation from now on', () => {
   });
 });
 
-test('a unit grows and shrinks where it is, with the tasks in it', async () => {
+test('a unit is resized in place and keeps its tasks', async () => {
   await reserve({ count: 1 });
   await untilReason('Kept');
   await cell.createTask('guest', { requests: { cpu: '2' }, ...production, ...uses });
   await cell.cluster.until(() => isBound('guest'));
   const unit = async () => (await cell.boundTasks()).find(({ spec }) => spec.reservation !== undefined);
   const uid = (await unit())?.metadata.uid;
-  // The last is more than its node has: the unit stays as it is.
+  // The last size exceeds the node's capacity, so the unit stays unchanged.
   for (const [cpu, held] of [
     ['3500m', '3500m'],
     ['1', '1'],
@@ -131,7 +131,7 @@ test('a unit grows and shrinks where it is, with the tasks in it', async () => {
   expect((await cell.task('guest')).spec.unit).toBe('night-unit-0');
 });
 
-test('a unit on a node that stays silent is kept elsewhere', async () => {
+test('a unit on a node that stays unreachable is moved to another node', async () => {
   await reserve({ count: 1 });
   await untilReason('Kept');
   const nodeOfUnit = async () => (await cell.boundTasks())[0]?.spec.nodeName;
@@ -148,8 +148,8 @@ test('a unit on a node that stays silent is kept elsewhere', async () => {
   await cell.cluster.until(async () => ![undefined, name].includes(await nodeOfUnit()));
 });
 
-describe('a reservation for later', () => {
-  test('displaces lower bands when its time comes, and not before; it ends with its time', async () => {
+describe('a reservation with a future start', () => {
+  test('preempts lower priority bands only when it is about to start, and expires at its end time', async () => {
     for (const name of ['a', 'b']) await cell.createTask(name, { requests: { cpu: '4' } });
     await cell.cluster.until(async () => (await isBound('a')) && (await isBound('b')));
     await reserve({ count: 1, from: inMs(600_000), until: inMs(1_200_000) });
@@ -168,7 +168,7 @@ describe('a reservation for later', () => {
     await cell.cluster.until(async () => (await cell.boundTasks()).length === 1);
   });
 
-  test('is refused when production will still be there, and says when it would fit', async () => {
+  test('is rejected if production tasks will still use the capacity, and reports whether it fits later', async () => {
     for (const name of ['a', 'b']) await cell.createTask(name, { requests: { cpu: '4' }, ...production });
     await cell.cluster.until(async () => (await isBound('a')) && (await isBound('b')));
     const from = inMs(600_000);
@@ -179,7 +179,7 @@ describe('a reservation for later', () => {
   });
 });
 
-test("the earliest time heeds the deadline of a task's job", async () => {
+test("the earliest start takes the deadline of a task's job into account", async () => {
   const { client, clock } = cell.cluster;
   const metadata = { namespace: 'default', name: 'sums' };
   const template = { spec: { containers: [{ name: 'main', command: ['true'] }] } };
@@ -203,14 +203,14 @@ test.each([
     { nodeSelector: { disk: 'ssd' } },
     "no node matches the reservation's nodeSelector, affinity and tolerations",
   ],
-])('a reservation that no node could hold says why: %j', async (spec, lack) => {
+])('a reservation that fits on no node reports why: %j', async (spec, lack) => {
   await reserve(spec);
   expect(messageOf(await untilReason('TooLarge'))).toBe(
     `even an empty cluster has capacity for only 0 of 1 units: ${lack}`,
   );
 });
 
-test('a reservation that lacks a cordoned node says so, and is kept as soon as that is uncordoned', async () => {
+test('a reservation that needs a cordoned node reports it, and is placed as soon as the node is uncordoned', async () => {
   const cordon = (unschedulable: boolean) =>
     cell.cluster.client.patch(Node, { name: 'n2' }, { type: 'merge', body: { spec: { unschedulable } } });
   await cordon(true);
@@ -222,14 +222,14 @@ test('a reservation that lacks a cordoned node says so, and is kept as soon as t
   expect(cell.cluster.clock.now() - beforeMs).toBeLessThan(30_000);
 });
 
-test('a reservation whose units are refused says why, and is kept once it is mended', async () => {
+test('a reservation whose units are rejected reports why, and is placed once its spec is fixed', async () => {
   await reserve({ priorityClassName: 'urgent' });
   expect(messageOf(await untilReason('NotAllowed'))).toMatch(/^cannot create a unit: .*no PriorityClass/);
   await cell.cluster.client.patch(Reservation, key, { type: 'merge', body: { spec: production } });
   await untilReason('Kept');
 });
 
-describe('a reservation in a cell with a pool', () => {
+describe('a reservation in a cluster with a node pool', () => {
   const units = async () => (await cell.cluster.client.list(Task)).items;
   const join = async (name: string) => {
     await cell.createNode(name);
@@ -245,7 +245,7 @@ describe('a reservation in a cell with a pool', () => {
     });
   });
 
-  test('waits for machines that can be fetched', async () => {
+  test('waits for machines that the pool can provision', async () => {
     await reserve({ count: 4 });
     await untilReason('Waiting');
     await cell.cluster.until(async () => (await units()).length === 4);
@@ -253,14 +253,14 @@ describe('a reservation in a cell with a pool', () => {
     await untilReason('Kept');
   });
 
-  test('is too large beyond all machines of the pool', async () => {
+  test("is TooLarge if it exceeds the pool's maximum size", async () => {
     await reserve({ count: 5 });
     expect(messageOf(await untilReason('TooLarge'))).toBe(
       'even an empty cluster with all node pools at maximum size has capacity for only 4 of 5 units',
     );
   });
 
-  test('for each day asks for machines shortly before its time, and lets them go after it', async () => {
+  test('with a daily window requests machines shortly before it starts and releases them afterwards', async () => {
     const { clock } = cell.cluster;
     const [from, until] = [900_000, 1_200_000].map((ms) => inMs(ms).slice(11, 16)) as [string, string];
     await reserve({ count: 3, from, until });

@@ -1,4 +1,4 @@
-/** The service account controller on the real API server: what a namespace has from its first moment to its last. */
+/** Tests the default ServiceAccount over the lifetime of a namespace, against the real API server. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Namespace, ServiceAccount } from '../../../api/kinds/resources.ts';
 import { patience } from '../../kit/eventually.ts';
@@ -19,7 +19,7 @@ afterEach(() => plane.stop());
 const uidOf = async (): Promise<string> =>
   vi.waitFor(async () => (await plane.client.get(ServiceAccount, account)).metadata.uid ?? '', patience);
 
-test('every namespace has a service account `default`, also those that were there before', async () => {
+test('both new and existing namespaces get a default ServiceAccount', async () => {
   await uidOf();
   await vi.waitFor(
     () => plane.client.get(ServiceAccount, { namespace: 'kube-system', name: 'default' }),
@@ -27,13 +27,13 @@ test('every namespace has a service account `default`, also those that were ther
   );
 });
 
-test('a deleted `default` is made again, as another one', async () => {
+test('a deleted default ServiceAccount is recreated with a new UID', async () => {
   const uid = await uidOf();
   await plane.client.delete(ServiceAccount, account);
   await vi.waitFor(async () => expect(await uidOf()).not.toBe(uid), patience);
 });
 
-test('a namespace with its account goes away for good', async () => {
+test('the default ServiceAccount does not block the deletion of its namespace', async () => {
   await uidOf();
   await plane.client.delete(Namespace, { name: 'fresh' });
   await vi.waitFor(

@@ -1,4 +1,7 @@
-/** A StatefulSet whose node falls silent, on the real API server, with the controllers that look after nodes and pods. */
+/**
+ * Tests a StatefulSet whose node becomes unreachable, against the real API server with the node lifecycle and
+ * workload controllers.
+ */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Lease, StatefulSet, type Task } from '../../../api/kinds/resources.ts';
 import { microTimestamp } from '../../../api/meta/object-meta.ts';
@@ -58,14 +61,14 @@ const create = (metadata: object): Promise<StatefulSet> => {
   });
 };
 
-/** Its pod, once it runs on n1. */
+/** Waits until the StatefulSet's pod runs on n1, and returns it. */
 const running = (): Promise<Task> =>
   workloads.cluster.until(async () => {
     await workloads.runPods();
     return (await workloads.pods()).find(({ status }) => status.phase === 'Running');
   });
 
-/** What pods there are after so long without a word from n1. */
+/** Advances the clock while n1 does not renew its Lease, and returns the StatefulSet's pod. */
 async function afterSilence(seconds: number): Promise<Task | undefined> {
   const { cluster } = workloads;
   const endMs = cluster.clock.now() + seconds * 1000;
@@ -83,13 +86,13 @@ async function afterSilence(seconds: number): Promise<Task | undefined> {
   return pod;
 }
 
-test('waits for it, where its pod may still run', async () => {
+test('a StatefulSet waits for an unreachable node, where its pod may still be running', async () => {
   await create({});
   const { uid } = (await running()).metadata;
   expect(await afterSilence(200)).toMatchObject({ metadata: { uid }, status: { phase: 'Unknown' } });
 });
 
-test('has another pod when it may run at most once, and not before the node has had to end the first', async () => {
+test('with AtMostOnce, the pod is replaced only after the node must have stopped it', async () => {
   await create({ annotations });
   const { uid, name } = (await running()).metadata;
   expect(await afterSilence(leaseSeconds)).toMatchObject({ metadata: { uid } });
@@ -98,7 +101,7 @@ test('has another pod when it may run at most once, and not before the node has 
   expect(next?.metadata.uid).not.toBe(uid);
 });
 
-test('chooses that when it is created', async () => {
+test('the run policy is validated and cannot be changed after creation', async () => {
   const { client } = workloads.cluster;
   const refusal = (work: Promise<unknown>): Promise<string> => work.then(() => 'accepted', messageOf);
   const wrong = { annotations: { 'gantry.dev/run-policy': 'Twice' } };

@@ -1,4 +1,7 @@
-/** StatefulSets on the real API server, with their and the job controller, and agents that run what is not broken. */
+/**
+ * Tests StatefulSets against the real API server, with the StatefulSet and job controllers. Simulated node
+ * agents run every pod whose image is not broken.
+ */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import {
   ControllerRevision,
@@ -60,7 +63,10 @@ const claims = async (): Promise<PersistentVolumeClaim[]> =>
 const imagesByName = async (): Promise<Record<string, string | undefined>> =>
   Object.fromEntries((await pods()).map(({ metadata, spec }) => [metadata.name, spec.containers[0]?.image]));
 
-/** One turn of the agents: what was told to end ends, what is new is ready, unless its image is broken. */
+/**
+ * Simulates one step of the node agents: removes terminating pods, and makes new pods ready unless their
+ * image is broken.
+ */
 async function runPods(): Promise<void> {
   for (const { metadata, spec, status } of await pods()) {
     const { name } = metadata;
@@ -80,7 +86,7 @@ async function runPods(): Promise<void> {
   }
 }
 
-/** Deletes it, until there is another one of its name. */
+/** Deletes the pod and waits for its replacement of the same name. */
 async function replacePod(name: string): Promise<void> {
   const { uid } = (await cluster.client.get(Task, { namespace, name })).metadata;
   await cluster.client.delete(Task, { namespace, name });
@@ -90,21 +96,21 @@ async function replacePod(name: string): Promise<void> {
   });
 }
 
-/** Until the set says so, with agents at work. */
+/** Runs the simulated node agents until the StatefulSet's current status satisfies the predicate. */
 const until = (isSo: (set: StatefulSet) => boolean): Promise<StatefulSet> =>
   cluster.until(async (): Promise<StatefulSet | undefined> => {
     await runPods();
     const set = await cluster.client.get(StatefulSet, key);
     return set.status.observedGeneration === set.metadata.generation && isSo(set) ? set : undefined;
   });
-/** As `kubectl rollout status` reads it. */
+/** Waits until the rollout is complete by the criteria of `kubectl rollout status`. */
 const settled = (): Promise<StatefulSet> =>
   until(
     ({ spec, status }) =>
       status.readyReplicas === spec.replicas && status.currentRevision === status.updateRevision,
   );
 
-test('pods have names, host names, labels and claims of their own', async () => {
+test('each pod has its own name, hostname, labels and claims', async () => {
   await create();
   const { status } = await settled();
   expect(status).toMatchObject({ replicas: 3, readyReplicas: 3, availableReplicas: 3, currentReplicas: 3 });
@@ -131,11 +137,11 @@ test('pods have names, host names, labels and claims of their own', async () => 
   ]);
 });
 
-test('an idle StatefulSet costs no writes', async () => {
+test('an idle StatefulSet causes no writes', async () => {
   await create();
   await settled();
   await cluster.settle([runtime]);
-  // What has happened until now is written down.
+  // Let pending writes finish before taking the baseline.
   await cluster.clock.advance(10_000);
   const before = await lastWrite(cluster.store);
   await cluster.clock.advance(3_600_000);
@@ -143,7 +149,7 @@ test('an idle StatefulSet costs no writes', async () => {
   expect(await lastWrite(cluster.store)).toBe(before);
 });
 
-test('a new template is rolled out from the highest pod down, and a broken one is taken back', async () => {
+test('a new template is rolled out from the highest ordinal down, and a broken one can be rolled back', async () => {
   await create();
   const { status: first } = await settled();
   await setImage('broken');
@@ -153,7 +159,7 @@ test('a new template is rolled out from the highest pod down, and a broken one i
     namespace,
     name: first.currentRevision ?? '',
   });
-  // As `kubectl rollout undo` does.
+  // Roll back in the same way as `kubectl rollout undo`.
   await cluster.client.patch(StatefulSet, key, { type: 'strategic', body: revision.data ?? {} });
   const { status } = await settled();
   expect(status.updateRevision).toBe(first.updateRevision);
@@ -187,7 +193,7 @@ test('with OnDelete only a pod that is deleted gets the new template', async () 
   expect(await imagesByName()).toEqual({ 'db-0': 'v1', 'db-1': 'v2', 'db-2': 'v1' });
 });
 
-test('claims stay when it is scaled down, and the next pod finds them', async () => {
+test('claims are retained on scale-down and reused on scale-up', async () => {
   await create();
   await settled();
   const before = (await claims()).map(({ metadata }) => metadata.uid);
@@ -199,7 +205,7 @@ test('claims stay when it is scaled down, and the next pod finds them', async ()
   expect((await claims()).map(({ metadata }) => metadata.uid)).toEqual(before);
 });
 
-test('claims that are to go do so with the pod that is one too many, or with the set', async () => {
+test("with retention policy Delete, a claim is owned by the scaled-down pod or by the StatefulSet's job", async () => {
   await create({ persistentVolumeClaimRetentionPolicy: { whenScaled: 'Delete' } });
   await settled();
   await patch({ replicas: 2 });
@@ -214,7 +220,7 @@ test('claims that are to go do so with the pod that is one too many, or with the
   expect(await owners()).toEqual({ 'data-db-0': 'Job', 'data-db-1': 'Job', 'data-db-2': 'Task' });
 });
 
-test('a pod that comes back waits for a claim that is still going, and the set says so', async () => {
+test('a recreated pod waits for its terminating claim, and the StatefulSet reports it', async () => {
   await create({ replicas: 2, persistentVolumeClaimRetentionPolicy: { whenScaled: 'Delete' } });
   await settled();
   const uidOf = async (name: string) =>
@@ -235,7 +241,7 @@ test('a pod that comes back waits for a claim that is still going, and the set s
     message:
       'PersistentVolumeClaim data-db-1 is being deleted; the task will be created after the deletion completes',
   });
-  // The garbage collector's part, and that of who protects claims in use.
+  // Finish deleting the claim, as the garbage collector and the claim protection controller would.
   const gone = { namespace, name: 'data-db-1' };
   await cluster.client.delete(PersistentVolumeClaim, gone);
   const body = { metadata: { finalizers: null } };
@@ -244,7 +250,7 @@ test('a pod that comes back waits for a claim that is still going, and the set s
   expect(await uidOf('data-db-1')).not.toBe(before);
 });
 
-test('its numbers begin where it says', async () => {
+test('ordinals begin at spec.ordinals.start', async () => {
   await create({ ordinals: { start: 5 }, replicas: 2, podManagementPolicy: 'Parallel' });
   await settled();
   expect(Object.keys(await imagesByName())).toEqual(['db-5', 'db-6']);

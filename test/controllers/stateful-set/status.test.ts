@@ -1,4 +1,6 @@
-/** What a StatefulSet says of an update, by which clients judge whether it is over. */
+/**
+ * Tests the revisions in a StatefulSet's status, which clients use to decide whether a rollout is complete.
+ */
 import { expect, test } from 'vitest';
 import type { StatefulSet } from '../../../api/kinds/resources.ts';
 import type { TaskFacts } from '../../../controllers/job/task-facts.ts';
@@ -25,6 +27,6 @@ test.each([
   ['before another one has taken its place', [pod('new')], 'old'],
   ['before that is ready', [pod('new'), pod('new', { ready: false })], 'old'],
   ['when all are new and ready', [pod('new'), pod('new')], 'new'],
-])('its current revision %s', (_when, facts, currentRevision) => {
+])('a StatefulSet reports the right currentRevision %s', (_when, facts, currentRevision) => {
   expect(statefulSetStatus(set, versions, facts)).toMatchObject({ currentRevision, updateRevision: 'new' });
 });

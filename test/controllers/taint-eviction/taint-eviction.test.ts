@@ -1,4 +1,4 @@
-/** Taints NoExecute end the tasks on a node that do not tolerate them. */
+/** Tests that NoExecute taints evict the tasks on a node that do not tolerate them. */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Node, Task } from '../../../api/kinds/resources.ts';
 import { decideDepartures } from '../../../controllers/taint-eviction/decide.ts';
@@ -13,13 +13,13 @@ const node = (...taints: object[]) => ({ metadata: { name: 'n1' }, spec: { taint
 const task = (tolerations: object[], startTime = '2026-01-01T00:00:00Z') =>
   ({ metadata: {}, spec: { tolerations }, status: { phase: 'Running', startTime } }) as unknown as Task;
 
-describe('when a task has to leave', () => {
+describe('a task is evicted', () => {
   const tolerating = (tolerationSeconds?: number) => ({ key, operator: 'Exists', tolerationSeconds });
   it.each<[string, Task, object[], boolean, number | undefined]>([
     ['at once without a toleration', task([]), [taint], true, undefined],
     ['never when it tolerates the taint for ever', task([tolerating()]), [taint], false, undefined],
-    ['when its time is over', task([tolerating(5)]), [taint], true, undefined],
-    ['not before', task([tolerating(9)]), [taint], false, 4000],
+    ['when its toleration expires', task([tolerating(5)]), [taint], true, undefined],
+    ['not before its toleration expires', task([tolerating(9)]), [taint], false, 4000],
     ['by the shortest of its tolerations', task([tolerating(9), tolerating(7)]), [taint], false, 2000],
     ['counted from its own start', task([tolerating(5)], '2026-01-01T00:00:58Z'), [taint], false, 3000],
     [
@@ -36,7 +36,7 @@ describe('when a task has to leave', () => {
   });
 });
 
-describe('a node that is tainted', () => {
+describe('a node with a NoExecute taint', () => {
   let plane: ControlPlane;
   beforeEach(async () => {
     plane = await ControlPlane.start();
@@ -44,7 +44,7 @@ describe('a node that is tainted', () => {
   });
   afterEach(() => plane.stop());
 
-  it('has its tasks end, but for those that tolerate it, and says why', async () => {
+  it('has its tasks evicted with a DisruptionTarget condition, except those that tolerate the taint', async () => {
     const containers = [{ name: 'main', command: ['sleep', '1'] }];
     for (const name of ['a', 'b']) {
       const tolerations = name === 'b' ? [{ operator: 'Exists' as const }] : [];

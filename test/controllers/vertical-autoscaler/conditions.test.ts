@@ -1,4 +1,4 @@
-/** What a job says of the size of its tasks when their number follows their use. */
+/** Tests the RightSized condition of a job that also scales horizontally on resource usage. */
 import { expect, it } from 'vitest';
 import type { Job } from '../../../api/kinds/resources.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
@@ -11,7 +11,7 @@ function sizedWith(scaledBy: string[], conditions?: Job['status']['conditions'])
   return withSizing(job, { plan: { resizes: [], waiting: [] }, refusal: undefined }, 0);
 }
 
-it('names what it is scaled by, and blames no bound for that', () => {
+it('the condition names the resources that the job scales on, instead of reporting OutOfBounds', () => {
   expect(conditionOf(sizedWith([]), 'RightSized')?.reason).toBe('OutOfBounds');
   const byCpu = sizedWith(['cpu']);
   expect(conditionOf(byCpu, 'RightSized')).toMatchObject({

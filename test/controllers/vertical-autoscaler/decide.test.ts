@@ -8,7 +8,7 @@ import { SizedJob } from './sized-job.ts';
 const auto = { mode: 'Auto' } as const;
 const hours = (count: number): number[] => Array.from({ length: count * 12 }, (_, at) => at);
 
-it('a task that works more than the others keeps what it uses', () => {
+it('a task that is busier than the others keeps a request that covers its usage', () => {
   const job = new SizedJob({ resources: auto, tasks: 30, requests: { cpu: '4', memory: '4Gi' } });
   const hot = (index: number) => (index === 3 ? { cpu: 2000, memory: 300 } : { cpu: 100, memory: 300 });
   for (const _ of hours(72)) job.pass(hot, 5);
@@ -26,7 +26,7 @@ it('limits keep their ratio to the requests', () => {
   expect(job.limitsOf()).toEqual({ cpu: 352, memory: 234 });
 });
 
-it('the same kill is counted once, also by the next controller', () => {
+it('an OOM kill is counted once, even across a controller restart', () => {
   const limits = { memory: '512Mi' };
   const job = new SizedJob({ resources: auto, requests: { cpu: '100m', memory: '512Mi' }, limits });
   job.pass({ cpu: 50, memory: 500 }).kill().look();
@@ -39,14 +39,14 @@ it('the same kill is counted once, also by the next controller', () => {
   expect(job.limitsOf().memory).toBe(memory);
 });
 
-it('use that no node could bear asks for no more than the largest has', () => {
+it('requests are capped at the capacity of the largest node', () => {
   const largest = { cpu: 8000, memory: 32 * 1024 ** 3 };
   const job = new SizedJob({ resources: auto, requests: { cpu: '1', memory: '1Gi' }, largest });
   job.pass({ cpu: 1e9, memory: 1e9 });
   expect(job.requestsOf()).toEqual({ cpu: 8000, memory: 32 * 1024 });
 });
 
-it('a job that was not heard for a week knows what it knew', () => {
+it('the recommendation is unchanged after a week without usage reports', () => {
   const job = new SizedJob({ resources: auto, requests: { cpu: '1', memory: '1Gi' } });
   for (const _ of hours(24)) job.pass({ cpu: 600, memory: 500 }, 5);
   const { target } = job;
@@ -55,7 +55,7 @@ it('a job that was not heard for a week knows what it knew', () => {
   expect(job.target).toEqual(target);
 });
 
-it('a job in a queue gets back what it did not use, and no more than the queue counts for it', () => {
+it('the requests of a queued job can shrink, but never exceed what the queue accounts for', () => {
   const job = new SizedJob({ resources: auto, requests: { cpu: '1', memory: '1Gi' } });
   job.job = { ...job.job, spec: { ...job.job.spec, queue: 'shop' } };
   for (const _ of hours(72)) job.pass({ cpu: 100, memory: 100 }, 5);
@@ -64,7 +64,7 @@ it('a job in a queue gets back what it did not use, and no more than the queue c
   expect(job.requestsOf()).toEqual({ cpu: 1000, memory: 1024 });
 });
 
-it('a run of a cron job begins with what the run before has learnt', () => {
+it("a cron job's run starts with the recommendation of the previous run", () => {
   const run = new SizedJob({ requests: { cpu: '1', memory: '1Gi' } });
   for (const _ of hours(1)) run.pass({ cpu: 600, memory: 500 });
   const owner = {

@@ -5,7 +5,7 @@ import { type Options, SizedJob, type Use } from './sized-job.ts';
 const seeds = Array.from({ length: 5 }, (_, at) => at + 1);
 const auto = { mode: 'Auto' } as const;
 
-/** A load that wanders, jumps, and is sometimes not heard of. */
+/** Returns a load generator that drifts, occasionally jumps, and sometimes reports nothing. */
 function wandering(random: Random): () => Use | undefined {
   let [cpu, memory] = [100 + random.next() * 900, 50 + random.next() * 500];
   return () => {
@@ -19,7 +19,7 @@ function wandering(random: Random): () => Use | undefined {
 }
 
 describe.each(seeds)('tasks of a job with load %i', (seed) => {
-  it('request more than is used now, and a new controller goes on like the one before', () => {
+  it('request more than they currently use, and keep their recommendation across a controller restart', () => {
     const random = seededRandom(seed);
     const next = wandering(random);
     const job = new SizedJob({ resources: auto, requests: { cpu: '2', memory: '1Gi' } });
@@ -67,7 +67,7 @@ describe('a steady load', () => {
   ];
 
   it.each(sizes)(
-    'gives tasks that asked for %s what they need within ten days, in few steps',
+    'converges within ten days and few resizes for tasks that requested %s',
     (_what, requests) => {
       const job = new SizedJob({ resources: auto, ...(requests ? { requests } : {}), tasks: 2 });
       for (let at = 0; at < 10 * 288; at++) job.pass(use, 5);
@@ -86,7 +86,7 @@ describe('a steady load', () => {
     },
   );
 
-  it('that swings every few hours does not make sizes swing', () => {
+  it('that alternates every few hours does not make the requests flap', () => {
     const job = new SizedJob({ resources: auto, requests: { cpu: '1', memory: '1Gi' } });
     const swing = (at: number): Use => (Math.floor(at / 48) % 2 ? { cpu: 800, memory: 500 } : use);
     for (let at = 0; at < 5 * 288; at++) job.pass(swing(at), 5);

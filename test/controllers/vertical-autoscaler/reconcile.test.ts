@@ -1,4 +1,7 @@
-/** The right-size controller and the job controller on the real API server; the tests tell what tasks use. */
+/**
+ * Tests the vertical autoscaler and the job controller against the real API server. The tests report task
+ * usage themselves.
+ */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { JobResources } from '../../../api/kinds/autoscaling/job-sizing.ts';
 import {
@@ -27,7 +30,7 @@ afterEach(() => own.stop());
 const settled = () => own.cluster.settle([own.runtime]);
 const job = () => own.cluster.client.get(Job, metadata);
 
-/** A service whose tasks run. */
+/** Creates a service and waits until its tasks run. */
 async function start(resources: JobResources | undefined, more: object = {}): Promise<void> {
   const asked = { requests: { cpu: '100m', memory: '256Mi' }, limits: { memory: '256Mi' } };
   const template = { spec: { containers: [{ name: 'main', image: 'busybox', resources: asked }] } };
@@ -52,8 +55,8 @@ async function use(cpu: string, memory: string, minutes = 3): Promise<void> {
 
 const requests = async () => (await own.pods()).map(({ spec }) => spec.containers[0]?.resources.requests);
 
-describe('the right-size controller', () => {
-  it('recommends to every job, changes nothing unasked, and hardly writes while the use is steady', async () => {
+describe('the vertical autoscaler', () => {
+  it('only recommends by default, and rarely writes while usage is steady', async () => {
     await start(undefined);
     await use('400m', '100Mi');
     const { status } = await job();
@@ -70,7 +73,7 @@ describe('the right-size controller', () => {
     ]);
     expect(conditionOf(status.conditions, 'RightSized')).toBeUndefined();
     await use('400m', '100Mi', 12 * 60);
-    // Bounds close in with the hours, ever more slowly.
+    // The bounds narrow over the hours, at a decreasing rate.
     const versions = new Set<string | undefined>();
     for (let hour = 0; hour < 3; hour++) {
       versions.add((await job()).metadata.resourceVersion);
@@ -79,7 +82,7 @@ describe('the right-size controller', () => {
     expect(versions.size).toBeLessThanOrEqual(2);
   });
 
-  it('gives running tasks what they need in place, and new ones from the start, but leaves the template alone', async () => {
+  it('resizes running tasks in place and sizes new tasks on creation, without changing the template', async () => {
     await start({ mode: 'Auto', max: { cpu: '300m' } });
     const before = await job();
     await use('400m', '100Mi');
@@ -101,7 +104,7 @@ describe('the right-size controller', () => {
     });
   });
 
-  it('raises memory as soon as a container was killed for want of it', async () => {
+  it('raises memory immediately after an OOM kill', async () => {
     await start({ mode: 'Auto' });
     const [task] = await own.pods();
     const ended = { exitCode: 137, reason: 'OOMKilled', finishedAt: timestamp(own.cluster.clock.now()) };
@@ -113,7 +116,7 @@ describe('the right-size controller', () => {
     expect(resources).toEqual({ requests: { cpu: '100m', memory: '419Mi' }, limits: { memory: '419Mi' } });
   });
 
-  it('lets the next attempt of a batch have more memory than the one that was killed', async () => {
+  it('gives the retry of an OOM-killed batch task more memory', async () => {
     const limits = { cpu: '100m', memory: '256Mi' };
     const containers = [{ name: 'main', image: 'busybox', resources: { limits } }];
     const spec = { type: 'Batch', resources: { mode: 'Auto' }, template: { spec: { containers } } };
@@ -131,14 +134,14 @@ describe('the right-size controller', () => {
     expect((await own.pods()).at(-1)?.spec.containers[0]?.resources.limits?.['memory']).toBe('419Mi');
   });
 
-  it('leaves alone what the job itself is scaled by', async () => {
+  it("does not change a resource that the job's spec.scale uses", async () => {
     await start({ mode: 'Auto' }, { scale: { max: 5, cpu: '60%' } });
     await use('400m', '300Mi');
     expect((await job()).status.recommendation?.scaledBy).toEqual(['cpu']);
     expect((await requests())[0]).toEqual({ cpu: '100m', memory: '362Mi' });
   });
 
-  it('leaves alone what an autoscaler measures use against', async () => {
+  it('does not change a resource whose utilization an HPA targets', async () => {
     await start({ mode: 'Auto' });
     const target = { type: 'Utilization', averageUtilization: 60 };
     const spec = {
@@ -155,7 +158,7 @@ describe('the right-size controller', () => {
     expect((await job()).status.recommendation?.scaledBy).toEqual(['cpu']);
   });
 
-  it('forgets what it recommended when it is switched off', async () => {
+  it('clears its recommendation when the mode is Off', async () => {
     await start({ mode: 'Recommend' });
     await use('400m', '100Mi');
     expect(conditionOf((await job()).status.conditions, 'RecommendationProvided')?.reason).toBe(
@@ -171,7 +174,7 @@ describe('the right-size controller', () => {
     expect(conditionOf(status.conditions, 'RecommendationProvided')).toBeUndefined();
   });
 
-  it('moves a task that its node has no room for, once a stand-in can come first', async () => {
+  it('moves a task that cannot grow on its node, if a replacement can start first', async () => {
     await start({ mode: 'Auto' }, { update: { maxSurge: 1 } });
     const { client } = own.cluster;
     const status = { allocatable: { cpu: '500m', memory: '64Gi', pods: '110' } };
@@ -187,7 +190,7 @@ describe('the right-size controller', () => {
     );
   });
 
-  it('sizes the pods of a Deployment that asks for it, and says what it cannot read', async () => {
+  it('resizes the pods of an annotated Deployment, and reports an invalid annotation', async () => {
     const { client } = own.cluster;
     const labels = { app: 'web' };
     const container = {
@@ -216,7 +219,7 @@ describe('the right-size controller', () => {
     expect(await requests()).toEqual([{ cpu: '200m', memory: '118Mi' }]);
   });
 
-  it('asks for nothing that the namespace would refuse', async () => {
+  it("stays within the namespace's LimitRange", async () => {
     const { client } = own.cluster;
     const limits = [{ type: 'Container', min: { memory: '48Mi' }, max: { cpu: '250m' } }];
     await client.create(LimitRange, { metadata, spec: { limits } });

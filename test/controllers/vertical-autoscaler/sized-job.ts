@@ -1,4 +1,7 @@
-/** A job whose tasks use what a test says, looked at once a minute as the controller does, on a clock of its own. */
+/**
+ * Simulates a job whose tasks report the usage that a test specifies, and runs the vertical autoscaler's
+ * logic on it with a simulated clock.
+ */
 import type { JobResources } from '../../../api/kinds/autoscaling/job-sizing.ts';
 import { sizedSpec } from '../../../api/kinds/autoscaling/sized-tasks.ts';
 import type { Job, Task } from '../../../api/kinds/resources.ts';
@@ -13,9 +16,9 @@ const mebibyte = 1024 ** 2;
 const minute = 60_000;
 
 export interface Use {
-  /** In milli. */
+  /** CPU usage in millicores. */
   cpu: number;
-  /** In MiB. */
+  /** Memory usage in MiB. */
   memory: number;
 }
 
@@ -31,7 +34,7 @@ export class SizedJob {
   nowMs = Date.parse('2030-01-07T00:00:00Z');
   job: Job;
   tasks: Task[];
-  /** How often its status was written, and its tasks were resized. */
+  /** The number of status writes. `resizes` is the number of task resizes. */
   writes = 0;
   resizes = 0;
   readonly #largest: ResourceAmounts;
@@ -66,7 +69,9 @@ export class SizedJob {
     } as unknown as Task;
   }
 
-  /** Time passes, in which the tasks use so much; `undefined`: they tell nothing. */
+  /**
+   * Advances the clock with the given usage, then reconciles. With `undefined`, the tasks report no usage.
+   */
   pass(use: Use | undefined | ((index: number) => Use | undefined), minutes = 1): this {
     this.nowMs += minutes * minute;
     this.tasks = this.tasks.map((task, index) => {
@@ -83,7 +88,7 @@ export class SizedJob {
     return this.look();
   }
 
-  /** The kernel ends the container of a task. */
+  /** Simulates an OOM kill of a task's container. */
   kill(index = 0): this {
     const finishedAt = timestamp(this.nowMs);
     const ended = { terminated: { exitCode: 137, reason: 'OOMKilled', finishedAt } };

@@ -1,6 +1,6 @@
 /**
- * Volume data is deleted only by its reclaim policy: the API server, all controllers and the agent's volume code, with
- * the agent's own permissions, on real directories.
+ * Tests that only the reclaim policy deletes volume data. Runs the API server, all controllers and the node
+ * agent's volume code, with the agent's own permissions, on real directories.
  */
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -71,7 +71,7 @@ const lossSays = (text: string) =>
     return items.some(({ reason, message }) => reason === 'ClaimLost' && message?.includes(text));
   });
 
-/** A bound claim with one file, as after its first task. */
+/** Creates a bound claim whose volume contains one file, as if a task had written to it. */
 async function writtenVolume(reclaimPolicy: 'Delete' | 'Retain', metadata: object = {}) {
   const claim = await plane.client.create(PersistentVolumeClaim, {
     metadata: { ...key, ...metadata },
@@ -180,7 +180,7 @@ it('a job keeps its claims by default when it is scaled down and when it is dele
   ).toEqual([['data-db-0', [], undefined]]);
 });
 
-it('the agent leaves directories alone that the cluster does not know, such as those of an earlier cluster', async () => {
+it('the agent does not delete unknown directories, such as those of an earlier cluster', async () => {
   const foreign = join(claims.directory, 'pvc-of-another-cluster');
   mkdirSync(foreign, { recursive: true });
   writeFileSync(join(foreign, 'rows'), 'precious');

@@ -1,4 +1,4 @@
-/** What becomes of claims and volumes: phases, protection, reclaim. */
+/** Tests the phases, protection finalizers and reclaim policies of claims and volumes. */
 import { describe, expect, it } from 'vitest';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../api/kinds/resources.ts';
 import { affinityTo } from '../../../api/kinds/storage/volume-names.ts';
@@ -58,14 +58,14 @@ const claimRef = { namespace: 'default', name: 'data', uid: 'u1' };
 const doings = (actions: readonly { do: string }[]): string[] => actions.map((action) => action.do);
 
 describe('a claim', () => {
-  it('says that it waits for its first task', () => {
+  it('reports that it is waiting for its first task', () => {
     expect(decideClaim(claimOf(), nothing)).toMatchObject([{ do: 'tell', reason: 'WaitForFirstConsumer' }]);
     expect(decideClaim(claimOf(), { ...nothing, waitsForConsumer: false })).toMatchObject([
       { do: 'tell', reason: 'FailedBinding' },
     ]);
   });
 
-  it('is Bound with a volume that is its own, and says how large that is', () => {
+  it('is Bound once its volume references it, and reports the capacity', () => {
     const volume = volumeOf({ claimRef });
     const { accessModes, capacity } = volume.spec;
     const status: PersistentVolumeClaim['status'] = { phase: 'Bound', accessModes, capacity };
@@ -83,7 +83,7 @@ describe('a claim', () => {
     ]);
   });
 
-  it('gets the free volume it names, and no other', () => {
+  it('binds to the volume that it names only if that volume is available and compatible', () => {
     const named = claimOf({ volumeName: 'v1' });
     expect(doings(decideClaim(named, { ...nothing, volume: volumeOf() }))).toEqual(['bind']);
     for (const taken of [
@@ -95,19 +95,19 @@ describe('a claim', () => {
       expect(decideClaim(named, { ...nothing, volume: taken })).toEqual([]);
   });
 
-  it('gets a volume that is kept for its name', () => {
+  it('binds to a volume that is reserved for its name', () => {
     const reserved = [volumeOf({ claimRef: { namespace: 'default', name: 'data' } })];
     expect(doings(decideClaim(claimOf(), { ...nothing, reserved }))).toEqual(['bind']);
   });
 
-  it('gets the volume that was bound to it before a write was cut short', () => {
+  it('completes a binding that an interrupted write left unfinished', () => {
     const { name, namespace = '', uid = '' } = claimOf().metadata;
     const boundTo = (of: string) => [volumeOf({ claimRef: { namespace, name, uid: of } })];
     expect(doings(decideClaim(claimOf(), { ...nothing, reserved: boundTo(uid) }))).toEqual(['bind']);
     expect(doings(decideClaim(claimOf(), { ...nothing, reserved: boundTo('earlier') }))).toEqual(['tell']);
   });
 
-  it('that is being deleted goes when no task uses it', () => {
+  it('that is being deleted is released once no task uses it', () => {
     const deleted = claimOf({}, { metadata: { deletionTimestamp: '2030-01-01T00:00:00Z' } });
     expect(decideClaim(deleted, { ...nothing, isUsed: true })).toEqual([]);
     expect(doings(decideClaim(deleted, nothing))).toEqual(['release']);
@@ -130,14 +130,14 @@ describe('a volume', () => {
     expect(decideVolume(volumeOf(spec), facts)).toEqual([{ do: 'setPhase', phase }]);
   });
 
-  it('whose claim is gone is deleted, or kept', () => {
+  it('whose claim was deleted is deleted or retained according to its reclaim policy', () => {
     const released = { phase: 'Released' as const };
     expect(doings(decideVolume(volumeOf({ claimRef }, released), gone))).toEqual(['delete']);
     const kept = volumeOf({ claimRef, persistentVolumeReclaimPolicy: 'Retain' }, released);
     expect(decideVolume(kept, gone)).toEqual([]);
   });
 
-  it('that is being deleted waits for its claim, then for its node, if that is there', () => {
+  it('that is being deleted waits for its claim, and then for its node if that still exists', () => {
     const both = ['kubernetes.io/pv-protection', 'gantry.dev/local-volume'];
     const bound = volumeOf({ claimRef }, { phase: 'Bound', ...deleted(both) });
     expect(decideVolume(bound, there)).toEqual([]);

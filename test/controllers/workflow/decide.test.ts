@@ -4,7 +4,10 @@ import { decideWorkflow } from '../../../controllers/workflow/decide.ts';
 
 const nowMs = Date.parse('2030-01-01T00:00:00Z');
 
-/** fetch ─▶ sum ─▶ report; clean-up after sum, however it ends; other by itself. */
+/**
+ * Builds the workflow fetch ─▶ sum ─▶ report. `clean-up` runs after `sum` whatever its result, and `other` is
+ * independent.
+ */
 function workflow(status: object = {}, spec: object = {}): Workflow {
   const step = (name: string, after: string[] = [], when = 'Succeeded') => ({ name, after, when, job: {} });
   const steps = [
@@ -29,7 +32,7 @@ const decide = (jobs: Job[], of = workflow()) => {
 };
 
 describe('a workflow', () => {
-  it('starts at once what waits for nothing, then what waited, in its order', () => {
+  it('starts independent steps immediately and the others in dependency order', () => {
     expect(decide([])).toMatchObject({
       start: ['fetch', 'other'],
       phase: 'Running',
@@ -41,7 +44,7 @@ describe('a workflow', () => {
     expect(decide(done).start).toEqual(['report', 'clean-up']);
   });
 
-  it('skips what waits for a step that failed, but what is to run however it ends; the rest goes on', () => {
+  it('skips the dependents of a failed step unless they have `when: Ended`, and continues the other steps', () => {
     const failed = [job('fetch', 'Complete'), job('other'), job('sum', 'Failed')];
     expect(decide(failed)).toMatchObject({
       start: ['clean-up'],
@@ -61,7 +64,7 @@ describe('a workflow', () => {
     });
   });
 
-  it('remembers what is over when its jobs are gone, and runs a step again whose job went before its end', () => {
+  it('remembers finished steps after their jobs are deleted, and reruns a step whose job was deleted early', () => {
     const steps = [
       { name: 'fetch', phase: 'Complete' },
       { name: 'other', phase: 'Complete' },
@@ -78,7 +81,7 @@ describe('a workflow', () => {
     });
   });
 
-  it('says when it is to be deleted, and stays as it is when it is decided again', () => {
+  it('reports its expiry time, and does not change when it is reconciled again', () => {
     const jobs = ['fetch', 'other', 'sum', 'report', 'clean-up'].map((name) => job(name, 'Complete'));
     const spec = { ttlSecondsAfterFinished: 60 };
     const first = decideWorkflow(workflow({}, spec), jobs, nowMs);

@@ -1,4 +1,4 @@
-/** The workflow controller on the real API server, as the controllers' own user. */
+/** Tests the workflow controller against the real API server, with the controllers' own permissions. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Job, Workflow } from '../../../api/kinds/resources.ts';
 import type { Client } from '../../../client/client.ts';
@@ -48,7 +48,7 @@ async function complete(name: string): Promise<void> {
   await cluster.client.patch(Job, { namespace: 'default', name }, patch, { subresource: 'status' });
 }
 
-test('each step has its job when its turn comes, and a workflow that is over goes after its time', async () => {
+test('each step gets its job in order, and a finished workflow is deleted when its TTL expires', async () => {
   await startController();
   await create(
     [
@@ -67,7 +67,7 @@ test('each step has its job when its turn comes, and a workflow that is over goe
   await expect(cluster.client.get(Workflow, key)).rejects.toMatchObject({ reason: 'NotFound' });
 });
 
-test('a controller that dies after it has started a step does not start it twice', async () => {
+test('a controller that crashes after starting a step does not start it twice', async () => {
   const faulty = new FaultyClient(cluster.clientAs(controllers));
   faulty.inject({ verb: 'create', kind: 'Job', fault: 'crashAfter' });
   await create([{ name: 'a', job }]);
@@ -79,7 +79,7 @@ test('a controller that dies after it has started a step does not start it twice
   expect(await jobNames()).toEqual(['wf-a']);
 });
 
-test('a step whose name somebody else has says so and waits; the others go on', async () => {
+test('a step whose job name is taken waits and reports why, while other steps continue', async () => {
   const taken = { namespace: 'default', name: 'wf-a' };
   await cluster.client.create(Job, { metadata: { ...taken }, spec: job as never });
   await startController();
@@ -101,7 +101,7 @@ test('a step whose name somebody else has says so and waits; the others go on', 
   expect((await steps())?.[0]).toEqual({ name: 'a', phase: 'Running' });
 });
 
-test('steps that cannot be are refused with their places', async () => {
+test('invalid steps are rejected with their field paths', async () => {
   const steps = [
     { name: 'a', after: ['b'], job },
     { name: 'b', after: ['a'], job },
@@ -121,7 +121,7 @@ test('steps that cannot be are refused with their places', async () => {
   });
 });
 
-test('what a namespace does not allow its tasks is refused when the workflow is written', async () => {
+test('a workflow is rejected on creation if its namespace would forbid its tasks', async () => {
   const containers = [{ name: 'main', command: ['true'], securityContext: { privileged: true } }];
   await expect(create([{ name: 'a', job: { template: { spec: { containers } } } }])).rejects.toMatchObject({
     reason: 'Forbidden',

@@ -1,4 +1,7 @@
-/** Revisions of any workload that has a template; here of a Deployment, which keeps none itself. */
+/**
+ * Tests ControllerRevisions for any workload with a template. The owner here is a Deployment, which has no
+ * ControllerRevisions of its own.
+ */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ControllerRevision, Deployment } from '../../../api/kinds/resources.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
@@ -35,7 +38,7 @@ const setImage = (image: string): Promise<Deployment> =>
 const all = async (): Promise<ControllerRevision[]> =>
   (await cluster.client.list(ControllerRevision, { namespace })).items;
 
-/** As a controller does, turn after turn, until there is nothing to write. */
+/** Calls `newestRevision` repeatedly, as a controller would, until it has nothing more to write. */
 async function keep(): Promise<ControllerRevision> {
   for (let turn = 0; turn < 5; turn++) {
     const owner = await cluster.client.get(Deployment, key);
@@ -52,7 +55,7 @@ const imagesByNumber = async (): Promise<[number, string | undefined][]> =>
     .map((each): [number, string | undefined] => [each.revision, templateOf(each).spec.containers[0]?.image])
     .sort(([left], [right]) => left - right);
 
-test('each template has a revision, and one that is come back to is the newest', async () => {
+test('each template has a revision, and a rollback makes that revision the newest', async () => {
   await create();
   const first = await keep();
   const hash = first.metadata.labels?.[revisionLabel];
@@ -69,7 +72,7 @@ test('each template has a revision, and one that is come back to is the newest',
   ]);
 });
 
-test('what a revision holds is the patch that brings its template back', async () => {
+test("a revision's data is the patch that restores its template", async () => {
   await create();
   const { data } = await keep();
   await setImage('v2');
@@ -78,7 +81,7 @@ test('what a revision holds is the patch that brings its template back', async (
   expect(spec.template.spec.containers[0]?.image).toBe('v1');
 });
 
-test('a name that somebody else has is a collision, and costs no revision', async () => {
+test('a name collision increments collisionCount without skipping a revision number', async () => {
   const owner = await create();
   const { metadata, data } = await keep();
   await cluster.client.delete(ControllerRevision, metadata);
@@ -103,7 +106,7 @@ test('a name that somebody else has is a collision, and costs no revision', asyn
   expect((await turn())?.revision).toBe(1);
 });
 
-test('the oldest revisions beyond the limit go', async () => {
+test('the oldest revisions beyond the limit are deleted', async () => {
   const owner = await create();
   for (const image of ['v1', 'v2', 'v3', 'v4']) {
     await setImage(image);

@@ -1,4 +1,7 @@
-/** The real API server with controllers of workloads, and agents that run what is not broken. */
+/**
+ * Runs the real API server with workload controllers. Simulated node agents run every pod whose image is not
+ * broken.
+ */
 
 import { Node, Task } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
@@ -21,7 +24,7 @@ export class WorkloadCluster {
     this.runtime = runtime;
   }
 
-  /** With one node, n1, and the job controller beside the others. */
+  /** Starts a cluster with one node, n1, and with the job controller in addition to the given controllers. */
   static async start(...definitions: ControllerDefinition[]): Promise<WorkloadCluster> {
     const cluster = await testCluster();
     const { clock, random } = cluster;
@@ -53,7 +56,10 @@ export class WorkloadCluster {
     return (await this.cluster.client.list(Task, { namespace })).items;
   }
 
-  /** One turn of the agents: what was told to end ends, what is new is ready, unless its image is broken. */
+  /**
+   * Simulates one step of the node agents: removes terminating pods, and makes new pods ready unless their
+   * image is broken.
+   */
   async runPods(): Promise<void> {
     const { client, clock } = this.cluster;
     for (const task of await this.pods()) {
