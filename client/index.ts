@@ -57,7 +57,13 @@ export type {
   WatchParameters,
   WriteParameters,
 } from './client.ts';
-export { type ClientCall, fencedClient, type Interception, interceptClient } from './client-interceptor.ts';
+export {
+  type ClientCall,
+  fencedClient,
+  type Interception,
+  type Interception as ClientInterceptor,
+  interceptClient,
+} from './client-interceptor.ts';
 export type { ClientNodeObject } from './client-node-objects.ts';
 export {
   type Caches,
@@ -68,11 +74,17 @@ export {
   type Predicate,
   type ReconcileContext,
   type Reconciliation,
+  type Reconciliation as ReconcileResult,
   type Result,
   TerminalError,
 } from './controller.ts';
 export type { ControllerMetrics } from './controller-loop.ts';
-export { EventRecorder, type EventRecorderOptions, type Happening } from './event-recorder.ts';
+export {
+  EventRecorder,
+  type EventRecorderOptions,
+  type Happening,
+  type Happening as EventDetails,
+} from './event-recorder.ts';
 export { type FrameworkProgram, framework } from './framework/framework.ts';
 export type { FrameworkActions, FrameworkOptions } from './framework/framework-terms.ts';
 export type { FrameworkOffer, PortRange, Quantities } from './framework/offer.ts';
@@ -86,5 +98,11 @@ export { collectionPath, objectPath, withQuery } from './resource-path.ts';
 export { ControllerRuntime, type RuntimeOptions } from './runtime.ts';
 export type { PluginAmounts, PluginNode, PluginTask, SchedulerPlugin } from './scheduler-plugin.ts';
 export { HttpsTransport, type HttpsTransportOptions } from './transport/https-transport.ts';
-export type { Transport, TransportAnswer, TransportRequest, TransportStream } from './transport/transport.ts';
+export type {
+  Transport,
+  TransportAnswer,
+  TransportAnswer as TransportResponse,
+  TransportRequest,
+  TransportStream,
+} from './transport/transport.ts';
 export { WorkQueue, type WorkQueueOptions } from './work-queue.ts';

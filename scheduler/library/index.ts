@@ -15,7 +15,7 @@ export type {
 export type { Fitness } from './fitness.ts';
 export type { NodeGroup, ScalingDecision } from './node-groups.ts';
 export { offersOf } from './node-offers.ts';
-export type { Assigned, Assignment } from './port-choice.ts';
+export type { Assigned, Assigned as AssignedTask, Assignment } from './port-choice.ts';
 export type { Constraint, TaskRequest } from './task-request.ts';
 export {
   type SchedulingResult,
@@ -23,4 +23,5 @@ export {
   type TaskSchedulerOptions,
   taskScheduler,
   type Unplaced,
+  type Unplaced as UnplacedTask,
 } from './task-scheduler.ts';

@@ -59,8 +59,8 @@ describe('an address guard', () => {
     expect(
       ['127.0.0.1', '::1', '10.0.0.7', '169.254.169.254'].filter((each) => open.problemOf(each)),
     ).toEqual(['169.254.169.254']);
-    expect(() => addressRanges('127.0.0.0/33')).toThrow('is no range of addresses');
-    expect(() => addressRanges('localhost')).toThrow('is no range of addresses');
+    expect(() => addressRanges('127.0.0.0/33')).toThrow('is not a valid CIDR or IP address');
+    expect(() => addressRanges('localhost')).toThrow('is not a valid CIDR or IP address');
   });
 
   const asked = (addresses: string[], options: object) => {

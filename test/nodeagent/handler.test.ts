@@ -186,7 +186,7 @@ describe('runHandler', () => {
     it.each([
       ['away', /service away is NOT_SERVING/],
       ['none', /unknown service/],
-      ['odd', /no HealthCheckResponse/],
+      ['odd', /not a valid HealthCheckResponse/],
     ])('fails with a reason for service %s', async (service, message) => {
       const outcome = await ask(service);
       expect(outcome.good).toBe(false);

@@ -227,7 +227,7 @@ test('a receiver cannot bypass the NetworkPolicy of another namespace', () => {
   ];
   const from = (namespace: string) => outgoing({ namespace }, plainCaches(objects));
   for (const host of ['safe.vault.svc', '10.64.0.9'])
-    expect(() => from('default').targetOf(host, 80)).toThrow('closed by a network policy');
+    expect(() => from('default').targetOf(host, 80)).toThrow('blocked by a network policy');
   expect(from('vault').targetOf('safe', 80)).toMatchObject({ address: '10.64.0.9' });
 });
 

@@ -172,8 +172,8 @@ describe('the pod CIDR of a node', () => {
 });
 
 test.each([
-  [{ clusterCidr: '10.64.0.0' }, /--cluster-cidr: .* is not a range/],
-  [{ clusterCidr: '10.64.0.0/12,10.96.0.0/12' }, /--cluster-cidr: .* has two ranges of one family/],
+  [{ clusterCidr: '10.64.0.0' }, /--cluster-cidr: .* is not a valid CIDR/],
+  [{ clusterCidr: '10.64.0.0/12,10.96.0.0/12' }, /--cluster-cidr: .* has two CIDRs of the same IP family/],
   [
     { clusterCidr: 'fd00::/32' },
     /--node-cidr-mask-size-ipv6: would split .* into more than 65536 node subnets/,

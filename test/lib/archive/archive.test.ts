@@ -169,9 +169,9 @@ describe('an archive', () => {
     );
     await extractTar(cut(archive, 512), { from: 'x', to: there, onSkip: (message) => skipped.push(message) });
     expect(skipped.map((message) => message.split(':')[0])).toEqual([
-      'left out x/absolute',
-      'left out x/a/climbs',
-      'left out x/out',
+      'skipped x/absolute',
+      'skipped x/a/climbs',
+      'skipped x/out',
     ]);
     expect(existsSync(join(there, 'good')) && existsSync(join(there, 'out/evil'))).toBe(true);
     expect(existsSync(join(there, '..', 'evil'))).toBe(false);
