@@ -1,7 +1,7 @@
-/** Ranges of ports, in order and apart, as offers have them. Pure. */
+/** Pure functions for the sorted, non-overlapping port ranges in offers. */
 import type { Range } from '../client/mesos/messages.ts';
 
-/** The ports of the range that are not taken. */
+/** Returns the parts of the range that remain after removing the `taken` ports. */
 export function withoutPorts({ begin, end }: Range, taken: Iterable<number>): Range[] {
   const left: Range[] = [];
   let from = begin;
@@ -13,14 +13,14 @@ export function withoutPorts({ begin, end }: Range, taken: Iterable<number>): Ra
   return from <= end ? [...left, { begin: from, end }] : left;
 }
 
-/** Whether each of the ports is in one of the ranges. */
+/** Returns whether `ranges` contain every range in `ports`. */
 export function haveAll(ranges: readonly Range[], ports: readonly Range[]): boolean {
   return ports.every(
     ({ begin, end }) => begin <= end && ranges.some((range) => range.begin <= begin && end <= range.end),
   );
 }
 
-/** `31000-31004,31007` */
+/** Formats port ranges as `31000-31004,31007`. */
 export function textOf(ranges: readonly Range[]): string {
   return ranges.map(({ begin, end }) => (begin === end ? `${begin}` : `${begin}-${end}`)).join(',');
 }

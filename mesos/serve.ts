@@ -1,4 +1,7 @@
-/** A master from its flags to its end: `gantry mesos`, and the process of the same parts. */
+/**
+ * Starts and stops a Mesos master from its flags. Shared by the `gantry mesos` command and the standalone
+ * gantry-mesos process.
+ */
 import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
@@ -17,36 +20,42 @@ import { MesosService } from './mesos-service.ts';
 
 export interface MesosFlags {
   listen: string;
-  /** By which other masters and schedulers know it; default: where it listens. */
+  /** The host to advertise to schedulers and other masters. Defaults to the listen address. */
   advertise?: string;
   tlsCert?: string;
   tlsKey?: string;
   credentials?: string;
   /** Without credentials, serve every process that reaches the loopback address, including tasks and other users. */
   trustLoopback?: boolean;
-  /** Which principals may use which roles; default: each any. */
+  /**
+   * The path of the ACL file that specifies which principals may use which roles. If unset, all roles are
+   * allowed.
+   */
   acls?: string;
   /** Comma-separated principals that may see all frameworks and change agents. */
   operators?: string;
   identity?: string;
-  /** Nodes of others are offered only to frameworks that are REGION_AWARE; default: all nodes are of one. */
+  /**
+   * The master's region. Nodes in other regions are offered only to REGION_AWARE frameworks. If unset,
+   * regions are ignored.
+   */
   region?: string;
 }
 
 export interface MesosOptions extends MesosFlags {
   client: Client;
   logger: Logger;
-  /** Where frameworks are made. */
+  /** The namespace in which to create frameworks. */
   namespace: string;
 }
 
 export interface RunningMaster {
-  /** `http://127.0.0.1:5050` */
+  /** The master's URL, such as `http://127.0.0.1:5050`. */
   url: string;
   stop(): Promise<void>;
 }
 
-/** Resolves when it listens. Throws ApiError for flags that do not go together. */
+/** Starts a master and resolves once it is listening. Throws ApiError for invalid flag combinations. */
 export async function serveMesos(options: MesosOptions): Promise<RunningMaster> {
   const { client, logger, namespace, region, identity = `${hostname()}_${randomUUID()}` } = options;
   const { host, port: wantedPort } = parseListenAddress(options.listen);
@@ -54,7 +63,7 @@ export async function serveMesos(options: MesosOptions): Promise<RunningMaster> 
   if (!isLoopback(host) && !(tls && credentials))
     throw new ApiError(
       'BadRequest',
-      `--listen ${options.listen}: who reaches this address could do in the cluster whatever you can; give --tls-cert, --tls-key and --credentials, or listen on 127.0.0.1`,
+      `--listen ${options.listen}: any client that can reach this address would get your permissions in the cluster; set --tls-cert, --tls-key and --credentials, or listen on 127.0.0.1`,
     );
   if (credentials && options.trustLoopback)
     throw new ApiError(
@@ -77,7 +86,7 @@ export async function serveMesos(options: MesosOptions): Promise<RunningMaster> 
     admit: admission(credentials),
     answer: async (request) => service?.answer(request) ?? { status: 503, body: 'the master is starting' },
   });
-  // Others reach no wildcard.
+  // Clients cannot connect to a wildcard address, so advertise the host name instead.
   const reachable = host === '0.0.0.0' || host === '::' ? hostname() : host;
   const address = { hostname: options.advertise ?? reachable, port: server.port };
   service = new MesosService({
@@ -105,7 +114,7 @@ export async function serveMesos(options: MesosOptions): Promise<RunningMaster> 
 
 async function readFiles({ tlsCert, tlsKey, credentials, acls }: MesosFlags) {
   if ((tlsCert === undefined) !== (tlsKey === undefined))
-    throw new ApiError('BadRequest', '--tls-cert and --tls-key go together');
+    throw new ApiError('BadRequest', '--tls-cert and --tls-key must be specified together');
   const [cert, key, secrets, rules] = await Promise.all([tlsCert, tlsKey, credentials, acls].map(readOne));
   return {
     tls: cert && key ? { cert, key } : undefined,

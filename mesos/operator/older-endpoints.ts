@@ -1,4 +1,7 @@
-/** Mesos' endpoints from before its v1 API: what most dashboards, and services that find tasks by it, read. */
+/**
+ * The legacy Mesos endpoints that predate the v1 API, such as `/state`. Most dashboards and service discovery
+ * tools use them.
+ */
 import { mesosJson } from '../../client/mesos/json.ts';
 import { type MesosAnswer, type MesosRequest, Refusal } from '../http/answer.ts';
 import { stateOf } from './cell-state.ts';
@@ -19,7 +22,7 @@ import { quotaMessage } from './v1-state.ts';
 type Json = Record<string, unknown>;
 type Endpoint = (master: MasterView, query: URLSearchParams) => Json;
 
-/** As many as `/tasks` shows, unless it is asked for more. */
+/** The default number of tasks that `/tasks` returns. */
 const taskLimit = 100;
 
 const endpoints: Readonly<Record<string, Endpoint>> = {
@@ -46,7 +49,7 @@ const endpoints: Readonly<Record<string, Endpoint>> = {
   '/metrics/snapshot': (master) => metricsOf(stateOf(master), master.facts.uptimeSeconds),
 };
 
-/** With `.json` at the end as well: so older tools ask. */
+/** The legacy endpoint paths, each also with the `.json` suffix that older tools use. */
 export const olderPaths: readonly string[] = Object.keys(endpoints).flatMap((path) => [path, `${path}.json`]);
 
 export function answerOlder(request: MesosRequest, master: MasterView): MesosAnswer {
@@ -85,7 +88,7 @@ function wholeState(master: MasterView): Json {
   };
 }
 
-/** Counts in place of tasks. */
+/** Builds the `/state-summary` response, which has task counts instead of task lists. */
 function summary(master: MasterView): Json {
   const { agents, frameworks, tasks: all } = stateOf(master);
   const { info } = master.facts;

@@ -1,4 +1,7 @@
-/** The state of the cell as Mesos' older endpoints have it, which dashboards and service discovery read. Pure. */
+/**
+ * Pure functions that format cluster state for the legacy Mesos endpoints, which dashboards and service
+ * discovery tools read.
+ */
 import { addAmounts } from '../../api/meta/quantity.ts';
 import { scalarsOf } from '../../client/mesos/amounts.ts';
 import type { Range } from '../../client/mesos/messages.ts';
@@ -10,7 +13,9 @@ import { mesosVersion } from './master-facts.ts';
 
 type Json = Record<string, unknown>;
 
-/** Resources by name; those that there is none of are there as well. */
+/**
+ * Returns resources as an object keyed by name. The standard resources are included even if they are zero.
+ */
 export function resourcesJson(amounts: Record<string, number>, ports: readonly Range[] = []): Json {
   const scalars = scalarsOf(amounts).map(({ name, scalar }) => [name, scalar?.value]);
   const none = { disk: 0, mem: 0, gpus: 0, cpus: 0 };
@@ -72,7 +77,7 @@ export function taskJson({ member, framework, agent, executor, status, role, ...
   };
 }
 
-/** Without its tasks. */
+/** Returns a framework's JSON without its tasks. */
 export function frameworkSummary(state: FrameworkState): Json {
   const { framework, isConnected, used, offered } = state;
   const { metadata, spec } = framework;
@@ -128,7 +133,7 @@ export function rolesJson({ roles }: CellState): Json[] {
   }));
 }
 
-/** How many tasks each has in which state, as `/state-summary` counts them. */
+/** Counts tasks by state, as `/state-summary` reports them. */
 export function taskCounts(tasks: readonly TaskState[]): Json {
   const counts: Record<string, number> = {};
   for (const state of countedStates) counts[state] = 0;

@@ -1,4 +1,4 @@
-/** `POST /api/v1`: what operators and their tools ask, in JSON or protobuf. */
+/** Handles `POST /api/v1`, the Mesos operator API, in JSON or protobuf. */
 import { parseMesosJson } from '../../client/mesos/json.ts';
 import { type Coding, decodeMessage, encodeMessage } from '../../client/mesos/wire.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -24,7 +24,8 @@ export async function answerOperator(request: MesosRequest, master: MasterView):
 
 function readCall(body: Buffer, coding: Coding): OperatorCall {
   const said = coding === 'application/json' ? readJson(body) : undefined;
-  // Others may leave out what Mesos asks for; of these, parts are stored as they come.
+  // Most JSON calls skip schema validation and may omit required fields. Maintenance calls are validated,
+  // because parts of them are stored verbatim.
   if (said && !String(said.type).endsWith('_MAINTENANCE') && !said.update_maintenance_schedule) return said;
   try {
     return decodeMessage('master.Call', coding, body) as OperatorCall;

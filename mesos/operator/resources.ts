@@ -1,4 +1,7 @@
-/** What operators of Mesos reserve for roles, and the volumes they make there: any room of an agent that no task uses. */
+/**
+ * The operator calls that reserve resources for roles and create persistent volumes. They can use any
+ * resources on an agent that no task uses.
+ */
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Operation, Resource } from '../../client/mesos/messages.ts';
 import { RemainingRoom } from '../launching/remaining-room.ts';
@@ -12,7 +15,7 @@ export interface ResourcesCall {
   volumes?: Resource[];
 }
 
-/** Offers that there is no room for then are rescinded. */
+/** Applies a resource operation to an agent. Offers that no longer fit afterwards are rescinded. */
 export async function changeResources(
   master: MasterView,
   type: 'RESERVE' | 'UNRESERVE' | 'CREATE' | 'DESTROY',

@@ -1,4 +1,4 @@
-/** The state of the cell in the messages of Mesos' v1 API for operators. Pure. */
+/** Pure functions that format cluster state as messages of the Mesos v1 operator API. */
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import { resourcesOf, scalarsOf } from '../../client/mesos/amounts.ts';
 import type { Range, Resource } from '../../client/mesos/messages.ts';
@@ -45,7 +45,7 @@ export function taskMessage({ member, framework, agent, executor, status, ...res
   };
 }
 
-/** Those of frameworks; the cluster's own run one task each, and are not told. */
+/** Lists the custom executors. Built-in executors, which run one task each, are omitted. */
 export function executorsMessage({ executors }: CellState): Message {
   return {
     executors: executors.map(({ spec }) => ({
@@ -121,7 +121,7 @@ export function rolesMessage({ roles }: CellState): Message {
   };
 }
 
-/** Queues with a guarantee or a limit. */
+/** Returns the quota status, which lists the queues that have a guarantee or a limit. */
 export function quotaMessage({ roles }: CellState): Message {
   const limited = roles.filter(({ queue }) =>
     [queue?.spec.guaranteed, queue?.spec.limit].some((amounts) => Object.keys(amounts ?? {}).length > 0),

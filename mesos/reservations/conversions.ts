@@ -1,6 +1,6 @@
 /**
- * RESERVE, UNRESERVE, CREATE and DESTROY: each makes something of resources of an agent that is as much as it was before. What
- * they may be asked for is what Mesos checks, in its words. Pure.
+ * Implements the RESERVE, UNRESERVE, CREATE and DESTROY operations. Each converts an agent's resources to
+ * another form without changing their amount. Validation and error messages follow Mesos.
  */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Operation, Resource } from '../../client/mesos/messages.ts';
@@ -12,14 +12,17 @@ interface Conversion {
   given: Resource[];
 }
 
-/** Who asks for it. */
+/** The caller that requested an operation. */
 export interface Asking {
   principal: string | undefined;
-  /** Of the offer; undefined: an operator, who may reserve for any. */
+  /** The role of the accepted offer. Undefined for an operator, who may reserve for any role. */
   role?: string;
 }
 
-/** What is wrong with it; Conflict: only that there is not so much. */
+/**
+ * A rejected resource operation. The reason is Conflict if the operation is valid but the resources are not
+ * available.
+ */
 export class OperationError extends Error {
   readonly reason: 'BadRequest' | 'Conflict';
 
@@ -39,8 +42,8 @@ const readings: Readonly<Record<string, Reading | undefined>> = {
 };
 
 /**
- * Does it with what is left in `room`, and gives what there is more, and less, of reserved room then. Throws OperationError,
- * and has done nothing.
+ * Applies an operation to the remaining resources in `room` and returns the change in reserved resources. If
+ * it throws OperationError, `room` is unchanged.
  */
 export function convert(operation: Operation, asking: Asking, room: RemainingRoom): ResourceAmounts {
   const { taken, given } = conversionOf(operation, asking);
@@ -53,14 +56,14 @@ export function convert(operation: Operation, asking: Asking, room: RemainingRoo
   return change;
 }
 
-/** What an operation that could be done has made of its resources. */
+/** Returns the resources that a successful operation produced. */
 export function convertedBy(operation: Operation): Resource[] {
   return conversionOf(operation, { principal: undefined }).given;
 }
 
 function conversionOf(operation: Operation, asking: Asking): Conversion {
   const reading = Object.hasOwn(readings, operation.type) ? readings[operation.type] : undefined;
-  if (!reading) throw new OperationError(`${operation.type} operations are not done here`);
+  if (!reading) throw new OperationError(`${operation.type} operations are not supported`);
   const resources = subjectsOf(operation);
   if (resources.length === 0) throw new OperationError('No resources specified');
   const parts = resources.map((resource) => reading(resource, asking));
@@ -112,7 +115,7 @@ function create(volume: Resource): Conversion {
   checkScalar(volume);
   const { persistence, volume: place, source } = volume.disk ?? {};
   if (volume.name !== 'disk' || !persistence)
-    throw new OperationError(`Resource ${wordsOf(volume)} is no persistent volume`);
+    throw new OperationError(`Resource ${wordsOf(volume)} is not a persistent volume`);
   if (reservationsOf(volume).length === 0)
     throw new OperationError('Persistent volumes cannot be created from unreserved resources');
   if (!/^[^/\s]+$/.test(persistence.id) || /^\.{1,2}$/.test(persistence.id))
@@ -120,13 +123,13 @@ function create(volume: Resource): Conversion {
   if (!place?.container_path) throw new OperationError("Expecting 'volume' to be set for persistent volume");
   if (place.host_path !== undefined)
     throw new OperationError("Expecting 'host_path' to be unset for persistent volume");
-  if (source) throw new OperationError("'disk.source': agents have one disk here");
+  if (source) throw new OperationError("'disk.source' is not supported: agents have only one disk");
   return { taken: [withoutVolume(volume)], given: [volume] };
 }
 
 function destroy(volume: Resource): Conversion {
   if (!volume.disk?.persistence)
-    throw new OperationError(`Resource ${wordsOf(volume)} is no persistent volume`);
+    throw new OperationError(`Resource ${wordsOf(volume)} is not a persistent volume`);
   return { taken: [volume], given: [withoutVolume(volume)] };
 }
 
@@ -141,7 +144,7 @@ const reservable = ['cpus', 'mem', 'disk'];
 function checkScalar(resource: Resource): void {
   const isKnown = reservable.includes(resource.name) && resource.scalar !== undefined;
   if (isKnown && resource.scalar!.value > 0) return;
-  const why = isKnown ? 'must be more than 0' : 'only cpus, mem and disk can be reserved here';
+  const why = isKnown ? 'must be greater than 0' : 'only cpus, mem and disk can be reserved';
   throw new OperationError(`Invalid resource ${wordsOf(resource)}: ${why}`);
 }
 

@@ -1,6 +1,7 @@
 /**
- * Where reserved room is kept: for each role on each agent in a Reservation of one unit there, which says on an annotation
- * what is reserved, and in its spec how much that takes of the node. Pure.
+ * Stores Mesos reservations as Gantry Reservation objects, one per role and agent. Each has a single unit, a
+ * placeholder task that holds capacity on the node. An annotation lists the reserved resources, and the spec
+ * has their total size.
  */
 import { createHash } from 'node:crypto';
 import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -19,7 +20,7 @@ import { ownerOf, plainRoom, reservedAs, reservedPart, roomOfResources } from '.
 export interface KeptRoom {
   agent: string;
   role: string;
-  /** As reserved-room.ts calls it. */
+  /** The reserved resources, keyed by the encoded names from `reserved-resources.ts`. */
   room: ResourceAmounts;
 }
 
@@ -48,7 +49,8 @@ export function keptDraft(
       annotations: { [keptAnnotation]: JSON.stringify(kept) },
     },
     spec: {
-      // Where all that is reserved is volumes, which have their own place, there is nothing else to keep.
+      // If only volumes are reserved, no node capacity is needed, because volumes have their own storage.
+      // Request a token amount.
       resources: Object.keys(resources).length > 0 ? resources : { 'ephemeral-storage': '1' },
       affinity: {
         nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: terms } },
@@ -57,10 +59,12 @@ export function keptDraft(
   };
 }
 
-/** By the annotations they were read from. */
+/** Caches parsed reservations, keyed by the annotations object. */
 const known = new WeakMap<object, KeptRoom>();
 
-/** Undefined for reservations that nobody made through Mesos. */
+/**
+ * Returns the Mesos reservation stored in a Reservation, or undefined if it was not created through Mesos.
+ */
 export function keptIn({ metadata: { annotations } }: Reservation): KeptRoom | undefined {
   const text = annotations?.[keptAnnotation];
   if (!annotations || text === undefined) return undefined;
@@ -69,7 +73,10 @@ export function keptIn({ metadata: { annotations } }: Reservation): KeptRoom | u
   return kept;
 }
 
-/** Whether its unit has the room that it is to keep. `tasks`: those on the agent. */
+/**
+ * Returns whether the reservation's placeholder task holds the full reserved capacity. `tasks` are the tasks
+ * on the agent.
+ */
 export function isHeld(reservation: Reservation, tasks: readonly Task[]): boolean {
   const unit = unitOf(reservation, tasks);
   return (
@@ -85,7 +92,9 @@ function unitOf({ metadata }: Reservation, tasks: readonly Task[]): Task | undef
   );
 }
 
-/** What is reserved on an agent and used by no task there. `tasks`: all that are bound to it. */
+/**
+ * Returns the reserved resources on an agent that no task uses. `tasks` are all the tasks bound to the agent.
+ */
 export function unusedRoom(reservations: readonly Reservation[], tasks: readonly Task[]): ResourceAmounts {
   const live = tasks.filter(({ status }) => !isTerminal(status.phase));
   const room: ResourceAmounts = {};
@@ -109,7 +118,10 @@ function isInside({ metadata }: Task, namespace: string | undefined, unit: strin
   return unit === metadata.name && namespace === metadata.namespace;
 }
 
-/** As much as the unit has left: tasks that are partly in it take what they can. */
+/**
+ * Caps the reserved resources at what the placeholder task has left. Tasks that are only partly in the
+ * reservation use as much of it as they can.
+ */
 function within(room: ResourceAmounts, left: ResourceAmounts): ResourceAmounts {
   const rest = { ...left };
   const part: ResourceAmounts = {};
@@ -126,15 +138,15 @@ export function usesReserved({ metadata }: Pick<Draft<Task>, 'metadata'>): boole
   return metadata.annotations?.[keptAnnotation] !== undefined;
 }
 
-/** What a task uses of reserved room, as its annotation says. */
+/** Returns the reserved resources that a task uses, from its annotation. */
 function usedIn({ metadata }: Task): ResourceAmounts {
   const text = metadata.annotations?.[keptAnnotation];
   return text === undefined ? {} : (JSON.parse(text) as ResourceAmounts);
 }
 
 /**
- * The draft as one that uses what its parts have of reserved room. Throws LaunchError when that is of two roles: a task is in
- * one reservation.
+ * Marks a task draft as using the reserved resources listed in `parts`. Throws LaunchError if they belong to
+ * more than one role, because a task can run in only one reservation.
  */
 export function onReserved(
   draft: Draft<Task>,
@@ -152,7 +164,7 @@ export function onReserved(
   );
   if (roles.size > 1)
     throw new LaunchError(
-      `resources: reserved for roles ${[...roles].join(' and ')}: a task uses those of one`,
+      `resources: reserved for roles ${[...roles].join(' and ')}, but a task can use the reserved resources of only one role`,
     );
   const { annotations, labels } = draft.metadata;
   const own = [...roles].map((role) => [reservationLabel, keptName({ agent: node.metadata.name, role })]);

@@ -1,8 +1,8 @@
 /**
- * Writes down what is reserved, and makes and removes volumes. One change of an agent at a time; what a master that died has
- * left half done, the same operation brings to its end.
+ * Persists reservations, and creates and deletes persistent volumes. Changes to one agent are serialized. If
+ * a master crashes partway through an operation, repeating the operation completes it.
  *
- *   CREATE:  the claim, then the note that it is there       DESTROY: the claim goes, then the note
+ * CREATE and DESTROY both change the PersistentVolumeClaim first and then update the Reservation.
  */
 import { PersistentVolumeClaim, Reservation } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
@@ -18,25 +18,31 @@ export interface ReservationsOptions {
   cell: Cell;
   client: Client;
   clock: Clock;
-  /** Where frameworks, and so their tasks, are. */
+  /** The namespace of the frameworks and their tasks. */
   namespace: string;
 }
 
 const pollMs = 50;
-/** The room was free a moment ago: if it takes longer, somebody else has it. */
+/**
+ * How long to wait for a reservation to be placed. The capacity was free just before, so a longer wait means
+ * that another task took it.
+ */
 const longestWaitMs = 5_000;
 const maxTries = 10;
 
 export class Reservations {
   readonly #options: ReservationsOptions;
-  /** By agent: the last change under way. */
+  /** The latest in-flight change for each agent. */
   readonly #changes = new Map<string, Promise<void>>();
 
   constructor(options: ReservationsOptions) {
     this.#options = options;
   }
 
-  /** `change`: what there is more, and less, of reserved room. Throws ApiError Conflict when there is no room for it. */
+  /**
+   * Applies a change to an agent's reserved resources; negative amounts release them. Throws ApiError
+   * Conflict if the agent lacks the capacity.
+   */
   async change(agent: string, change: ResourceAmounts): Promise<void> {
     const before = this.#changes.get(agent) ?? Promise.resolve();
     const own = before.catch(() => {}).then(() => this.#change(agent, change));
@@ -65,11 +71,16 @@ export class Reservations {
       await this.#write({ agent, role, room: back });
       for (const [name, amount] of Object.entries(back))
         if (amount < 0) await this.#changeVolume(agent, name, amount);
-      throw new ApiError('Conflict', `agent ${agent} has no room for what role ${role} reserves any more`);
+      throw new ApiError(
+        'Conflict',
+        `agent ${agent} no longer has enough free resources for the reservation of role ${role}`,
+      );
     }
   }
 
-  /** Adds `room` to what is kept. Undefined: nothing is left of it. */
+  /**
+   * Adds `room` to the stored reservation. Returns undefined if the reservation became empty and was deleted.
+   */
   async #write({ agent, role, room: change }: KeptRoom): Promise<Reservation | undefined> {
     const { client, namespace } = this.#options;
     const key = { namespace, name: keptName({ agent, role }) };
@@ -98,7 +109,9 @@ export class Reservations {
     }
   }
 
-  /** Its unit is made, or grows, by the controller of reservations. */
+  /**
+   * Waits for the reservation controller to create or resize the placeholder task. Returns false on timeout.
+   */
   #isHeldSoon(agent: string, reservation: Reservation): Promise<boolean> {
     const { cell } = this.#options;
     return this.#soon(() => {
@@ -118,13 +131,16 @@ export class Reservations {
     if (amount < 0) return void (await client.delete(PersistentVolumeClaim, key).catch(undefinedIfNotFound));
     const isMade = await this.#soon(async () => {
       const before = await client.get(PersistentVolumeClaim, key).catch(undefinedIfNotFound);
-      // The one before it, of the same id, may still be in removal.
+      // An earlier claim for the same volume ID may still be terminating.
       if (before) return before.metadata.deletionTimestamp === undefined;
       await client.create(PersistentVolumeClaim, draft);
       return true;
     });
     if (!isMade)
-      throw new ApiError('Conflict', `volume ${volume.disk?.persistence?.id} is still being removed`);
+      throw new ApiError(
+        'Conflict',
+        `volume ${volume.disk?.persistence?.id} is still being deleted; try again later`,
+      );
   }
 
   async #soon(holds: () => boolean | Promise<boolean>): Promise<boolean> {
@@ -138,7 +154,7 @@ export class Reservations {
   }
 }
 
-/** For a merge: each name, with nothing. */
+/** Returns a merge patch that removes each of the given resources. */
 function gone(resources: object): Record<string, null> {
   return Object.fromEntries(Object.keys(resources).map((name) => [name, null]));
 }

@@ -1,6 +1,7 @@
 /**
- * Reserved room beside room that is free for all, in one list of amounts: what is reserved is called by what it is and for
- * whom, so that it is offered, refused and used up as any other resource is. A persistent volume is one of its kind. Pure.
+ * Represents reserved and unreserved resources in one map of amounts. The key of a reserved resource is JSON
+ * that encodes the resource and its reservations, so it can be offered, declined and consumed like any other
+ * resource. Each persistent volume is a separate resource with amount 1.
  *
  *   {cpu: 1000, '{"is":"cpu","reservations":[{"type":"DYNAMIC","role":"web"}]}': 500}
  */
@@ -10,22 +11,22 @@ import type { Resource } from '../../client/mesos/messages.ts';
 
 export type ReservationInfo = NonNullable<Resource['reservations']>[number];
 
-/** What a name of reserved room says. */
+/** The decoded key of a reserved resource. */
 export interface Reserved {
-  /** A resource of the node, or a volume. */
+  /** The name of the underlying node resource, or `volume`. */
   is: string;
-  /** The last one counts; those before it are of roles above. */
+  /** The reservation stack. The last entry is in effect, and earlier entries belong to ancestor roles. */
   reservations: ReservationInfo[];
-  /** Of a volume: as Mesos has it, with its size. */
+  /** For a persistent volume: its Mesos DiskInfo and its size. */
   volume?: { disk: NonNullable<Resource['disk']>; mebibytes: number };
 }
 
 const isReserved = (name: string): boolean => name.startsWith('{');
 const read = new Map<string, Reserved>();
-/** Names are few, and each is read many times. */
+/** The maximum size of the cache of decoded keys. There are few distinct keys, and each is read often. */
 const mostRead = 10_000;
 
-/** Undefined for room that is free for all. */
+/** Decodes the key of a reserved resource. Returns undefined for an unreserved resource. */
 export function reservedAs(name: string): Reserved | undefined {
   if (!isReserved(name)) return undefined;
   const known = read.get(name) ?? (JSON.parse(name) as Reserved);
@@ -34,24 +35,29 @@ export function reservedAs(name: string): Reserved | undefined {
   return known;
 }
 
-/** Whose it is: the role of its last reservation. */
+/** Returns the role that owns a reserved resource, which is the role of its last reservation. */
 export function ownerOf({ reservations }: Reserved): string {
   return reservations.at(-1)?.role ?? '';
 }
 
-/** What is for a role is for those below it as well. */
+/**
+ * Returns whether `role` may use resources reserved for `owner`. Subroles may use their ancestors'
+ * reservations.
+ */
 export function isFor(owner: string, role: string): boolean {
   return role === owner || role.startsWith(`${owner}/`);
 }
 
-/** In both of Mesos' forms: the older one has a single role beside the resource. */
+/**
+ * Returns a resource's reservation stack. Also accepts Mesos' legacy format, which has a single `role` field.
+ */
 export function reservationsOf({ reservations = [], reservation, role = '*' }: Resource): ReservationInfo[] {
   if (reservations.length > 0) return reservations.map(plainReservation);
   if (role === '*') return [];
   return [plainReservation({ ...reservation, role, type: reservation ? 'DYNAMIC' : 'STATIC' })];
 }
 
-/** So that what is the same has one name. */
+/** Normalizes a reservation, so that equal reservations produce the same key. */
 function plainReservation({
   type = 'DYNAMIC',
   role = '',
@@ -67,7 +73,10 @@ function plainReservation({
   };
 }
 
-/** Undefined if all are valid. A negative amount would cancel out a resource that was not offered, such as another role's volume. */
+/**
+ * Returns an error message for the first invalid resource, or undefined. Negative amounts are rejected
+ * because they could cancel out a resource that was not offered, such as another role's volume.
+ */
 export function invalidResource(resources: readonly Resource[]): string | undefined {
   for (const { name, scalar } of resources) {
     if (isReserved(String(name))) return `uses invalid resource name ${JSON.stringify(name)}`;
@@ -77,7 +86,7 @@ export function invalidResource(resources: readonly Resource[]): string | undefi
   return undefined;
 }
 
-/** What the resources come to, reserved or not. */
+/** Converts Mesos resources, reserved or not, to a map of amounts. */
 export function roomOfResources(resources: readonly Resource[]): ResourceAmounts {
   if (resources.every((one) => !one.disk?.persistence && reservationsOf(one).length === 0))
     return amountsOf(resources);
@@ -105,7 +114,10 @@ function volumeName({ disk = {}, scalar }: Resource, reservations: ReservationIn
   } satisfies Reserved);
 }
 
-/** Those of the amounts that are reserved, in Mesos' words; `isRefined`: in its newer form. */
+/**
+ * Converts the reserved entries of `room` to Mesos resources. `isRefined` selects the newer
+ * RESERVATION_REFINEMENT format.
+ */
 export function reservedResources(room: ResourceAmounts, { isRefined }: { isRefined: boolean }): Resource[] {
   return Object.entries(room).flatMap(([name, amount]): Resource[] => {
     const reserved = amount > 0 ? reservedAs(name) : undefined;
@@ -124,7 +136,10 @@ function olderForm(reservations: readonly ReservationInfo[]): Pick<Resource, 'ro
   return { role, reservation: { ...(principal ? { principal } : {}), ...(labels ? { labels } : {}) } };
 }
 
-/** What it takes of a node, whoever it is for. Volumes have their own place there. */
+/**
+ * Returns the node capacity that the resources use, ignoring reservations. Volumes are excluded, because they
+ * have their own storage.
+ */
 export function plainRoom(room: ResourceAmounts): ResourceAmounts {
   const plain: ResourceAmounts = {};
   for (const [name, amount] of Object.entries(room)) {
@@ -134,7 +149,7 @@ export function plainRoom(room: ResourceAmounts): ResourceAmounts {
   return plain;
 }
 
-/** What of the room is reserved, and may go to that role. */
+/** Returns the reserved resources that the role may use. */
 export function reservedFor(role: string, room: ResourceAmounts): ResourceAmounts {
   const isOpen = ([name, amount]: [string, number]): boolean => {
     const reserved = amount > 0 ? reservedAs(name) : undefined;
@@ -143,12 +158,12 @@ export function reservedFor(role: string, room: ResourceAmounts): ResourceAmount
   return Object.fromEntries(Object.entries(room).filter(isOpen));
 }
 
-/** Only what is reserved. */
+/** Returns only the reserved resources. */
 export function reservedPart(room: ResourceAmounts): ResourceAmounts {
   return Object.fromEntries(Object.entries(room).filter(([name]) => isReserved(name)));
 }
 
-/** As Mesos writes it. */
+/** Formats a resource as Mesos prints it. */
 export function wordsOf({ name, scalar, reservations = [], disk }: Resource): string {
   const whose = reservations.map(({ type, role, principal }) =>
     [type, role, ...(principal ? [principal] : [])].join(),

@@ -1,11 +1,13 @@
-/** Persistent volumes: claims of this cluster, by names that follow from what Mesos calls them. Pure. */
+/**
+ * Maps Mesos persistent volumes to PersistentVolumeClaims whose names are derived from the volume's identity.
+ */
 import { createHash } from 'node:crypto';
 import type { PersistentVolumeClaim } from '../../api/kinds/resources.ts';
 import type { Draft } from '../../client/client.ts';
 import type { Resource } from '../../client/mesos/messages.ts';
 import { LaunchError } from './launch.ts';
 
-/** Mesos' ids of volumes are one's own on an agent, for a role. */
+/** Identifies a volume. Mesos persistence IDs are unique only per agent and role. */
 interface VolumeIdentity {
   agent: string;
   role: string;
@@ -21,7 +23,10 @@ export function claimName({ agent, role, id }: VolumeIdentity): string {
     .slice(0, digits)}`;
 }
 
-/** For a volume that is to be created: it is made on the node of the first task that has it. */
+/**
+ * Returns the claim for a new persistent volume. The volume is provisioned on the node of the first task that
+ * uses it.
+ */
 export function claimDraft(
   resource: Resource,
   { agent, namespace }: { agent: string; namespace: string },
@@ -40,7 +45,7 @@ export function claimDraft(
   };
 }
 
-/** The last of its reservations says for whom it is. */
+/** Returns the role that a resource is reserved for, which is the role of its last reservation. */
 export function roleOf({ reservations = [], role = '*' }: Resource): string {
   return reservations.at(-1)?.role ?? role;
 }

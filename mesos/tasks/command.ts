@@ -1,4 +1,4 @@
-/** What a container runs: Mesos' CommandInfo as a command line. Pure. */
+/** Converts a Mesos CommandInfo to a container's command, arguments and working directory. */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { CommandInfo, ContainerInfo } from '../../client/mesos/messages.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
@@ -9,10 +9,13 @@ export type Run = Pick<Container, 'command' | 'args' | 'workingDir'>;
 
 export const shell = ['/bin/sh', '-c'];
 
-/** Only a shell can tell whether the image has a directory for its programs; where it has none, the sandbox is meant. */
+/**
+ * A shell prefix that changes to the sandbox if the image sets no working directory. This can only be
+ * detected inside the container.
+ */
 const intoSandbox = '[ "$PWD" != / ] || cd "$MESOS_SANDBOX"; ';
 
-/** With an image, what is not said is the image's. */
+/** Returns the container's command fields. Unset fields default to those of the image, if there is one. */
 export function runOf(command: CommandInfo, container?: ContainerInfo): Run {
   const hasImage = imageOf(container) !== undefined;
   const { value } = command;
@@ -29,10 +32,10 @@ export function runOf(command: CommandInfo, container?: ContainerInfo): Run {
 function wordsOf(command: CommandInfo, container?: ContainerInfo): Omit<Run, 'workingDir'> {
   const { value, arguments: words = [] } = command;
   if (command.shell ?? true) return value === undefined ? {} : { command: [...shell, value] };
-  // Docker's entry point stands before whatever is said.
+  // For Docker containers, the command is passed as arguments to the image's entrypoint.
   if (container?.type === 'DOCKER') return argumentsOnly(value === undefined ? words : [value, ...words]);
   if (value === undefined) return argumentsOnly(words);
-  // As for exec(3), the first is what the program is called, and no argument.
+  // As in exec(3), the first element of `arguments` is the program name, so skip it.
   return { command: [value, ...words.slice(1)] };
 }
 

@@ -1,4 +1,4 @@
-/** One of Mesos' tasks as a container, with the volumes it brings. Pure. */
+/** Converts a Mesos task to a container and its volumes. */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { TaskInfo } from '../../client/mesos/messages.ts';
 import { runOf } from './command.ts';
@@ -17,22 +17,22 @@ import { type Mounted, mountedBy } from './volumes.ts';
 export interface ContainerPlace {
   name: string;
   sandbox: SandboxPlace;
-  /** In a network of its task's own. */
+  /** Whether the task has its own network namespace. */
   isIsolated: boolean;
-  /** The id of who runs it. */
+  /** The Mesos executor ID. */
   executor: string;
 }
 
 export interface ContainerDraft {
   container: Container;
-  /** What runs before it, if anything has to. */
+  /** The init container that downloads the task's URIs, if it has any. */
   fetch?: Container;
   volumes: Mounted['volumes'];
 }
 
 export function containerDraft(info: TaskInfo, place: ContainerPlace, launch: Launch): ContainerDraft {
   const { command, container: containerInfo } = info;
-  if (!command) throw new LaunchError('command: is required for a task without an executor of its own');
+  if (!command) throw new LaunchError('command: is required for a task without a custom executor');
   const { volumes, mounts } = mountedBy(info, place.name, place.sandbox);
   const ports = portsFor(info, place.isIsolated);
   const plain: Container = {

@@ -1,6 +1,6 @@
 /**
- * Options for `docker run` that a ContainerInfo names, as far as they have a meaning here: first those that Mesos has fields
- * for, then those of the container that comes of it. Pure.
+ * Translates the supported `docker run` options in a ContainerInfo, in two passes: first the options that
+ * have an equivalent Mesos field, then the options that modify the resulting container.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { ContainerInfo, TaskInfo } from '../../client/mesos/messages.ts';
@@ -9,7 +9,7 @@ import { LaunchError } from './launch.ts';
 
 type SecurityContext = NonNullable<Container['securityContext']>;
 
-/** Options by their short names. */
+/** Maps short option names to their long names. */
 const longNames: Readonly<Record<string, string>> = {
   e: 'env',
   v: 'volume',
@@ -20,7 +20,7 @@ const longNames: Readonly<Record<string, string>> = {
   net: 'network',
 };
 
-/** They are for Docker's own books, and change nothing for the program. */
+/** Options that affect only Docker's own bookkeeping and are ignored. */
 const meaningless: ReadonlySet<string> = new Set(['label', 'name', 'rm', 'log-driver', 'log-opt', 'restart']);
 
 type Said = (info: TaskInfo, value: string) => TaskInfo;
@@ -55,7 +55,8 @@ const done: Readonly<Record<string, Done>> = {
   'cap-drop': (container, name) => withCapability(container, 'drop', name),
   user: (container, value) => {
     const [user = '', group] = value.split(':').map(Number);
-    if (Number.isNaN(user)) throw new LaunchError(`--user=${value}: say a number`);
+    if (Number.isNaN(user))
+      throw new LaunchError(`--user=${value}: user names are not supported; specify a numeric UID`);
     return secured(container, {
       runAsUser: Number(user),
       ...(group === undefined ? {} : { runAsGroup: group }),
@@ -68,13 +69,17 @@ const done: Readonly<Record<string, Done>> = {
   tty: (_, value) => ({ tty: value !== 'false' }),
 };
 
-/** With what Mesos has fields for. Throws LaunchError for options that nodes cannot follow. */
+/**
+ * Applies the Docker options that have an equivalent Mesos field. Throws LaunchError for unsupported options.
+ */
 export function withParametersSaid(info: TaskInfo): TaskInfo {
   return parametersOf(info).reduce((changed, { key, value, path }) => {
     if (meaningless.has(key) || Object.hasOwn(done, key)) return changed;
     const say = Object.hasOwn(said, key) ? said[key] : undefined;
     if (say) return say(changed, value);
-    throw new LaunchError(`${path}.key: nodes have no Docker, and nothing here is like its --${key}`);
+    throw new LaunchError(
+      `${path}.key: the Docker option --${key} is not supported, because nodes do not run Docker`,
+    );
   }, info);
 }
 

@@ -1,4 +1,6 @@
-/** The variables of a container: those that Mesos gives, and over them those of its CommandInfo. Pure. */
+/**
+ * Builds a container's environment: the standard MESOS_* variables, overridden by those in its CommandInfo.
+ */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { EnvironmentVariable, TaskInfo } from '../../client/mesos/messages.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
@@ -9,13 +11,16 @@ import type { SandboxPlace } from './sandbox.ts';
 type Variable = NonNullable<Container['env']>[number];
 
 interface Place {
-  /** The id of who runs it. */
+  /** The Mesos executor ID. */
   executor: string;
-  /** Undefined for a task that is no part of a group. */
+  /** The task's sandbox subdirectory. Undefined if the task is not in a task group. */
   sandbox: SandboxPlace;
 }
 
-/** On the task, unless it is a group: so its spec is that of all tasks like it, which spares the API server work. */
+/**
+ * Holds the Mesos task ID, except for task groups. Keeping the ID out of the spec gives similar tasks
+ * identical specs, which saves the API server work.
+ */
 export const taskIdAnnotation = 'gantry.dev/mesos-task-id';
 
 export function environmentOf(info: TaskInfo, place: Place, launch: Launch): Variable[] {
@@ -46,7 +51,7 @@ function givenVariables(
     field('MESOS_AGENT_ID', 'spec.nodeName'),
     field('MESOS_SLAVE_ID', 'spec.nodeName'),
     text('MESOS_ALLOCATION_ROLE', role),
-    // Its node puts the id there.
+    // The node agent expands `$(MESOS_TASK_ID)`.
     ...(container?.type === 'DOCKER'
       ? [{ name: 'MESOS_CONTAINER_NAME', value: 'mesos-$(MESOS_TASK_ID)' }]
       : []),
@@ -58,5 +63,7 @@ export function variableOf({ name, type, value = '', secret }: EnvironmentVariab
   if (secret?.value) return { name, value: exactly(Buffer.from(secret.value.data, 'base64').toString()) };
   const { name: object, key } = secret?.reference ?? {};
   if (object && key) return { name, value: '', valueFrom: { secretKeyRef: { name: object, key } } };
-  throw new LaunchError(`${path}.secret: must have a value, or the name and the key of a Secret`);
+  throw new LaunchError(
+    `${path}.secret: must have either a value or a reference with the name and key of a Secret`,
+  );
 }

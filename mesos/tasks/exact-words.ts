@@ -1,6 +1,9 @@
-/** Words that reach a container as they are: nodes put variables in the place of `$(NAME)`, and Mesos does not. Pure. */
+/**
+ * Escapes text so that it reaches a container unchanged. Node agents expand `$(NAME)` references, but Mesos
+ * does not.
+ */
 
-/** `$$` stands for one `$`, and keeps what follows from being a name. */
+/** Escapes `$` as `$$` wherever it would otherwise start a variable reference or an escape. */
 export function exactly(text: string): string {
   return text.replace(/\$(?=[$(])/g, '$$$$');
 }

@@ -1,6 +1,6 @@
 /**
- * Executors that frameworks bring, and the tasks that these run: each a task here. Of the latter no container is started,
- * so that theirs says only what is set aside. Pure.
+ * Builds Task drafts for custom executors and for the Mesos tasks that they run. No container is started for
+ * such a task; its container spec only accounts for its resources.
  */
 import type { Framework, Task } from '../../api/kinds/resources.ts';
 import type { Draft } from '../../client/client.ts';
@@ -12,28 +12,34 @@ import { hasOwnNetwork } from './network.ts';
 import { type Origin, originAnnotations, originOf } from './origin.ts';
 import { taskDraft } from './task-draft.ts';
 
-/** As long as Mesos' agents wait for an executor to shut down. */
+/** The default executor shutdown grace period, as in Mesos. */
 const defaultShutdownSeconds = 5;
 
 type CustomExecutor = ExecutorInfo & { command: CommandInfo };
 
-/** Whether the framework brings the program; Mesos' own executor is this cluster's agent. */
+/**
+ * Returns whether the framework provides its own executor program. Otherwise the node agent acts as Mesos'
+ * default executor.
+ */
 export function isCustom(executor: ExecutorInfo | undefined): executor is CustomExecutor {
   return executor !== undefined && executor.type !== 'DEFAULT' && executor.command !== undefined;
 }
 
-/** An executor is one's own on its agent. */
+/**
+ * Returns the task name for an executor. It includes the agent, because executor IDs are unique only per
+ * agent.
+ */
 export function executorName(framework: Framework, executorId: string, agent: string): string {
   return taskName(framework.metadata.name, `${executorId}@${agent}`);
 }
 
-/** Throws LaunchError for what cannot be run here. */
+/** Returns the Task draft for a custom executor. Throws LaunchError if it uses unsupported features. */
 export function executorDraft(executor: ExecutorInfo, launch: Launch): Draft<Task> {
   const { executor_id: id, command, container, resources = [], shutdown_grace_period: grace } = executor;
   const { framework, node } = launch;
   const agent = node.metadata.name;
   if (container && hasOwnNetwork(container))
-    throw new LaunchError('executor.container: an executor needs the network of its node');
+    throw new LaunchError("executor.container: an executor must use the node's network (host networking)");
   const draft = taskDraft(
     {
       name: executor.name ?? id.value,
@@ -64,13 +70,16 @@ export function executorDraft(executor: ExecutorInfo, launch: Launch): Draft<Tas
   };
 }
 
-/** `group`: with which tasks it is launched at once. */
+/**
+ * Returns the draft for a task that a custom executor runs. `group` identifies the task group that it is
+ * launched with.
+ */
 export function handedDraft(
   info: TaskInfo,
   { executor, group }: { executor: ExecutorInfo; group?: { name: string; size: number } },
   launch: Launch,
 ): Draft<Task> {
-  // All else is for the executor to make sense of.
+  // Only these fields matter to Gantry. The executor interprets the rest.
   const { name, task_id, agent_id, resources = [], kill_policy, labels, discovery } = info;
   const draft = taskDraft(
     {

@@ -1,9 +1,15 @@
-/** What executors say of the tasks they run, as their scheduler hears it. Pure. */
+/**
+ * Converts the status that a custom executor reported for a task to the status update that its scheduler
+ * receives.
+ */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { TaskState, TaskStatus } from '../../client/mesos/messages.ts';
 import type { Member, Origin } from './origin.ts';
 
-/** Undefined where others know better: the task has no executor, its node is not heard, or it never got there. */
+/**
+ * Returns the executor's status for a task. Returns undefined if the task has no custom executor, its node is
+ * unreachable, or it terminated before the executor reported on it.
+ */
 export function executorWords(
   { spec, status }: Task,
   member: Member,
@@ -25,7 +31,7 @@ export function executorWords(
     : { ...place, state: 'TASK_STAGING', source: 'SOURCE_MASTER' };
 }
 
-/** With the capability PARTITION_AWARE there is a word for each way to be lost. */
+/** Refines TASK_LOST to TASK_GONE or TASK_DROPPED for PARTITION_AWARE frameworks. */
 function stateOf({ state, source, reason }: TaskStatus, { capabilities }: Origin): TaskState {
   if (state !== 'TASK_LOST' || source !== 'SOURCE_AGENT' || !capabilities.includes('PARTITION_AWARE'))
     return state;

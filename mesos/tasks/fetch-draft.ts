@@ -1,6 +1,6 @@
 /**
- * URIs of a CommandInfo, as a container that fetches them into the sandbox before the task starts. It has the rights of the
- * task, and sees those files of the node that every container without an image sees. Pure.
+ * Converts the URIs of a CommandInfo to an init container that downloads them into the sandbox. It has the
+ * task's security context and sees the same node files as any container without an image.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { formatBytes, resourceAmounts } from '../../api/meta/quantity.ts';
@@ -10,13 +10,16 @@ import { exactly } from './exact-words.ts';
 import { LaunchError } from './launch.ts';
 import { type SandboxPlace, sandboxMount } from './sandbox.ts';
 
-/** What nodes call the program. */
+/** The name of the fetcher program on nodes. */
 const program = 'gantry-fetch';
 
-/** It is more than some tasks have, who run when it has ended. */
+/**
+ * The minimum memory limit for the fetcher. It can exceed the task's own limit, because the task starts only
+ * after the fetcher exits.
+ */
 const leastMemoryBytes = 256 * 1024 ** 2;
 
-/** Undefined where there is nothing to fetch. `main`: the container that is to have the files. */
+/** Returns the fetcher init container for `main`, or undefined if there are no URIs. */
 export function fetchDraft(
   { command: { uris = [] } = {} }: TaskInfo,
   main: Container,
@@ -35,7 +38,9 @@ export function fetchDraft(
   };
 }
 
-/** Nothing is set aside for it: the task has not begun to use its own. */
+/**
+ * Returns the fetcher's resources. It requests no memory, because the task is not yet using its own request.
+ */
 function requirementsBeside({ resources }: Container): Container['resources'] {
   const { memory } = resourceAmounts(resources.limits);
   if (memory === undefined) return {};
@@ -58,6 +63,6 @@ function wordsOf(
   if (/^(https?:\/\/|\/)/i.test(from)) return [...flags, from];
   const scheme = /^[\w+.-]+(?=:)/.exec(value)?.[0] ?? value;
   throw new LaunchError(
-    `${path}.value: ${scheme} is not fetched here: use http, https or a file of the node`,
+    `${path}.value: cannot fetch from ${scheme}; use an http or https URL, or an absolute path on the node`,
   );
 }

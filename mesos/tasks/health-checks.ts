@@ -1,6 +1,7 @@
 /**
- * Mesos' checks as probes. A health check is asked twice: the readiness probe tells at once how it went, and the liveness
- * probe ends a task that has failed it often enough. Until it has passed once, the startup probe has the grace period. Pure.
+ * Converts Mesos checks to probes. A health check becomes three probes: readiness reports each result
+ * immediately, liveness kills the task after enough consecutive failures, and startup provides the grace
+ * period until the first success.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { CheckInfo, CommandInfo, HealthCheck, TaskInfo } from '../../client/mesos/messages.ts';
@@ -11,18 +12,19 @@ export type Probes = Pick<Container, 'startupProbe' | 'livenessProbe' | 'readine
 type Probe = NonNullable<Probes['livenessProbe']>;
 type Handler = Pick<Probe, 'exec' | 'httpGet' | 'tcpSocket'>;
 
-/** Where a task is asked. */
+/** The host and port mapping that a probe connects to. */
 interface Target {
   host: { host?: string };
   portOf: (port: number) => number;
 }
 
-/** As Mesos does it. */
+/** Probes 127.0.0.1, as Mesos does. */
 const loopback: Target = { host: { host: '127.0.0.1' }, portOf: (port) => port };
 
 /**
- * In a network of its own, a task is asked at its address: to reach its loopback takes a process each time. There are schedulers
- * that name the port of the node which leads to it.
+ * Returns the probe target for a task with its own network namespace. It uses the task's IP, because reaching
+ * its loopback address would need a new process for each probe. Some schedulers specify the host port, which
+ * is mapped to the container port.
  */
 function ownAddress(ports: Container['ports'] = []): Target {
   const isOwn = (port: number): boolean => ports.some(({ containerPort }) => containerPort === port);
@@ -30,10 +32,13 @@ function ownAddress(ports: Container['ports'] = []): Target {
   return { host: {}, portOf: (port) => (isOwn(port) ? port : (leading(port) ?? port)) };
 }
 
-/** Mesos has no end for a check with a timeout of 0. */
+/** The probe timeout for a check with a timeout of 0, which means unlimited in Mesos. */
 const noTimeoutSeconds = 86_400;
 
-/** `isIsolated`: in a network of its task's own, in which it has `ports` and an address. */
+/**
+ * Returns the probes for a task. `isIsolated` is whether it has its own network namespace, with its own IP
+ * and `ports`.
+ */
 export function probesOf(
   { health_check: health, check }: TaskInfo,
   { isIsolated, ports }: { isIsolated: boolean; ports: Container['ports'] },
@@ -80,7 +85,7 @@ function handler(
   if (tcp) return { tcpSocket: { ...host, port: portOf(tcp.port) } };
   const words = command && wordsOf('command' in command ? command.command : command);
   if (words?.length) return { exec: { command: words } };
-  throw new LaunchError(`${path}: must have a command, http or tcp`);
+  throw new LaunchError(`${path}: must specify one of command, http or tcp`);
 }
 
 function wordsOf({ value, shell: isShell = true, arguments: words = [] }: CommandInfo): string[] {

@@ -1,4 +1,4 @@
-/** What the checks of a running task have found, as its readiness tells. Pure. */
+/** Derives the Mesos check results of a running task from its readiness. */
 import type { Task } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import type { TaskStatus } from '../../client/mesos/messages.ts';
@@ -6,12 +6,15 @@ import type { Member } from './origin.ts';
 import { containerOf } from './verdict.ts';
 
 export interface Health {
-  /** When it last changed, which is no part of what is told. */
+  /** The time of the last readiness change. It is not one of the health fields in `told`. */
   since: string | undefined;
   told: Pick<TaskStatus, 'healthy' | 'reason' | 'check_status'>;
 }
 
-/** Nothing is told of a task before it has passed for the first time, as in its grace period. */
+/**
+ * Returns the health fields for a status update. As during a Mesos grace period, no result is reported until
+ * the check has passed once.
+ */
 export function healthOf(task: Task, member: Member): Health {
   const { isHealthChecked, check } = member;
   if (!isHealthChecked && !check) return { since: undefined, told: {} };
@@ -27,7 +30,10 @@ export function healthOf(task: Task, member: Member): Health {
   return { since, told: { ...checked, healthy: passes, reason } };
 }
 
-/** Undefined until it has passed once: then the task became ready after its container had started. */
+/**
+ * Returns whether the check is passing, or undefined if it has never passed. It has passed before if the
+ * Ready condition changed after the container started.
+ */
 function passesOf(task: Task, member: Member): boolean | undefined {
   const container = containerOf(task, member);
   if (container?.ready) return true;
@@ -35,7 +41,9 @@ function passesOf(task: Task, member: Member): boolean | undefined {
   return changed > (container?.state.running?.startedAt ?? changed) ? false : undefined;
 }
 
-/** Only what is known for sure: a node says whether a probe passed, not with which code. */
+/**
+ * Returns a partial check result. Nodes report only whether a probe passed, not its exit code or HTTP status.
+ */
 function resultOf(check: NonNullable<Member['check']>, passes: boolean | undefined): object {
   if (check === 'TCP') return { tcp: passes === undefined ? {} : { succeeded: passes } };
   if (check === 'HTTP') return { http: {} };

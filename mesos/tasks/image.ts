@@ -1,9 +1,9 @@
-/** The image of a container, of Docker or for Mesos' own containers. Pure. */
+/** Reads the image from a ContainerInfo of type DOCKER or MESOS. */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { ContainerInfo } from '../../client/mesos/messages.ts';
 import { LaunchError } from './launch.ts';
 
-/** Without one, a container sees the programs of its node. */
+/** Returns the image name, if any. A container without an image runs the node's own programs. */
 export function imageOf(container: ContainerInfo | undefined): string | undefined {
   return container?.type === 'DOCKER' ? container.docker?.image : container?.mesos?.image?.docker?.name;
 }
@@ -15,7 +15,7 @@ export function imageFields(
   if (container?.type === 'DOCKER' && !image)
     throw new LaunchError('container.docker.image: is required for containers of type DOCKER');
   if (container?.mesos?.image?.type === 'APPC')
-    throw new LaunchError('container.mesos.image.type: APPC images are not run here: use DOCKER');
+    throw new LaunchError('container.mesos.image.type: APPC images are not supported; use DOCKER');
   if (image === undefined) return {};
   const isAskedFor = container?.docker?.force_pull_image || container?.mesos?.image?.cached === false;
   return { image, imagePullPolicy: isAskedFor ? 'Always' : 'IfNotPresent' };

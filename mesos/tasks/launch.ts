@@ -1,15 +1,15 @@
-/** What launching a task needs to know beside what its scheduler said of it, and how a launch is refused. */
+/** The context needed to launch a task in addition to its TaskInfo, and the error for rejected launches. */
 import type { Framework, Node } from '../../api/kinds/resources.ts';
 
 export interface Launch {
   framework: Framework;
-  /** Whose offer was accepted. */
+  /** The node of the accepted offer. */
   node: Node;
-  /** On whose behalf. */
+  /** The role that the offer was allocated to. */
   role: string;
 }
 
-/** What cannot be launched as it is: its tasks are TASK_ERROR, with this reason and message. */
+/** An invalid launch. Its tasks are reported as TASK_ERROR with this reason and message. */
 export class LaunchError extends Error {
   readonly reason: 'REASON_TASK_INVALID' | 'REASON_TASK_GROUP_INVALID';
 

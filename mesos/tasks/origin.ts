@@ -1,29 +1,32 @@
-/** What a task keeps of the words it was launched with: all that its scheduler is to hear again. Pure. */
+/** The task annotation that stores the Mesos launch details needed for later status updates. */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Labels, TaskInfo } from '../../client/mesos/messages.ts';
 
 export const originAnnotation = 'gantry.dev/mesos';
 
-/** One of Mesos' tasks. */
+/** A Mesos task within a Gantry task. A task group has several. */
 export interface Member {
   id: string;
   name: string;
-  /** Which container it is. */
+  /** The name of the container that runs this Mesos task. */
   container: string;
   labels?: Labels;
   discovery?: TaskInfo['discovery'];
   isHealthChecked?: boolean;
-  /** The type of its check, which says how it is and ends nobody. */
+  /**
+   * The type of the task's Mesos check. Unlike a health check, it only reports results and never kills the
+   * task.
+   */
   check?: 'COMMAND' | 'HTTP' | 'TCP';
 }
 
 export interface Origin {
-  /** As Mesos' ids, whatever the objects are called. */
+  /** The Mesos framework ID. This and the following IDs may differ from the object names. */
   framework: string;
   agent: string;
   executor?: string;
   role: string;
-  /** What its framework was prepared for when it was launched. */
+  /** The framework's capabilities when the task was launched. */
   capabilities: string[];
   tasks: Member[];
 }
@@ -32,10 +35,12 @@ export function originAnnotations(origin: Origin): Record<string, string> {
   return { [originAnnotation]: JSON.stringify(origin) };
 }
 
-/** By the annotations they were read from: tasks are asked about often, and never changed in place. */
+/**
+ * Caches parsed origins, keyed by the annotations object. Tasks are read often and never mutated in place.
+ */
 const origins = new WeakMap<object, Origin>();
 
-/** Undefined for tasks that no framework launched. */
+/** Returns a task's Mesos launch details, or undefined if no framework launched it. */
 export function originOf({
   metadata: { annotations },
 }: {

@@ -1,4 +1,4 @@
-/** How much a container needs: Mesos' resources as requests, with the memory as its limit. Pure. */
+/** Converts Mesos resources to container requests and limits. The memory limit defaults to the request. */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { formatAmount, type ResourceAmounts, type ResourceList } from '../../api/meta/quantity.ts';
 import { amountsOf } from '../../client/mesos/amounts.ts';
@@ -14,7 +14,7 @@ export function requirementsOf({ resources = [], limits = {} }: TaskInfo): Requi
   const foreign = Object.keys(requests).find((name) => !known.includes(name) && !name.includes('/'));
   if (foreign !== undefined)
     throw new LaunchError(
-      `resources: nodes have no ${foreign}; further resources are called like example.com/fpga`,
+      `resources: unknown resource ${foreign}; extended resources need a domain prefix, such as example.com/fpga`,
     );
   const memory = limitOf(limits, 'mem', requests['memory']);
   const cpu = limitOf(limits, 'cpus', undefined);
@@ -28,12 +28,18 @@ export function requirementsOf({ resources = [], limits = {} }: TaskInfo): Requi
   };
 }
 
-/** Its volume is there already, and no room in the sandbox. */
+/**
+ * Returns whether the resource is a persistent volume, which already exists and does not count as sandbox
+ * disk space.
+ */
 export function isPersistent({ disk }: Resource): boolean {
   return disk?.persistence !== undefined;
 }
 
-/** Undefined: as much as there is. Mesos' JSON has "Infinity" for that, which is no number. */
+/**
+ * Returns the limit for a resource, or undefined if it is unlimited. Mesos JSON encodes unlimited as the
+ * string "Infinity".
+ */
 function limitOf(
   limits: NonNullable<TaskInfo['limits']>,
   name: string,

@@ -1,11 +1,11 @@
-/** As whom a container runs, and what it may. Pure. */
+/** Builds a container's security context: its user, privileged mode and capabilities. */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { ContainerInfo, TaskInfo } from '../../client/mesos/messages.ts';
 import { type Launch, LaunchError } from './launch.ts';
 
 type SecurityContext = NonNullable<Container['securityContext']>;
 
-/** Users that every Linux calls the same. */
+/** User names that have the same UID on every Linux distribution. */
 const knownUsers: Readonly<Record<string, number>> = { root: 0, nobody: 65_534 };
 
 export function rightsOf({ command, container }: TaskInfo, launch: Launch): SecurityContext {
@@ -17,7 +17,10 @@ export function rightsOf({ command, container }: TaskInfo, launch: Launch): Secu
   };
 }
 
-/** Docker asks the image; for all others, who launches them has a user, too. */
+/**
+ * Returns the user to run as. Docker containers use the image's user. Others use `command.user`, or else the
+ * framework's user.
+ */
 function userOf(
   own: string | undefined,
   container: ContainerInfo | undefined,
@@ -27,10 +30,10 @@ function userOf(
   const number = userNumber(own ?? framework.spec.user ?? '');
   if (number === knownUsers['nobody']) return { runAsUser: number, runAsGroup: number };
   if (number !== undefined) return { runAsUser: number };
-  // Of the framework it is where its scheduler runs, which need not be a user of any node.
+  // Ignore an unknown framework user: it comes from the scheduler's host and need not exist on any node.
   if (!own) return {};
   throw new LaunchError(
-    `command.user: nodes have no user ${JSON.stringify(own)}: say root, nobody or a number`,
+    `command.user: unknown user ${JSON.stringify(own)}; specify root, nobody or a numeric UID`,
   );
 }
 

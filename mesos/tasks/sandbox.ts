@@ -1,6 +1,6 @@
 /**
- * The sandbox: a directory that lives as long as its task, and that the task finds where Mesos' images look for it. The
- * tasks of a group have one each, within that of their executor. Pure.
+ * The Mesos sandbox: a directory that lasts as long as its task and is mounted at the path that Mesos images
+ * expect. Each task in a task group has its own sandbox inside the executor's.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
@@ -9,15 +9,18 @@ export type VolumeMount = NonNullable<Container['volumeMounts']>[number];
 
 export const sandboxVolume = 'sandbox';
 
-/** Where in the volume it is; of a task that is in no group, all of it. */
+/**
+ * The sandbox's subpath in the volume. Undefined for a task outside a task group, which uses the whole
+ * volume.
+ */
 export type SandboxPlace = string | undefined;
 
-/** Of the member of a group with this container. */
+/** Returns the sandbox subpath for the task group member that runs in this container. */
 export function memberSandbox(container: string): SandboxPlace {
   return `tasks/${container}`;
 }
 
-/** `within`: a path in it; without one it is mounted whole. */
+/** Returns a mount of the sandbox, or of its subdirectory `within` if that is set. */
 export function sandboxMount(
   place: SandboxPlace,
   { mountPath = sandboxPath, within, readOnly = false }: Partial<VolumeMount> & { within?: string } = {},

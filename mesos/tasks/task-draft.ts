@@ -1,6 +1,6 @@
 /**
- * Mesos' tasks as tasks of this cluster, bound to nobody yet: who calls creates and binds them. A group is one task with
- * a container for each. Pure.
+ * Converts Mesos tasks to unbound Gantry Task drafts, which the caller creates and binds. A task group
+ * becomes one Task with a container for each member.
  */
 import { frameworkLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { frameworkScheduler } from '../../api/kinds/names.ts';
@@ -17,10 +17,10 @@ import { hasOwnNetwork, isOffline, needsHostNetwork } from './network.ts';
 import { type Member, originAnnotations } from './origin.ts';
 import { memberSandbox, sandboxVolume } from './sandbox.ts';
 
-/** As long as Mesos' executors wait for a task that says nothing of it. */
+/** The grace period for a task without a kill policy, as in Mesos. */
 const defaultGraceSeconds = 3;
 
-/** Throws LaunchError for what cannot be run here. */
+/** Returns the draft for a single Mesos task. Throws LaunchError if it uses unsupported features. */
 export function taskDraft(written: TaskInfo, launch: Launch): Draft<Task> {
   const info = withParametersSaid(written);
   const executor = info.task_id.value;
@@ -30,7 +30,10 @@ export function taskDraft(written: TaskInfo, launch: Launch): Draft<Task> {
   return draftOf({ id: executor, infos: [info], parts, isIsolated }, launch);
 }
 
-/** The same; its LaunchErrors have REASON_TASK_GROUP_INVALID. */
+/**
+ * Returns the draft for a task group. Throws LaunchError with REASON_TASK_GROUP_INVALID if a member uses
+ * unsupported features.
+ */
 export function groupDraft(executor: ExecutorInfo, tasks: readonly TaskInfo[], launch: Launch): Draft<Task> {
   const id = executor.executor_id.value;
   const isIsolated = hasOwnNetwork(executor.container ?? { type: 'MESOS' });
@@ -53,7 +56,7 @@ function inGroup<T>({ task_id }: TaskInfo, make: () => T): T {
 }
 
 interface Parts {
-  /** After which it is named. */
+  /** The Mesos task or executor ID from which the object name is derived. */
   id: string;
   infos: readonly TaskInfo[];
   parts: readonly ContainerDraft[];
@@ -113,13 +116,15 @@ function memberOf(info: TaskInfo, container: string): Member {
   };
 }
 
-/** Of a group the longest: they are ended together. */
+/** Returns the grace period. A task group uses the longest, because its members are terminated together. */
 function graceOf(infos: readonly TaskInfo[]): number {
   const seconds = infos.map(({ kill_policy }) => secondsOf(kill_policy?.grace_period) ?? defaultGraceSeconds);
   return Math.max(...seconds);
 }
 
-/** Of a group the shortest: when one has failed, so have all. */
+/**
+ * Returns the deadline. A task group uses the shortest, because one member's failure fails the whole group.
+ */
 function deadlineOf(infos: readonly TaskInfo[]): number | undefined {
   const seconds = infos.flatMap(({ max_completion_time: most }) => secondsOf(most) ?? []);
   return seconds.length > 0 ? Math.max(1, Math.min(...seconds)) : undefined;

@@ -1,4 +1,7 @@
-/** What a scheduler of Mesos hears of its tasks: the latest state of each. Pure: who asks again is told the same. */
+/**
+ * Derives the latest Mesos TaskStatus of each task from its object. The functions are pure, so repeated calls
+ * produce identical statuses.
+ */
 
 import { createHash } from 'node:crypto';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -14,13 +17,14 @@ import { containerOf, launchProblem, lost, type Verdict, verdictOf } from './ver
 const uuidBytes = 16;
 
 /**
- * None for tasks that no framework launched. TASK_STAGING has no uuid: it is for who asks, and no news.
+ * Returns the status of each Mesos task in a Task, or none if no framework launched it. TASK_STAGING has no
+ * UUID, because it is returned on request and never sent as an update.
  */
 export function statusesOf(task: Task): TaskStatus[] {
   return statusesBy(task, verdictOf);
 }
 
-/** Of a task whose object is gone; `isNodeGone`: with that of its node. */
+/** Returns the final statuses of a deleted task. `isNodeGone` is whether its Node was deleted too. */
 export function lastStatusesOf(task: Task, { isNodeGone }: { isNodeGone: boolean }): TaskStatus[] {
   return statusesBy(task, (_, member, origin) => {
     const verdict = verdictOf(task, member, origin);
@@ -30,9 +34,9 @@ export function lastStatusesOf(task: Task, { isNodeGone }: { isNodeGone: boolean
 }
 
 /**
- * Whether it is to be deleted though its node does not think it over: what failed to launch is not tried again, a group ends
- * with the first of it that fails, and who was told that a task is lost launches another. An executor that cannot run is
- * the end of its tasks.
+ * Returns whether the master must delete a task that has not terminated on its node. A failed launch is not
+ * retried, a task group stops when any member fails, and a scheduler replaces a task that was reported lost.
+ * An executor that cannot start is deleted too, which terminates its tasks.
  */
 export function isToEnd(task: Task): boolean {
   if (isTerminal(task.status.phase)) return false;
@@ -48,7 +52,7 @@ function statusesBy(
   if (!origin) return [];
   return origin.tasks.map((member) => {
     const said = executorWords(task, member, origin);
-    // Of what is gone only an end is worth repeating.
+    // For a deleted task, use the executor's status only if it is terminal.
     const counts = judge === verdictOf || (said !== undefined && isFinal(said.state));
     return said && counts ? said : statusOf(task, member, { origin, judge });
   });
@@ -65,11 +69,11 @@ function verdictOfGone({ metadata, status }: Task, origin: Origin, isNodeGone: b
     );
   }
   if (isNodeGone) {
-    const message = 'its node was taken out of the cluster';
+    const message = "the task's node was removed from the cluster";
     const why = { source: 'SOURCE_MASTER', reason: 'REASON_AGENT_REMOVED_BY_OPERATOR', message } as const;
     return lost('TASK_GONE_BY_OPERATOR', why, origin);
   }
-  const killed = { state: 'TASK_KILLED', message: 'it was deleted' } as const;
+  const killed = { state: 'TASK_KILLED', message: 'the task was deleted' } as const;
   if (status.startTime !== undefined || metadata.deletionTimestamp === undefined)
     return { ...killed, source: 'SOURCE_EXECUTOR' };
   return { ...killed, source: 'SOURCE_MASTER', reason: 'REASON_TASK_KILLED_DURING_LAUNCH' };
@@ -91,7 +95,8 @@ function statusOf(
     agent_id: { value: origin.agent },
     executor_id: { value: origin.executor ?? member.id },
     ...(timestamp === undefined ? {} : { timestamp }),
-    // Each task is asked about several times while it is launched, and a digest would be most of the work.
+    // Skip the UUID for TASK_STAGING. This runs several times per launch, and hashing would dominate the
+    // cost.
     ...(state === 'TASK_STAGING' ? {} : { uuid: uuidOf(wordsOf(task, member, { ...told, timestamp })) }),
     ...(member.labels ? { labels: member.labels } : {}),
     ...containerStatusOf(task, member),
@@ -119,7 +124,10 @@ function containerStatusOf(task: Task, member: Member): Pick<TaskStatus, 'contai
   };
 }
 
-/** Since when it is so, in seconds: what its object says, so that it is told alike again. */
+/**
+ * Returns the time, in seconds, at which the task entered this state. It comes from the object, so that
+ * repeated updates are identical.
+ */
 function timeOf(task: Task, member: Member, state: TaskState): number | undefined {
   const { metadata, status } = task;
   const { running, terminated } = containerOf(task, member)?.state ?? {};
@@ -135,18 +143,18 @@ function timeOf(task: Task, member: Member, state: TaskState): number | undefine
   return Number.isNaN(time) ? undefined : time / 1000;
 }
 
-/** All that makes it another status. */
+/** Returns the values that distinguish one status update from another. */
 function wordsOf(
   { metadata }: Task,
   { id }: Member,
   { state, reason = '', healthy, timestamp }: Verdict & { healthy?: boolean; timestamp: number | undefined },
 ): string[] {
-  // There is one end, in whichever words.
+  // A terminal state counts as one update, even if its reason or time changes.
   const news = isFinal(state) ? [] : [reason, `${healthy}`, `${timestamp}`];
   return [metadata.uid ?? '', id, state, ...news];
 }
 
-/** Follows from the words, so that a status has the same one whoever tells it. */
+/** Derives a UUID from the values, so that every master generates the same UUID for the same status. */
 function uuidOf(words: readonly string[]): string {
   const digest = createHash('sha256').update(JSON.stringify(words)).digest();
   return digest.subarray(0, uuidBytes).toString('base64');

@@ -1,6 +1,6 @@
 /**
- * What Mesos calls the state of one of its tasks, and why it is in it: the states and reasons that Mesos documents, as far
- * as they can happen here. Pure.
+ * Maps a task's status to a Mesos task state and reason. Covers the documented Mesos states and reasons that
+ * can occur in Gantry.
  */
 import { constants } from 'node:os';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -13,7 +13,10 @@ export type Verdict = Pick<TaskStatus, 'state' | 'reason' | 'message' | 'source'
 type ContainerStatus = NonNullable<Task['status']['containerStatuses']>[number];
 export type Terminated = NonNullable<ContainerStatus['state']['terminated']>;
 
-/** Containers that wait for these would wait for ever, or for who made the mistake. Mesos gives up at once. */
+/**
+ * Container waiting reasons that are unlikely to clear without user action. Mesos fails such a launch
+ * immediately.
+ */
 const launchProblems: ReadonlySet<string> = new Set([
   'ErrImagePull',
   'ImagePullBackOff',
@@ -26,10 +29,10 @@ const launchProblems: ReadonlySet<string> = new Set([
   'ExecutorNotServed',
 ]);
 
-/** Of a container that never had its turn. */
+/** The termination reason of a container that was never started. */
 const notStarted = 'ContainerNotStarted';
 
-/** What goes with its machine. */
+/** Reasons that mean the task was lost because its node shut down or restarted. */
 const goneWithNode: ReadonlySet<string> = new Set([
   'NodeShutdown',
   'StoppedWithMachine',
@@ -60,7 +63,7 @@ export function containerOf({ status }: Task, { container }: Member): ContainerS
   return status.containerStatuses?.find(({ name }) => name === container);
 }
 
-/** With the capability PARTITION_AWARE there is a word for each way to be lost. */
+/** Returns the specific lost state for a PARTITION_AWARE framework, and TASK_LOST for any other. */
 export function lost(
   state: 'TASK_GONE' | 'TASK_GONE_BY_OPERATOR' | 'TASK_UNREACHABLE',
   why: Omit<Verdict, 'state'>,
@@ -74,7 +77,9 @@ function unreachable(message: string | undefined, origin: Origin): Verdict {
   return lost('TASK_UNREACHABLE', why, origin);
 }
 
-/** Ended by others: by its node, or because somebody deleted it. */
+/**
+ * Returns the state of a container that its node or a deletion stopped, or undefined if it exited on its own.
+ */
 function endOf(task: Task, end: Terminated, origin: Origin): Verdict | undefined {
   const isPart = origin.tasks.length > 1;
   if (end.exitCode === 0 && (isPart || task.status.phase !== 'Failed')) return undefined;
@@ -82,7 +87,7 @@ function endOf(task: Task, end: Terminated, origin: Origin): Verdict | undefined
   return goneWithNode.has(end.reason ?? '') ? gone(end.message, origin) : byTask(task, origin);
 }
 
-/** By what the task as a whole has failed for. */
+/** Returns the state implied by the Task's own failure reason, if there is one. */
 function byTask({ status }: Task, origin: Origin): Verdict | undefined {
   const { phase, reason = '', message } = status;
   if (phase !== 'Failed') return undefined;
@@ -104,7 +109,10 @@ function gone(message: string | undefined, origin: Origin): Verdict {
   );
 }
 
-/** By a signal, and not before it was deleted: of a group, one may have failed by itself before. */
+/**
+ * Returns whether a signal stopped the container after the task's deletion began. A task group member may
+ * have failed on its own before that.
+ */
 function isKill({ metadata }: Task, { exitCode, finishedAt = '' }: Terminated): boolean {
   const { deletionTimestamp, deletionGracePeriodSeconds: grace = 0 } = metadata;
   if (deletionTimestamp === undefined || exitCode <= signalBase) return false;
@@ -119,17 +127,20 @@ function exitOf(end: Terminated, { failedProbe }: ContainerStatus): Verdict {
       source: 'SOURCE_EXECUTOR',
       reason: 'REASON_TASK_HEALTH_CHECK_STATUS_UPDATED',
       healthy: false,
-      message: message ?? `its ${failedProbe} probe failed`,
+      message: message ?? `the task's ${failedProbe} probe failed`,
     };
   if (exitCode === 0) return { state: 'TASK_FINISHED', source: 'SOURCE_EXECUTOR', message: endWords(end) };
   if (reason === 'OOMKilled')
-    return failed('REASON_CONTAINER_LIMITATION_MEMORY', 'it used more memory than its limit');
+    return failed('REASON_CONTAINER_LIMITATION_MEMORY', 'the task exceeded its memory limit');
   if (reason === 'ContainerCannotRun') return launchFailed(message);
   if (reason === 'ContainerStatusUnknown') return failed('REASON_EXECUTOR_TERMINATED', message);
   return { state: 'TASK_FAILED', source: 'SOURCE_EXECUTOR', message: endWords(end) };
 }
 
-/** Undefined: nothing that would not pass. What is fetched before it comes first. */
+/**
+ * Returns why the container cannot start, or undefined if there is no permanent problem. Fetcher init
+ * container failures take precedence.
+ */
 export function launchProblem({ status }: Task, container: ContainerStatus | undefined): string | undefined {
   const initial = status.initContainerStatuses ?? [];
   const failedFirst = initial.find(({ state }) => (state.terminated?.exitCode ?? 0) !== 0)?.state.terminated;
@@ -152,13 +163,13 @@ function said(message: string | undefined): { message?: string } {
   return message ? { message } : {};
 }
 
-/** As shells have it: a program ended by a signal has its number and this. */
+/** As in shells, a process killed by a signal has exit code 128 plus the signal number. */
 const signalBase = 128;
 
 function endWords({ exitCode, message }: Terminated): string {
   const signal = Object.entries(constants.signals).find(
     ([, number]) => number + signalBase === exitCode,
   )?.[0];
-  const how = signal ? `ended by signal ${signal}` : `ended with exit code ${exitCode}`;
+  const how = signal ? `terminated by signal ${signal}` : `exited with code ${exitCode}`;
   return message ? `${how}: ${message}` : how;
 }

@@ -1,4 +1,7 @@
-/** What a container finds mounted: its sandbox, and the volumes of its ContainerInfo and of its resources. Pure. */
+/**
+ * Builds a container's volumes and mounts: its sandbox, the volumes in its ContainerInfo, and its persistent
+ * volumes.
+ */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Resource, TaskInfo, Volume as VolumeInfo } from '../../client/mesos/messages.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
@@ -14,7 +17,7 @@ export interface Mounted {
   mounts: VolumeMount[];
 }
 
-/** `container`: its name, with which the names of its volumes begin. */
+/** Returns a task's volumes and mounts. The container name `container` prefixes the volume names. */
 export function mountedBy(info: TaskInfo, container: string, place: SandboxPlace): Mounted {
   const { container: { volumes = [] } = {}, resources = [] } = info;
   const parts = [
@@ -34,7 +37,7 @@ export function mountedBy(info: TaskInfo, container: string, place: SandboxPlace
 
 interface Spot {
   name: string;
-  /** Where in the TaskInfo it stands. */
+  /** The volume's field path in the TaskInfo, for error messages. */
   path: string;
   place: SandboxPlace;
 }
@@ -47,13 +50,13 @@ function mountedVolume(info: VolumeInfo, { name, path, place }: Spot): Mounted {
     volumes: [{ name, ...volume }],
     mounts: [{ name, mountPath, readOnly }],
   });
-  if (image) throw new LaunchError(`${path}.image: images are not mounted as volumes here`);
+  if (image) throw new LaunchError(`${path}.image: image volumes are not supported`);
   if (source.type === 'DOCKER_VOLUME')
-    throw new LaunchError(`${path}.source.docker_volume: nodes have no volumes of Docker's drivers`);
+    throw new LaunchError(`${path}.source.docker_volume: Docker volume drivers are not supported`);
   if (source.secret) return secretFile(source.secret, { name, path, mountPath });
   const { sandbox_path: own } = source;
   if (own?.type === 'PARENT' && place === undefined)
-    throw new LaunchError(`${path}.source.sandbox_path: only tasks of a group have a parent`);
+    throw new LaunchError(`${path}.source.sandbox_path: type PARENT is valid only for tasks in a task group`);
   const within = own?.path ?? (hostPath?.startsWith('/') ? undefined : hostPath);
   if (within !== undefined) {
     const sandbox = own?.type === 'PARENT' ? undefined : place;
@@ -71,13 +74,13 @@ function mountedVolume(info: VolumeInfo, { name, path, place }: Spot): Mounted {
   return from(hostPath === undefined ? { emptyDir: {} } : { hostPath: { path: hostPath } });
 }
 
-/** One key, as a file. */
+/** Mounts one key of a Secret as a file. */
 function secretFile(
   { reference }: NonNullable<NonNullable<VolumeInfo['source']>['secret']>,
   { name, path, mountPath }: { name: string; path: string; mountPath: string },
 ): Mounted {
   if (!reference?.key)
-    throw new LaunchError(`${path}.source.secret.reference: must have the name and the key of a Secret`);
+    throw new LaunchError(`${path}.source.secret.reference: must specify the name and key of a Secret`);
   const secret = {
     secretName: reference.name,
     items: [{ key: reference.key, path: 'secret' }],
@@ -104,5 +107,5 @@ function insideContainer(path: string): string {
 function below(path: string, field: string): string {
   const parts = path.split('/').filter((part) => part !== '' && part !== '.');
   if (parts.length > 0 && !parts.includes('..')) return parts.join('/');
-  throw new LaunchError(`${field}: ${JSON.stringify(path)} is no path within the sandbox`);
+  throw new LaunchError(`${field}: ${JSON.stringify(path)} must be a path inside the sandbox`);
 }

@@ -84,7 +84,7 @@ it('a machine that is down has no tasks of frameworks, and is offered again when
 it('a schedule that is wrong changes nothing', async () => {
   const wrong: [object, RegExp][] = [
     [{ machine_ids: machines, unavailability }, /more than once/],
-    [{ machine_ids: [{ hostname: 'n9' }], unavailability }, /No agent is the machine/],
+    [{ machine_ids: [{ hostname: 'n9' }], unavailability }, /No agent matches the machine/],
     [{ machine_ids: [{}], unavailability }, /are empty/],
     [{ unavailability }, /is empty/],
     [{ machine_ids: machines }, /unavailability/],

@@ -343,7 +343,7 @@ describe('a task of Mesos', () => {
     ],
     ['resources: nodes have no bugs', { resources: [scalar('bugs', 1)] }],
     [
-      'container.volumes[0].source.sandbox_path: ".." is no path within the sandbox',
+      'container.volumes[0].source.sandbox_path: ".." must be a path inside the sandbox',
       {
         container: {
           type: 'MESOS',

@@ -49,9 +49,9 @@ describe('what a scheduler hears of its task', () => {
     [
       'has done its work',
       { status: { phase: 'Succeeded', containerStatuses: [ended(0)] } },
-      { state: 'TASK_FINISHED', message: 'ended with exit code 0' },
+      { state: 'TASK_FINISHED', message: 'exited with code 0' },
     ],
-    ['failed', failed(ended(3)), { state: 'TASK_FAILED', message: 'ended with exit code 3' }],
+    ['failed', failed(ended(3)), { state: 'TASK_FAILED', message: 'exited with code 3' }],
     ['broke down', failed(ended(139)), { state: 'TASK_FAILED', message: 'ended by signal SIGSEGV' }],
     [
       'took too much memory',
