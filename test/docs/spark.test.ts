@@ -1,4 +1,7 @@
-/** The example of Spark: its objects are taken as they are, and its driver may do what it has to, and no more. */
+/**
+ * Checks that the server accepts the objects of the Spark example, and that the driver has only the
+ * permissions it needs.
+ */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { TestServer } from '../api/server/test-server.ts';
@@ -31,7 +34,7 @@ async function mayDriver(verb: string, resource: string, subresource = ''): Prom
   return body.status.allowed;
 }
 
-it('the account that the driver runs as may make, follow and remove executors, and read no secrets', async () => {
+it("the driver's service account can manage executors but cannot read Secrets or exec", async () => {
   const account = /serviceAccountName\s+(\S+)/.exec(fileOf('spark.conf'))?.[1];
   expect(account).toBe('spark');
   for (const verb of ['create', 'get', 'list', 'watch', 'patch', 'delete', 'deletecollection'])
@@ -41,7 +44,7 @@ it('the account that the driver runs as may make, follow and remove executors, a
   expect(await mayDriver('create', 'pods', 'exec')).toBe(false);
 });
 
-it('executors are pods of batch work', async () => {
+it('executor pods run in the batch priority band', async () => {
   const template = parse(fileOf('executor.yaml'));
   const containers = [{ name: 'executor', image: 'spark:4.1', args: ['executor'] }];
   const pod = { ...template, metadata: { name: 'pi-exec-1' }, spec: { ...template.spec, containers } };

@@ -1,4 +1,7 @@
-/** Guarantee R4 on real containers: agents frozen, the control plane away. Processes are counted from the host. */
+/**
+ * Tests at-most-once execution (guarantee R4) with real containers, frozen agents and an unreachable control
+ * plane. Processes are counted from the host.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -12,7 +15,7 @@ import { eventually } from '../kit/eventually.ts';
 import { freePorts } from '../kit/free-port.ts';
 import { LocalCluster } from './local-cluster.ts';
 
-/** What its one process sleeps tells a job's copies from everything else on the machine. */
+/** Each job sleeps for a unique duration, which identifies its processes on the host. */
 const commands = { once: ['sleep', '86400611'], more: ['sleep', '86400612'] };
 
 function serviceOf(name: keyof typeof commands, runPolicy: string): string {
@@ -77,7 +80,7 @@ describe('a task that may run at most once', () => {
     return () => void signal(process, 'SIGCONT');
   }
 
-  it('is ended by the guard of a frozen agent before it is replaced, and its agent revives nothing', async () => {
+  it('is fenced before it is replaced when its agent freezes, and is not restarted by that agent', async () => {
     const [first] = await tasksOf('once');
     const [before] = copies('once');
     let most = 0;
@@ -112,9 +115,10 @@ describe('a task that may run at most once', () => {
     expect(copies('once')).toHaveLength(1);
   });
 
-  it('is ended when the API server is away for longer than the lease; another task is not', async () => {
+  it('is fenced when the API server is unreachable for longer than the lease, unlike other tasks', async () => {
     const [once] = copies('once');
-    // It may have lain on the node that was frozen: the copy there goes soon after the node is back.
+    // The other task may have run on the frozen node. The extra copy there stops soon after the node
+    // recovers.
     const more = await eventually('one copy of the other', () => {
       const found = copies('more');
       return found.length === 1 && found;
@@ -132,7 +136,7 @@ describe('a task that may run at most once', () => {
     expect(copies('more')).toEqual(more);
   });
 
-  it('does not run on a second machine that has taken the name and the certificate of its node', async () => {
+  it('is not started by a second agent that uses the same node name and certificate', async () => {
     const [{ spec } = { spec: undefined }] = await tasksOf('once');
     const agent = cluster.parts.parts[`node-${spec?.nodeName}`];
     const { bridge, nodes } = cluster.record;
@@ -144,11 +148,12 @@ describe('a task that may run at most once', () => {
     const scratch = join(cluster.runDirectory, 'twin');
     const others = ['--root-dir', scratch, '--run-dir', scratch, '--address', bridge?.address ?? ''];
     const network = ['--port', String(port), '--dns-port', '0', '--service-proxy', 'none'];
-    // IPv4 alone, like its address.
+    // An IPv4-only range, to match the agent's address.
     const range = ['--task-cidr', taskCidr];
     const before = copies('once');
     const second = await execa(node, [...flags, ...others, ...network, ...range], { reject: false });
-    // It was on this machine's own network, whose packets of other clusters its rules would change.
+    // The second agent ran in the host's network namespace, where its rules would affect the traffic of other
+    // clusters.
     await removeNodeRoutes();
     await removeSourceTable();
     expect(second.exitCode).toBe(1);

@@ -58,7 +58,7 @@ describe('bad input on a running cluster', () => {
       '{"apiVersion":"gantry.dev/v1","kind":"Job","metadata":{"name":"p"},"__proto__":{"x":1}}',
       /__proto__/,
     ],
-  ])('%s is refused with its place, and nothing is stored', async (_what, manifest, message) => {
+  ])('%s is rejected with its location, and nothing is stored', async (_what, manifest, message) => {
     const before = (await cluster.succeed('get', 'jobs', '-o', 'name')).stdout;
     const { exitCode, stderr } = await apply(manifest);
     expect(exitCode).not.toBe(0);
@@ -76,7 +76,7 @@ describe('bad input on a running cluster', () => {
     await cluster.succeed('delete', 'job', 'noimage');
   });
 
-  it('a command that does not exist fails the task with the text of the runtime', async () => {
+  it("a command that does not exist fails the task with the runtime's error message", async () => {
     await apply(batch('nocommand', { image: 'busybox', command: ['/bin/nope'] }));
     const terminated = await eventually(
       'it failed',
@@ -97,7 +97,7 @@ describe('bad input on a running cluster', () => {
     await cluster.succeed('delete', 'job', 'huge');
   });
 
-  it('a port that is taken on every node keeps the second task pending', async () => {
+  it('a task stays pending if its port is in use on every node', async () => {
     const port = { image: 'busybox', command: ['sleep', '1000'], ports: [{ containerPort: 8099 }] };
     await apply(batch('ports', port, { completions: 4 }));
     const pending = await eventually('one is pending for its port', async () => {
@@ -111,7 +111,7 @@ describe('bad input on a running cluster', () => {
     await cluster.succeed('delete', 'job', 'ports');
   });
 
-  it('up refuses a port that is taken, naming it', async () => {
+  it('up fails and names the port if it is in use', async () => {
     const other = new LocalCluster('bad-port');
     const { exitCode, stderr } = await other.gantry([
       'up',
@@ -128,7 +128,7 @@ describe('bad input on a running cluster', () => {
     await other.remove();
   });
 
-  it('up that fails names the part and shows the end of its log, and down cleans up after it', async () => {
+  it('a failed up names the component and shows the end of its log, and down cleans up', async () => {
     const other = new LocalCluster('bad-store');
     const { exitCode, stderr } = await other.gantry([
       'up',
@@ -148,13 +148,13 @@ describe('bad input on a running cluster', () => {
     expect(other.traces()).toEqual([]);
   });
 
-  it('a manifest that is not there is an error with its path', async () => {
+  it('a missing manifest file is reported with its path', async () => {
     const { exitCode, stderr } = await cluster.gantry(['apply', '-f', '/nowhere/x.yaml']);
     expect(exitCode).not.toBe(0);
     expect(stderr).toContain('/nowhere/x.yaml');
   });
 
-  it('a body of 5 MB is refused, and the server goes on', async () => {
+  it('a 5 MB request body is rejected, and the server keeps running', async () => {
     const file = join(cluster.directory, 'big.yaml');
     writeFileSync(
       file,
@@ -188,7 +188,7 @@ describe('bad input on a running cluster', () => {
     },
   );
 
-  it('etcd killed while writing: an error one can read, no acknowledged job is lost, and writing goes on after it is back', async () => {
+  it('killing etcd during writes loses no acknowledged job, and writes resume when it restarts', async () => {
     const etcd = cluster.parts.parts['etcd-0'];
     if (!etcd) throw new Error('no etcd part');
     const acknowledged: string[] = [];

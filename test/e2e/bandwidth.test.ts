@@ -22,7 +22,7 @@ function task(name: string, command: string, resources: object = {}): string {
   });
 }
 
-describe('bandwidth of tasks on a real cluster', () => {
+describe('task bandwidth on a real cluster', () => {
   const cluster = new LocalCluster('bandwidth');
   const seconds = (log: string): number => {
     const [, minutes, rest] = /real\t(\d+)m ([\d.]+)s/.exec(log) ?? [];
@@ -33,7 +33,7 @@ describe('bandwidth of tasks on a real cluster', () => {
       const found = await cluster.json<Task>('get', 'task', name);
       return found.status.phase === 'Running' && found;
     });
-  /** Devices of the node that only limits make. */
+  /** Lists the node's network devices that exist only to enforce bandwidth limits. */
   const limiters = async (): Promise<string[]> => {
     const namespace = namespacePath(cluster.record.nodes[0]?.networkNamespace ?? '');
     const { stdout } = await execa('nsenter', [`--net=${namespace}`, 'ip', '-json', 'link']);
@@ -45,7 +45,7 @@ describe('bandwidth of tasks on a real cluster', () => {
   beforeAll(() => cluster.up('--nodes', '1'));
   afterAll(() => cluster.remove());
 
-  it('is measured between two of them below the limit', async () => {
+  it('stays below the limit between two tasks', async () => {
     await cluster.gantry(['apply', '-f', '-'], {
       input: task(
         'mirror',
@@ -60,18 +60,18 @@ describe('bandwidth of tasks on a real cluster', () => {
       const { stdout } = await cluster.gantry(['logs', 'reader']);
       return stdout.includes('real') && stdout;
     });
-    // 6 MB at 2 MB a second.
+    // Transferring 6 MB at 2 MB/s takes 3 seconds.
     expect(seconds(log)).toBeGreaterThan(2.5);
     expect(await limiters()).toHaveLength(1);
   });
 
-  it('is told by the node, with what is set aside of it', async () => {
+  it("appears in the node's allocated resources", async () => {
     const { stdout } = await cluster.succeed('describe', 'node', 'n1');
     expect(stdout).toMatch(/gantry\.dev\/network-bandwidth +16M \(0%\) +16M \(0%\)/);
     expect(stdout).toMatch(/gantry\.dev\/disk-bandwidth +4M \(0%\) +4M \(0%\)/);
   });
 
-  it('is limited for what a container writes, by the group it is in', async () => {
+  it("is limited for disk writes by the container's cgroup", async () => {
     const { status } = await running('reader');
     const lines = readFileSync(`/proc/${status.containerStatuses?.[0]?.pid}/cgroup`, 'utf8').split('\n');
     const v1 = lines.map((line) => line.split(':')).find(([, name]) => name === 'blkio');
@@ -84,7 +84,7 @@ describe('bandwidth of tasks on a real cluster', () => {
     expect(seconds(stdout + stderr)).toBeGreaterThan(2);
   });
 
-  it('in use is measured, for the node and for tasks', async () => {
+  it('is measured and shown by top', async () => {
     await eventually('what was written shows', async () => {
       const { stdout } = await cluster.succeed('top', 'tasks');
       return (
@@ -94,7 +94,7 @@ describe('bandwidth of tasks on a real cluster', () => {
     });
   });
 
-  it('changes while the task runs', async () => {
+  it('can be changed while the task runs', async () => {
     const more = { limits: { ...limits, 'gantry.dev/network-bandwidth': '80M' } };
     const containers = [{ name: 'main', resources: { ...more, requests: more.limits } }];
     const patch = JSON.stringify({ spec: { containers } });
@@ -106,12 +106,12 @@ describe('bandwidth of tasks on a real cluster', () => {
     });
   });
 
-  it('leaves nothing on the node when the task ends', async () => {
+  it('leaves no devices on the node when the task is deleted', async () => {
     await cluster.succeed('delete', 'task', 'reader', 'mirror', '--timeout=60s');
     await eventually('no device is left', async () => (await limiters()).length === 0);
   });
 
-  it('is not found where no node has so much, and why says so', async () => {
+  it('keeps a task pending if no node has enough, and why explains it', async () => {
     const resources = { requests: { 'gantry.dev/network-bandwidth': '40G' } };
     await cluster.gantry(['apply', '-f', '-'], { input: task('flood', 'true', resources) });
     await eventually('it is told', async () => {

@@ -1,4 +1,7 @@
-/** Claims on a real cluster, through kubectl: data outlives tasks, agents and reboots of nodes, and goes with its claim. */
+/**
+ * Tests PersistentVolumeClaims on a real cluster with kubectl. Data survives tasks, agent restarts and node
+ * reboots, and is deleted with its claim.
+ */
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -14,7 +17,7 @@ const claim = {
   spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '8Mi' } } },
 };
 
-/** Writes its name, and lives on. */
+/** Returns a pod that appends its name to a file in the volume and keeps running. */
 function pod(name: string, { readOnly = false, subPath = '', securityContext = {} } = {}): object {
   const mount = { name: 'data', mountPath: '/data', ...(subPath === '' ? {} : { subPath }) };
   return {
@@ -63,7 +66,7 @@ describe('a claim', () => {
     return existsSync(directory) ? readdirSync(directory) : [];
   };
 
-  it('gives later tasks what earlier ones wrote, on the node of the first', async () => {
+  it('gives later tasks the data of earlier ones, on the same node', async () => {
     await apply(claim);
     await run('one', { securityContext: { fsGroup: 2000 } });
     expect(await kubectl('exec', 'one', '--', 'stat', '-c', '%a %g', '/data')).toBe('2777 2000');
@@ -78,7 +81,7 @@ describe('a claim', () => {
     expect(await kubectl('exec', 'two', '--', 'cat', '/data/deep/er/log')).toBe('three');
   });
 
-  it('survives a killed agent, and the power of its node', async () => {
+  it('survives a killed agent and a power loss of its node', async () => {
     const node = await nodeOf('two');
     const agent = cluster.parts.parts[`node-${node}`];
     if (!agent) throw new Error(`no agent of ${node}`);
@@ -90,14 +93,14 @@ describe('a claim', () => {
     expect(await log('two')).toEqual(['one', 'two', 'two']);
   });
 
-  it('cannot be written by who mounts it read-only', async () => {
+  it('cannot be written through a read-only mount', async () => {
     await apply(pod('reader', { readOnly: true }));
     await kubectl('wait', 'pod/reader', '--for=condition=Ready', '--timeout=60s');
     const { stderr } = await cluster.kubectl('exec', 'reader', '--', 'touch', '/data/mine');
     expect(stderr).toContain('Read-only file system');
   });
 
-  it('that is deleted stays while a task uses it, then goes with its data and its space', async () => {
+  it('is not deleted while a task uses it, and is then deleted with its data', async () => {
     const node = await nodeOf('two');
     expect(volumesOn(node)).toHaveLength(1);
     await kubectl('delete', 'pvc', 'data', '--wait=false');
@@ -108,7 +111,7 @@ describe('a claim', () => {
     expect(volumesOn(node)).toEqual([]);
   });
 
-  it('with Retain leaves its volume, which a claim that names it gets once nobody is in its way', async () => {
+  it('with the Retain policy leaves its volume, which a new claim can bind once claimRef is cleared', async () => {
     await apply(claim);
     await run('keeper');
     const name = await kubectl('get', 'pvc', 'data', '-o', 'jsonpath={.spec.volumeName}');

@@ -1,4 +1,4 @@
-/** A DaemonSet on a real cluster, as the real kubectl rolls it out and drains around it. */
+/** Tests rollout and drain of a DaemonSet on a real cluster with kubectl. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { patience } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
@@ -18,7 +18,7 @@ const kubectl = async (command: string): Promise<string> => {
 const nodes = async (): Promise<string[]> =>
   (await kubectl('get pods -l app=lighthouse -o jsonpath={.items[*].spec.nodeName}')).split(' ').sort();
 
-it('every node has a pod, which is rolled out and survives a drain', async () => {
+it('a DaemonSet runs a pod on every node, rolls out and survives a drain', async () => {
   await kubectl('rollout status ds/lighthouse --timeout=60s');
   expect(await nodes()).toEqual(['n1', 'n2']);
   await kubectl('set env ds/lighthouse LAMP=on');
@@ -27,6 +27,6 @@ it('every node has a pod, which is rolled out and survives a drain', async () =>
   expect((await cluster.succeed('drain', 'n2')).stdout).toMatch(
     /^node\/n2 drained; tasks of PerNode jobs remain: default\/lighthouse-\d-\d$/m,
   );
-  // The old ones take a second to end.
+  // The old pods take a second to terminate.
   await expect.poll(nodes, patience).toEqual(['n1', 'n2']);
 });

@@ -1,4 +1,4 @@
-/** A person logs in to the dashboard of an API server: in a real browser, with a real OpenID Connect provider. */
+/** Tests dashboard login with a real browser, API server and OpenID Connect provider. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -74,7 +74,7 @@ const key = (): Promise<unknown> => page.evaluate('localStorage.getItem("key")')
 const loggedInAs = (name: string): Promise<void> =>
   page.getByRole('navigation').getByText(`${name}@example.com`).waitFor();
 
-it('a link leads to its page by way of the provider', async () => {
+it('a deep link opens its page after login at the provider', async () => {
   await page.goto(`${address}#/jobs/team-a/shop`);
   await page.getByRole('button', { name: /^Log in with 127/ }).click();
   await page.locator('[name=login]').fill('anna');
@@ -86,7 +86,7 @@ it('a link leads to its page by way of the provider', async () => {
   expect(page.url()).toBe(`${address}#/jobs/team-a/shop`);
 });
 
-it('what she changes there is on record under her name', async () => {
+it('changes are recorded under the name of the logged-in user', async () => {
   await page.getByRole('button', { name: 'Scale' }).click();
   await page.getByRole('dialog').getByRole('spinbutton').fill('4');
   await page.getByRole('dialog').getByRole('button', { name: 'Scale' }).click();
@@ -95,7 +95,7 @@ it('what she changes there is on record under her name', async () => {
   expect((await api.request({ path: `${jobs}/shop?versions=true` })).body).toContain('anna@example.com');
 });
 
-it('who may read one namespace alone chooses it', async () => {
+it('a user with access to only one namespace can select it', async () => {
   await page.getByRole('link', { name: 'Jobs' }).click();
   await page.getByText(/^jobs.* is forbidden/).waitFor();
   await page.getByLabel('Namespace').fill('team-a');
@@ -105,7 +105,7 @@ it('who may read one namespace alone chooses it', async () => {
   await page.getByRole('link', { name: 'team-a/shop' }).waitFor();
 });
 
-it('a token that has ended is renewed without a question', async () => {
+it('an expired token is renewed without a prompt', async () => {
   await page.evaluate(`
     sessionStorage.renewal = JSON.stringify({ ...JSON.parse(sessionStorage.renewal), key: 'ended' });
     localStorage.key = 'ended';
@@ -114,7 +114,7 @@ it('a token that has ended is renewed without a question', async () => {
   await loggedInAs('anna');
 });
 
-it('after logging out nothing is left, and a token of her own lets her in again', async () => {
+it('logging out clears the stored credentials, and a pasted token logs in again', async () => {
   await page.getByRole('button', { name: 'Log out' }).click();
   expect([await key(), await page.evaluate('sessionStorage.length')]).toEqual([null, 0]);
   await page.getByLabel('Token').fill('guessed');
@@ -126,7 +126,7 @@ it('after logging out nothing is left, and a token of her own lets her in again'
   await loggedInAs('ben');
 });
 
-it('a link cannot make its reader somebody else', async () => {
+it('a crafted link cannot switch the logged-in user', async () => {
   const before = await key();
   await page.goto(`${address}?code=planted&state=planted#key=${await provider.token()}`);
   await loggedInAs('ben');

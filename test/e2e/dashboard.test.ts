@@ -1,4 +1,4 @@
-/** The dashboard in a real browser, beside a real cluster. */
+/** Tests the dashboard in a real browser against a real cluster. */
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { systemClock } from '../../lib/clock.ts';
@@ -75,12 +75,12 @@ it('shows the nodes', async () => {
   expect(await page.getByRole('link', { name: /^sim-\d+: ready/ }).count()).toBe(600);
 });
 
-it('shows a day of measurements, with what happened, and keys zoom it', async () => {
+it('shows a day of metrics with events, and zooms with the keyboard', async () => {
   const nowMs = systemClock.now();
   const times = Array.from({ length: 60 }, (_, at) => nowMs - (60 - at) * 60_000);
   const cpu = times.map((_, at) => 100 * at);
   const series = [{ name: 'cluster', values: { cpu } }];
-  // A cluster that has just begun has none to show.
+  // A new cluster has no metrics history yet, so stub the response.
   await page.route('**/measurements?*', (route) => route.fulfill({ json: { of: 'cluster', times, series } }));
   await page.getByRole('link', { name: 'Cluster' }).click();
   await page.getByText('used 5.9').waitFor();
@@ -93,7 +93,7 @@ it('shows a day of measurements, with what happened, and keys zoom it', async ()
   expect(errors).toEqual([]);
 });
 
-it('shows the jobs, and what waits for what', async () => {
+it('shows the jobs and why tasks are pending', async () => {
   await page.getByRole('link', { name: 'Jobs' }).click();
   await page.getByRole('row', { name: 'default/greeter Batch 1/1' }).waitFor();
   await page.getByText('insufficient cpu').first().waitFor();
@@ -101,7 +101,7 @@ it('shows the jobs, and what waits for what', async () => {
   await page.getByText('if it requested cpu <=').waitFor();
 });
 
-it('shows what each container of a task has written', async () => {
+it('shows the logs of each container of a task', async () => {
   await page.getByRole('link', { name: 'Jobs' }).click();
   await page.getByRole('link', { name: 'default/greeter' }).click();
   await page.getByRole('button', { name: 'greeter-0-0' }).click();
@@ -114,7 +114,7 @@ it('shows what each container of a task has written', async () => {
   expect(errors).toEqual([]);
 });
 
-it('shows the events of a job, and none of something else with its name', async () => {
+it('shows the events of a job, but not those of another kind with the same name', async () => {
   await page.getByText('SuccessfulCreate').waitFor();
   expect(await page.getByText('OfTheService').count()).toBe(0);
 });
@@ -141,7 +141,7 @@ it('shows the error of an action that fails', async () => {
   expect(errors.splice(0)).toEqual([expect.stringContaining('409')]);
 });
 
-it('asks before it does what the command line would do', async () => {
+it('asks for confirmation and shows the equivalent command before an action', async () => {
   await page.getByRole('link', { name: 'Jobs' }).click();
   await page.getByRole('link', { name: 'default/greeter' }).click();
   expect(await page.getByRole('button', { name: 'Scale' }).count()).toBe(0);
@@ -158,13 +158,13 @@ it('opens a shell in a task', async () => {
   await page.getByRole('link', { name: 'Jobs' }).click();
   await page.getByRole('link', { name: 'default/stays' }).click();
   await page.getByRole('button', { name: 'stays-0-0' }).click();
-  // The page of the job that was deleted may have asked for it once more.
+  // The page of the deleted job may have requested it once more and received a 404.
   expect(errors.splice(0).filter((error) => !error.includes('404'))).toEqual([]);
   await page.getByRole('link', { name: 'Details of stays-0-0' }).click();
   const opening = page.context().waitForEvent('page');
   await page.getByRole('link', { name: 'Shell' }).click();
   const shell = await opening;
-  // What is typed before the shell is there goes nowhere.
+  // Wait for the prompt: input typed before the shell starts is lost.
   await shell
     .getByText(/[#$]\s*$/)
     .first()

@@ -1,4 +1,4 @@
-/** Deployments and StatefulSets on a real cluster, rolled out and back by the real kubectl. */
+/** Tests rollout and rollback of Deployments and StatefulSets on a real cluster with kubectl. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { LocalCluster } from './local-cluster.ts';
 
@@ -18,7 +18,7 @@ const page = async (): Promise<string> =>
   (await cluster.succeed('exec', 'deploy/bakery', '--', 'wget', '-q', '-O', '-', 'http://127.0.0.1:8080'))
     .stdout;
 
-it('a Deployment is rolled out, and its versions are told apart', async () => {
+it('a Deployment rolls out and records its revisions', async () => {
   expect(await kubectl('rollout status deploy/bakery --timeout=60s')).toContain('successfully rolled out');
   expect(await page()).toBe('wheat');
   await kubectl('set env deploy/bakery BREAD=rye');
@@ -27,7 +27,7 @@ it('a Deployment is rolled out, and its versions are told apart', async () => {
   expect(await kubectl('rollout history deploy/bakery')).toMatch(/^1 .*\n2 /m);
 });
 
-it('what never gets ready leaves the old pods alone, and is taken back', async () => {
+it('a revision that never becomes ready leaves the old pods running and can be rolled back', async () => {
   const containers = [{ name: 'httpd', image: 'missing', imagePullPolicy: 'Never' }];
   await kubectl(`patch deploy/bakery -p ${JSON.stringify({ spec: { template: { spec: { containers } } } })}`);
   const { exitCode } = await cluster.kubectl('rollout', 'status', 'deploy/bakery', '--timeout=4s');
@@ -39,7 +39,7 @@ it('what never gets ready leaves the old pods alone, and is taken back', async (
   expect(await page()).toBe('rye');
 });
 
-it('a pod of a StatefulSet keeps its name and its data, also over a rollout that fails', async () => {
+it('a StatefulSet pod keeps its name and data, even across a failed rollout', async () => {
   await cluster.succeed('apply', '-f', 'manifests/18-stateful-set.yaml');
   const isDone = (): Promise<string> => kubectl('rollout status sts/diary --timeout=60s');
   await isDone();

@@ -7,7 +7,7 @@ import { type CommandResult, LocalCluster } from './local-cluster.ts';
 const cluster = new LocalCluster('down');
 afterAll(() => cluster.remove());
 
-/** However fast the cluster comes up, `up` goes on waiting for this job. */
+/** This job never becomes available, so `up` keeps waiting however fast the cluster starts. */
 const neverAvailable = `
 apiVersion: gantry.dev/v1
 kind: Job
@@ -23,7 +23,7 @@ function up(): Promise<CommandResult> {
   return cluster.gantry(['up', '--name', cluster.name, '--nodes', '1', '-f', manifest]);
 }
 
-it('down while up is still at work leaves nothing, and up fails', async () => {
+it('down during up removes everything, and up fails', async () => {
   const starting = up();
   await eventually('there is a cluster to remove', () => existsSync(join(cluster.directory, 'cluster.json')));
   await cluster.succeed('down', '--name', cluster.name);
@@ -32,7 +32,7 @@ it('down while up is still at work leaves nothing, and up fails', async () => {
   expect(existsSync(cluster.directory)).toBe(false);
 });
 
-it('down while up waits for a job ends that up, which says why', async () => {
+it('down while up waits for a job makes up exit with an explanation', async () => {
   const starting = up();
   await eventually(
     'the job is there',
@@ -47,7 +47,7 @@ it('down while up waits for a job ends that up, which says why', async () => {
   expect(cluster.traces()).toEqual([]);
 });
 
-it('down takes the context out of the kubeconfig that up was given, from any directory', async () => {
+it('down removes the context from the kubeconfig that up used, from any directory', async () => {
   const cwd = cluster.environment['HOME']!;
   const flags = ['--kubeconfig', './own', '--name', cluster.name, '--nodes', '0'];
   expect(await cluster.gantry(['up', ...flags], { cwd })).toMatchObject({ exitCode: 0 });

@@ -1,4 +1,4 @@
-/** Hands on running tasks: exec, attach, cp and port-forward on a real cluster, with the gantry command alone. */
+/** Tests the exec, attach, cp and port-forward commands of gantry on a real cluster. */
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,7 +17,7 @@ const task = 'hello-0-0';
 
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
-/** Processes of this machine whose command line has exactly this text in it. */
+/** Returns the PIDs of host processes whose command line starts with `text`. */
 function processesWith(text: string): string[] {
   return readdirSync('/proc').filter((pid) => {
     if (!/^\d+$/.test(pid)) return false;
@@ -29,7 +29,7 @@ function processesWith(text: string): string[] {
   });
 }
 
-describe('hands on a running task', () => {
+describe('access to a running task', () => {
   const cluster = new LocalCluster('hands');
   const spawn = (...args: string[]) =>
     execa(gantryCommand, args, { env: cluster.environment, reject: false, buffer: false });
@@ -38,7 +38,7 @@ describe('hands on a running task', () => {
     await cluster.up('--nodes', '2');
     await cluster.succeed('apply', '-f', 'manifests/01-service.yaml');
     await cluster.succeed('wait', 'job/hello', '--for=jsonpath={.status.readyReplicas}=2', '--timeout=60s');
-    // Each takes the port of a node: there is no room for a third.
+    // Each task uses a host port and there are two nodes, so the third task stays pending.
     await cluster.succeed('scale', 'job', 'hello', '--replicas', '3');
     await eventually(
       'the third task is there',
@@ -51,14 +51,14 @@ describe('hands on a running task', () => {
     expect(cluster.traces()).toEqual([]);
   });
 
-  it('exec prints what the command prints, and ends with its exit code', async () => {
+  it("exec prints the command's output and exits with its code", async () => {
     const command = 'echo "out of $GANTRY_TASK_NAME"; echo err >&2; exit 3';
     const { exitCode, stdout, stderr } = await cluster.gantry(['exec', task, '--', 'sh', '-c', command]);
     expect({ exitCode, stdout }).toEqual({ exitCode: 3, stdout: `out of ${task}` });
     expect(stderr).toBe('err\ncommand terminated with exit code 3');
   });
 
-  it('exec -i hands standard input over, to its end', async () => {
+  it('exec -i forwards standard input until EOF', async () => {
     const { exitCode, stdout } = await cluster.gantry(['exec', '-i', 'job/hello', '--', 'cat'], {
       input: 'hello\nthere',
     });
@@ -71,13 +71,13 @@ describe('hands on a running task', () => {
     ['a container it does not have', [task, '-c', 'other', '--', 'ls'], 1, /container other is not valid/],
     ['a task without a node', ['hello-2-0', '--', 'ls'], 1, /not bound to a node/],
     ['no command', [task], 2, /specify a command to run/],
-  ])('exec in %s says so', async (_case, args, code, message) => {
+  ])('exec reports %s', async (_case, args, code, message) => {
     const { exitCode, stderr } = await cluster.gantry(['exec', ...args]);
     expect(exitCode).toBe(code);
     expect(stderr).toMatch(message);
   });
 
-  it('50 MB go in and come out unchanged', async () => {
+  it('exec streams 50 MB in and out unchanged', async () => {
     const bytes = randomBytes(50 * 1024 * 1024);
     const { stdout, exitCode } = await execa(gantryCommand, ['exec', '-i', task, '--', 'cat'], {
       env: cluster.environment,
@@ -97,7 +97,7 @@ describe('hands on a running task', () => {
     await client;
   });
 
-  it('Ctrl-C ends the client and the command', async () => {
+  it('Ctrl-C terminates the client and the command', async () => {
     const client = spawn('exec', task, '--', 'sleep', '98763');
     await eventually('it runs', () => processesWith('sleep 98763').length === 1);
     client.kill('SIGINT');
@@ -105,7 +105,7 @@ describe('hands on a running task', () => {
     await eventually('it is gone', () => processesWith('sleep 98763').length === 0);
   });
 
-  it('a client killed while it sends to a command that does not read is noticed as well', async () => {
+  it('a killed client is detected even while it sends to a command that does not read', async () => {
     const client = execa(gantryCommand, ['exec', '-i', task, '--', 'sleep', '98764'], {
       env: cluster.environment,
       reject: false,
@@ -118,7 +118,7 @@ describe('hands on a running task', () => {
     await client;
   });
 
-  it('a command ends with its task, as killed', async () => {
+  it('a command is killed when its task is deleted', async () => {
     const client = cluster.gantry(['exec', task, '--', 'sleep', '98767']);
     await eventually('it runs', () => processesWith('sleep 98767').length === 1);
     await cluster.succeed('delete', 'task', task, '--now');
@@ -126,7 +126,7 @@ describe('hands on a running task', () => {
     await cluster.succeed('wait', 'job/hello', '--for=jsonpath={.status.readyReplicas}=2', '--timeout=30s');
   });
 
-  it('a terminal has the size of the one it is used from, and Ctrl-C goes to the command', async () => {
+  it('exec -it passes the terminal size and Ctrl-C to the command', async () => {
     const person = new PersonAtTerminal(`${gantryCommand} exec -it job/hello -- sh`, cluster.environment);
     await person.sees('/ # ');
     await person.sees('41 133', 'stty size\n');
@@ -139,7 +139,7 @@ describe('hands on a running task', () => {
     await person.sawEnd(9);
   });
 
-  it('attach types to what runs, and leaving leaves it running, also when the agent is another one', async () => {
+  it('attach sends input, leaves the process running on detach, and works after an agent restart', async () => {
     const spec = (script: string, more: object): object => ({
       containers: [{ name: 'main', command: ['sh', '-c', script], stdin: true, ...more }],
     });
@@ -196,7 +196,7 @@ describe('hands on a running task', () => {
     await cluster.succeed('delete', 'jobs', 'reader', 'shell', '--now');
   });
 
-  it('cp brings a directory there and back unchanged, and a file into a directory', async () => {
+  it('cp copies a directory in and out unchanged, and a file into a directory', async () => {
     const source = join(scratch, 'site');
     mkdirSync(join(source, 'deep', 'er'), { recursive: true });
     writeFileSync(join(source, 'deep', 'er', 'index.html'), 'hello');
@@ -211,7 +211,7 @@ describe('hands on a running task', () => {
     expect(missing.stderr).toMatch(/No such file/);
   });
 
-  it('cp refuses an archive that wants out, of a container with a tar of its own making', async () => {
+  it('cp rejects a path traversal in an archive from a container with a malicious tar', async () => {
     const evil = join(scratch, 'evil-tar');
     writeFileSync(evil, '#!/bin/sh\nexec cat /tmp/evil.tar\n', { mode: 0o755 });
     const archive = join(scratch, 'evil.tar');
@@ -229,7 +229,7 @@ describe('hands on a running task', () => {
     expect(readdirSync(scratch)).not.toContain('escaped');
   });
 
-  it('port-forward leads to what a task serves, and says when nothing does', async () => {
+  it("port-forward reaches a task's server and reports a port that is closed", async () => {
     const forward = spawn('port-forward', 'job/hello', ':8080', ':81');
     let [told, errors] = ['', ''];
     forward.stdout.on('data', (chunk) => {

@@ -1,4 +1,4 @@
-/** The frameworks of docs/examples, as programs beside a cluster that they find through the kubeconfig. */
+/** Runs the frameworks of docs/examples as separate programs that find the cluster through the kubeconfig. */
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -21,20 +21,20 @@ async function linesOf(example: string): Promise<string[]> {
   return stdout.split('\n');
 }
 
-it('the first framework runs five tasks to success and ends', async () => {
+it('the first example framework runs five tasks to success and exits', async () => {
   const lines = await linesOf('first-framework.ts');
   const succeeded = lines.filter((line) => line.endsWith(': Succeeded')).sort();
   expect(succeeded, lines.join('\n')).toEqual([1, 2, 3, 4, 5].map((number) => `task-${number}: Succeeded`));
 });
 
-it('one that uses the scheduler as a library has a worker on each node', async () => {
+it('a framework that uses the scheduler as a library places a worker on each node', async () => {
   const lines = await linesOf('packing-framework.ts');
   expect(lines.filter((line) => line.includes(': Succeeded')).length, lines.join('\n')).toBe(3);
   const nodes = lines.flatMap((line) => / goes to (\S+)$/.exec(line)?.[1] ?? []);
   expect(nodes.sort()).toEqual(['n1', 'n2', 'n3']);
 });
 
-it('one goes on when its master dies, and takes its tasks along when it ends', async () => {
+it('a framework survives a master restart, and its tasks stop when it exits', async () => {
   const registered: string[] = [];
   const phases: string[] = [];
   const stop = new AbortController();
@@ -62,7 +62,7 @@ it('one goes on when its master dies, and takes its tasks along when it ends', a
   });
 });
 
-it('what a role has reserved, and its files there, are for the next task', async () => {
+it("a role's reserved resources and persistent volume pass to its next task", async () => {
   const master = `http://127.0.0.1:${cluster.record.mesosPort}`;
   const resource = (name: string, value: number): Resource => {
     return { name, type: 'SCALAR', scalar: { value }, role: 'db', reservation: {} };

@@ -1,4 +1,7 @@
-/** The Gateway API as a user has it: documents applied with kubectl, and requests to the address that a Gateway got. */
+/**
+ * Tests the Gateway API end to end: objects are applied with kubectl, and requests go to the Gateway's
+ * address.
+ */
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { request } from 'node:http';
@@ -60,7 +63,7 @@ function ask(path: string, headers: Record<string, string> = {}, port = 80): Pro
   });
 }
 
-/** Each says its name, and what it was asked for. */
+/** Returns the manifests of a backend that responds with its name and details of the request. */
 const service = (name: string, namespace = 'default') => `
 apiVersion: v1
 kind: Service
@@ -92,7 +95,7 @@ spec:
           readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
 `;
 
-it('a Gateway gets an address, and tells with its routes how they are', async () => {
+it('a Gateway gets an address and reports its status and attached routes', async () => {
   await apply(`
 apiVersion: v1
 kind: Namespace
@@ -141,13 +144,13 @@ spec:
   ipv6Address = status.addresses?.[1]?.value ?? '';
   await vi.waitFor(async () => {
     const { stdout } = await cluster.kubectl('get', 'gateway,httproute');
-    // The third is one that it may not name.
+    // The third backend is in another namespace, and no ReferenceGrant allows it yet.
     expect(stdout).toMatch(new RegExp(`gateway\\S+/shop +gantry +${address},${ipv6Address} +True +2/3 `));
     expect(stdout).toMatch(/httproute\S+\/shop +\["shop\.example"\]/);
   }, patience);
 });
 
-it('requests get where the rules say', async () => {
+it('requests are routed according to the rules', async () => {
   await vi.waitFor(async () => expect((await ask('/')).text).toBe('web'), patience);
   expect((await ask('/', { version: 'next' })).text).toBe('next');
   const split = await Promise.all(Array.from({ length: 30 }, () => ask('/split/inner/')));
@@ -164,8 +167,8 @@ it('requests get where the rules say', async () => {
   expect((await ask('/', {}, 8080)).status).toBe(404);
 });
 
-it('it is reached by IPv6 too, and tasks are told who asks', async () => {
-  // Without a route of its own the address would lead out of this machine.
+it('a Gateway is reachable over IPv6, and backends receive the client address', async () => {
+  // Check the local route first: without it, the request would leave this machine.
   expect((await execa('ip', ['route', 'get', ipv6Address])).stdout).toContain('dev gtry-');
   const curl = ['-gsS', '-m', '3', '-H', 'Host: shop.example', `http://[${ipv6Address}]/cgi-bin/client`];
   await vi.waitFor(async () => {
@@ -193,7 +196,7 @@ spec:
   }, patience);
 });
 
-it('what was made for a Gateway goes with it', async () => {
+it('deleting a Gateway deletes the Services and jobs created for it', async () => {
   await cluster.succeed('delete', 'gateway', 'shop');
   await vi.waitFor(async () => {
     const left = await cluster.json<{ items: unknown[] }>(

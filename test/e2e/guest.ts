@@ -1,6 +1,6 @@
 /**
- * A guest with its own kernel (user-mode Linux) on this machine's file system. It has cgroup v2, whatever the host has, and no
- * network device that leads out.
+ * Init script of a user-mode Linux guest that runs on the host's file system. The guest has cgroup v2
+ * regardless of the host, and no external network device.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -36,7 +36,7 @@ describe('images of a local cluster', () => {
     expect((await cluster.succeed('logs', 'mine-0-0')).stdout).toBe('from my image');
   });
 
-  it('are saved to an archive, named with who uses them, and pruned when nobody does', async () => {
+  it('are saved to an archive, listed with their users, and pruned when unused', async () => {
     const archive = join(cluster.directory, 'saved.tar');
     const image = 'registry.example/team/mine:1.2';
     await cluster.succeed('image', 'save', image, '-o', archive, '--format', 'docker-archive');
@@ -58,7 +58,7 @@ describe('images of a local cluster', () => {
     expect(stdout).not.toContain('mine');
   });
 
-  it('that are no archive, or of no node, are refused', async () => {
+  it('are rejected for an invalid archive or an unknown node', async () => {
     const { exitCode, stderr } = await cluster.gantry(['image', 'load', '-f', 'package.json']);
     expect(exitCode).not.toBe(0);
     expect(stderr).toMatch(/package\.json/);

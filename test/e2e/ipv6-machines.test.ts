@@ -1,4 +1,4 @@
-/** A cluster on machines that reach each other by IPv6 alone. */
+/** Tests a cluster whose machines are connected only by IPv6. */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import type { Node, Service, Task } from '../../api/kinds/resources.ts';
 import { patience } from '../kit/eventually.ts';
@@ -6,7 +6,7 @@ import { type SeparateMachine, separateMachines } from './separate-machines.ts';
 
 let first: SeparateMachine;
 let second: SeparateMachine;
-/** Beside the cluster, on the same link. */
+/** A machine on the same link that is not part of the cluster. */
 let visitor: SeparateMachine;
 let remove: (() => Promise<void>) | undefined;
 
@@ -20,7 +20,7 @@ beforeAll(async () => {
 });
 afterAll(() => remove?.());
 
-it('runs tasks on both, which reach each other and services by IPv6', async () => {
+it('tasks run on both machines and reach each other and Services over IPv6', async () => {
   const read = async <T>(...args: string[]): Promise<T> =>
     JSON.parse((await first.gantry('get', ...args, '-o', 'json')).stdout);
   const serve =
@@ -66,7 +66,7 @@ it('runs tasks on both, which reach each other and services by IPv6', async () =
   expect(stdout.trim()).toBe('web-1-0');
 });
 
-it('an Ingress is served on both, and leads to the tasks of both', async () => {
+it('an Ingress is served on both machines and routes to the tasks on both', async () => {
   await first.apply({
     apiVersion: 'networking.k8s.io/v1',
     kind: 'Ingress',
@@ -84,7 +84,7 @@ it('an Ingress is served on both, and leads to the tasks of both', async () => {
   }, patience);
 });
 
-it('a load balancer is open to those that it names, and another machine takes its address over', async () => {
+it('a load balancer admits only its source ranges, and its address fails over to another machine', async () => {
   await first.run('server', '--load-balancer-addresses', '2001:db8:7::200');
   const excluded = 'node.kubernetes.io/exclude-from-external-load-balancers';
   await first.gantry('label', 'node/six1', `${excluded}=true`);

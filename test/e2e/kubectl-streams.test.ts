@@ -1,6 +1,7 @@
 /**
- * exec, attach, cp and port-forward with real kubectls: all SPDY up to 1.29; WebSockets from 1.30 on, but for
- * port-forward, which is SPDY in 1.30 and SPDY in a WebSocket from 1.31 on. The streams of @kubernetes/client-node are tested in the same cluster.
+ * Tests exec, attach, cp and port-forward with real kubectl versions. Up to 1.29, all use SPDY. From 1.30
+ * they use WebSockets, except port-forward, which uses SPDY in 1.30 and SPDY over a WebSocket from 1.31. The
+ * streams of @kubernetes/client-node are tested on the same cluster.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -32,7 +33,7 @@ const source = join(scratch, 'blob');
 const blob = randomBytes(3 * 1024 * 1024);
 const one = /\.1\.(27|29|30|33)$|kubectl$/;
 const supported = promisedKubectls().filter((binary, _at, all) => all.length < 4 || one.test(binary));
-// Without any, the tests must still be listed, as skipped.
+// If no kubectl is installed, the tests must still be listed as skipped.
 const binaries = supported.length > 0 ? supported : ['kubectl'];
 
 const container = (script: string, more: object): object => ({
@@ -76,7 +77,7 @@ describe.each(binaries.map((binary) => [basename(binary), binary]))(
         stripFinalNewline: false,
       });
 
-    it('exec hands both outputs, input and the exit code through', async () => {
+    it('exec passes input, both outputs and the exit code', async () => {
       const script = 'cat; echo err >&2; exit 3';
       const { exitCode, stdout, stderr } = await execa(
         binary,
@@ -97,14 +98,14 @@ describe.each(binaries.map((binary) => [basename(binary), binary]))(
       await person.sawEnd(9);
     });
 
-    it('cp brings bytes there and back', async () => {
+    it('cp copies a file in and out unchanged', async () => {
       const [there, back] = [`/tmp/${name}`, join(scratch, name)];
       expect(await run('cp', source, `web-0-0:${there}`)).toMatchObject({ exitCode: 0 });
       expect(await run('cp', `web-0-0:${there}`, back)).toMatchObject({ exitCode: 0 });
       expect(readFileSync(back).equals(blob)).toBe(true);
     });
 
-    it('attach reads and types', async () => {
+    it('attach sends input and receives output', async () => {
       const client = execa(binary, ['attach', '-i', 'reader-0-0'], {
         env: cluster.environment,
         reject: false,
@@ -119,7 +120,7 @@ describe.each(binaries.map((binary) => [basename(binary), binary]))(
       await client;
     });
 
-    it('port-forward leads there, many times and with many bytes', async () => {
+    it('port-forward handles concurrent connections and large responses', async () => {
       const forward = execa(binary, ['port-forward', 'pod/web-0-0', ':8080'], {
         env: cluster.environment,
         reject: false,

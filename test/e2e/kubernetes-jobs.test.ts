@@ -1,4 +1,4 @@
-/** Jobs and CronJobs of batch/v1 on a real cluster, by the real kubectl. */
+/** Tests batch/v1 Jobs and CronJobs on a real cluster with kubectl. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
@@ -13,7 +13,7 @@ const kubectl = async (...args: string[]): Promise<string> => {
   return stdout;
 };
 
-it('a job tells its pods their index, and their output stays', async () => {
+it('a Job passes each pod its index, and their logs remain after completion', async () => {
   await kubectl('apply', '-f', 'manifests/20-kubernetes-jobs.yaml');
   await kubectl('wait', 'job/harvest', '--for=condition=Complete', '--timeout=60s');
   expect(await kubectl('get', 'job', 'harvest')).toMatch(/^harvest +Complete +3\/3 /m);
@@ -22,7 +22,7 @@ it('a job tells its pods their index, and their output stays', async () => {
   expect(await kubectl('logs', 'job/harvest')).toContain('has row');
 });
 
-it('a CronJob is started by hand', async () => {
+it('a Job can be created manually from a CronJob', async () => {
   await kubectl('create', 'job', 'now', '--from=cronjob/weeding');
   await kubectl('wait', 'job/now', '--for=condition=Complete', '--timeout=60s');
   expect(await kubectl('logs', 'job/now')).toBe('done');

@@ -1,4 +1,6 @@
-/** Tasks as pods: the oldest and the newest kubectl, unmodified, on a running cluster with real containers. */
+/**
+ * Tests the Pod API with the oldest and newest unmodified kubectl, on a running cluster with real containers.
+ */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
@@ -33,7 +35,7 @@ class Kubectl {
     });
   }
 
-  /** What it prints; throws unless it ends well. */
+  /** Runs kubectl and returns its standard output. Throws on a non-zero exit code. */
   async run(...args: string[]): Promise<string> {
     const { exitCode, stdout, stderr } = await this.start(args);
     if (exitCode !== 0) throw new Error(`kubectl ${args.join(' ')} ended with ${exitCode}: ${stderr}`);
@@ -41,7 +43,7 @@ class Kubectl {
   }
 }
 
-/** Reads on until a line fits, and leaves the process running. */
+/** Reads output until a line matches, and leaves the process running. */
 async function lineOf(process: ReturnType<Kubectl['start']>, wanted: RegExp): Promise<RegExpExecArray> {
   const lines = process[Symbol.asyncIterator]();
   for (;;) {
@@ -74,16 +76,16 @@ describe.each(binaries)('%s', (binary) => {
     const described = await kubectl.run('describe', 'pod', 'web');
     expect(described).toMatch(/Ready +True/);
     expect(described).toMatch(/IPs:\n +IP: +[\d.]+/);
-    // Events are written beside what they tell of, in no order.
+    // Events are written asynchronously and in no fixed order.
     await eventually('its events are told', async () => {
       const told = await kubectl.run('describe', 'pod', 'web');
       return /Normal +Scheduled/.test(told) && /Normal +Started/.test(told);
     });
   });
 
-  it('get -w sees it change, and label, annotate and patch change it', async () => {
+  it('label, annotate and patch change the pod, and get -w shows the changes', async () => {
     const watching = kubectl.start(['get', 'pods', '-w', '--show-labels']);
-    // Lines from before it is read are lost.
+    // Start reading now, because lines printed before the first read are lost.
     const change = lineOf(watching, /a=1,app=web,b=2/);
     await kubectl.run('label', 'pod', 'web', 'a=1');
     await kubectl.run('annotate', 'pod', 'web', 'note=x');
@@ -92,13 +94,13 @@ describe.each(binaries)('%s', (binary) => {
     watching.kill();
   });
 
-  it('logs -f follows what it writes', async () => {
+  it("logs -f follows the pod's output", async () => {
     const following = kubectl.start(['logs', '-f', 'web']);
     await lineOf(following, /^line 7$/);
     following.kill();
   });
 
-  it('exec runs a command in it, with its input, its exit code and a terminal', async () => {
+  it('exec runs a command with input, an exit code and a terminal', async () => {
     const failed = await kubectl.start(['exec', 'web', '--', 'sh', '-c', 'echo out; echo err >&2; exit 3']);
     expect([failed.exitCode, failed.stdout]).toEqual([3, 'out']);
     expect(
@@ -117,7 +119,7 @@ describe.each(binaries)('%s', (binary) => {
     expect(stdout).toMatch(/\/dev\/(pts\/\d+|console)/);
   });
 
-  it('cp brings files in and out', async () => {
+  it('cp copies files in and out', async () => {
     const text = `copied by ${kubectl.namespace}\n`.repeat(10_000);
     const [there, back] = [join(scratch, 'there'), join(scratch, `back-${kubectl.namespace}`)];
     writeFileSync(there, text);
@@ -137,7 +139,7 @@ describe.each(binaries)('%s', (binary) => {
     forwarding.kill();
   });
 
-  it('attach shows what it writes from now on', async () => {
+  it("attach shows the pod's new output", async () => {
     const attached = kubectl.start(['attach', 'web']);
     await lineOf(attached, /^line \d+$/);
     attached.kill();
@@ -151,8 +153,8 @@ describe.each(binaries)('%s', (binary) => {
     expect(await kubectl.run('get', 'pod', 'web')).toMatch(/web +1\/1 +Running +0 /);
   });
 
-  // Newer kubectls send the copy as protobuf: it was once refused.
-  it('debug makes a copy with one container more, which sees the processes of the first', async () => {
+  // Regression test: newer kubectl versions send the copy as protobuf.
+  it('debug --copy-to creates a copy with an extra container that shares the process namespace', async () => {
     const flags = ['--copy-to=copy', '--share-processes', '--image=busybox', '-c', 'dbg'];
     await kubectl.run('debug', 'web', ...flags, '--', 'sleep', '600');
     await kubectl.run('wait', '--for=condition=Ready', 'pod/copy', '--timeout=60s');
@@ -163,7 +165,7 @@ describe.each(binaries)('%s', (binary) => {
     await kubectl.run('delete', 'pod', 'copy', '--now', '--wait=false');
   });
 
-  it('run --rm -i runs to its end, takes input, and leaves nothing', async () => {
+  it('run --rm -i accepts input, runs to completion and deletes the pod', async () => {
     const args = [
       'run',
       'once',
@@ -182,7 +184,7 @@ describe.each(binaries)('%s', (binary) => {
     expect((await kubectl.start(['get', 'pod', 'once'])).stderr).toContain('pods "once" not found');
   });
 
-  it('run --rm -i prints what a command says that is over at once, every time', async () => {
+  it('run --rm -i always prints the output of a command that exits immediately', async () => {
     for (let time = 0; time < 3; time++) {
       const args = ['run', 'brief', '--image=busybox', '--restart=Never', '--rm', '-i', '--', 'echo', 'hi'];
       const { exitCode, stdout } = await kubectl.start(args, { input: '' });
@@ -190,14 +192,14 @@ describe.each(binaries)('%s', (binary) => {
     }
   });
 
-  it('expose and top find it', async () => {
+  it('expose and top work with pods', async () => {
     await kubectl.run('expose', 'pod', 'served', '--port=80', '--target-port=8087');
     expect(await kubectl.run('get', 'service', 'served')).toMatch(/served +ClusterIP/);
     await eventually('usage is known', async () => /web +\d+m +\d+Mi/.test(await kubectl.run('top', 'pod')));
     expect(await kubectl.run('top', 'node')).toMatch(/n1 +\d+m/);
   });
 
-  it('drain says who would be lost, and with --force moves on', async () => {
+  it('drain refuses pods without a controller, and evicts them with --force', async () => {
     const node = await kubectl.run('get', 'pod', 'web', '-o', 'jsonpath={.spec.nodeName}');
     const refused = await kubectl.start(['drain', node]);
     expect([refused.exitCode, refused.stderr]).toEqual([1, expect.stringContaining('declare no controller')]);
@@ -206,7 +208,7 @@ describe.each(binaries)('%s', (binary) => {
     await kubectl.run('uncordon', node);
   });
 
-  it('its hooks ask another pod, by its address', async () => {
+  it('an HTTP lifecycle hook reaches another pod by its address', async () => {
     const serve = 'mkdir /www; echo ok > /www/bye; exec httpd -f -v -p 8080 -h /www';
     await kubectl.run('run', 'listener', '--image=busybox', '--', 'sh', '-c', serve);
     await kubectl.run('wait', '--for=condition=Ready', 'pod/listener', '--timeout=60s');
@@ -232,7 +234,7 @@ describe.each(binaries)('%s', (binary) => {
     await kubectl.run('delete', 'pod', 'listener', '--now', '--wait=false');
   });
 
-  it('delete --grace-period ends it in that time', async () => {
+  it('delete --grace-period kills the pod after that period', async () => {
     await kubectl.run(
       'run',
       'stubborn',
@@ -248,11 +250,11 @@ describe.each(binaries)('%s', (binary) => {
   });
 });
 
-describe('an unmodified manifest of Kubernetes', () => {
+describe('an unmodified Kubernetes manifest', () => {
   const kubectl = new Kubectl(binaries.at(-1)!);
   const manifest = 'manifests/10-kubernetes-pods.yaml';
 
-  it('is applied, answers by its name, and follows its ConfigMap without a restart', async () => {
+  it('is applied, is reachable by its DNS name, and sees ConfigMap changes without a restart', async () => {
     await kubectl.run('create', 'namespace', kubectl.namespace);
     await kubectl.run('apply', '-f', manifest);
     await kubectl.run('wait', '--for=condition=Ready', 'pod/greeter', '--timeout=60s');
@@ -269,7 +271,8 @@ describe('an unmodified manifest of Kubernetes', () => {
     await kubectl.run('apply', '-f', manifest);
     expect(await version()).toBe(before);
     await kubectl.run('patch', 'configmap', 'greeting', '-p', '{"data":{"index.html":"changed"}}');
-    // To a pod its own name is itself, by /etc/hosts; that of the service has a namespace.
+    // Inside the pod, /etc/hosts maps the bare name to the pod itself, so qualify the Service name with its
+    // namespace.
     const page = `http://greeter.${kubectl.namespace}/index.html`;
     const ask = ['exec', 'greeter', '--', 'wget', '-qO-', page];
     await eventually('the page changed', async () => (await kubectl.run(...ask)) === 'changed');

@@ -1,6 +1,6 @@
 /**
- * Tasks come and go, with all that a node can make for one: nothing of them stays, wherever it could.
- * GANTRY_LEAK_CYCLES=200 for the long run.
+ * Creates and deletes tasks that use every kind of node resource, and checks that nothing leaks. Set
+ * GANTRY_LEAK_CYCLES=200 for a long run.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ import { nodeTraces } from './node-traces.ts';
 
 const cycles = Number(process.env['GANTRY_LEAK_CYCLES'] ?? 10);
 const atOnce = 4;
-/** Connections and files come and go with the agent's own work. */
+/** Tolerance for the connections and files that the agent opens and closes in normal operation. */
 const fewDescriptors = 6;
 const cluster = new LocalCluster('leaks');
 const namespace = 'default';
@@ -39,7 +39,10 @@ afterAll(async () => {
   await cluster.remove();
 });
 
-/** A group, users and a limited network of its own, a port of the node, every kind of volume, probes and hooks. */
+/**
+ * Creates a task with its own cgroup, user namespace and rate-limited network, a host port, every kind of
+ * volume, probes and hooks.
+ */
 function createTask(name: string, index: number): Promise<Task> {
   const volumeMounts = ['disk', 'memory', 'words', 'keys'].map((volume) => ({
     name: volume,
@@ -64,7 +67,7 @@ function createTask(name: string, index: number): Promise<Task> {
         {
           name: 'main',
           image: 'busybox',
-          // Half of them end by themselves, the others are told to.
+          // Half of the tasks exit on their own, and the rest are terminated.
           command: index % 2 ? ['sh', '-c', 'sleep 0.3'] : ['sleep', '1000'],
           volumeMounts,
           ports: [{ containerPort: 80, hostPort: 9000 + (index % atOnce) }],
@@ -104,16 +107,16 @@ async function runCycles(from: number, count: number): Promise<void> {
 }
 
 interface Network {
-  /** Tables, sorted: one that is written anew goes to the end of the list. */
+  /** The nftables tables, sorted, because a rewritten table moves to the end of the listing. */
   nft: string[];
-  /** Whether the table of who may send what has links of tasks: the agent takes them out once a minute. */
+  /** Whether the anti-spoofing table still lists task interfaces. The agent prunes them once a minute. */
   holdsLinks: boolean;
   iptables: string;
   links: string[];
   namespaces: string[];
 }
 
-/** What is in the node's network namespace, and which namespaces there are. */
+/** Returns the state of the node's network namespace, and the cluster's network namespaces. */
 async function network(): Promise<Network> {
   const [node] = cluster.record.nodes;
   const inside = async (...command: string[]): Promise<string> => {
@@ -142,16 +145,16 @@ function agentPid(): number {
 
 const descriptors = (): number => readdirSync(`/proc/${agentPid()}/fd`).length;
 
-/** Of the agent: those that run, and those it has not waited for. */
+/** Returns the PIDs of the agent's child processes, including zombies. */
 function children(): string[] {
   const pids = readFileSync(`/proc/${agentPid()}/task/${agentPid()}/children`, 'utf8').trim();
   return pids === '' ? [] : pids.split(' ');
 }
 
 it(
-  `leaves nothing behind, ${cycles} times over`,
+  `tasks leak nothing over ${cycles} cycles`,
   async () => {
-    // What is made once and stays (the bridge, tables, connections) is there after the first ones.
+    // Warm up: the first tasks create what is shared and permanent (the bridge, tables and connections).
     await runCycles(0, atOnce);
     await eventually('the first ones leave nothing', () => nodeTraces(cluster, 'n1').length === 0);
     const before = await eventually('the last endpoint has left the rules', async () => {

@@ -1,4 +1,7 @@
-/** Work of the lowest band on what production reserves and does not use, and how it makes way. */
+/**
+ * Tests overcommit: tasks of the lowest band run on resources that production reserves but does not use, and
+ * are evicted when it needs them.
+ */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
 import { eventually } from '../kit/eventually.ts';
@@ -13,7 +16,10 @@ afterAll(() => cluster.remove());
 
 const taskOf = (name: string): Promise<Task> => cluster.json<Task>('get', 'task', name);
 
-/** The first attempt may have come before the service, and made way for it. */
+/**
+ * Waits for any running task of the job. Its first attempt may have started before the service and been
+ * preempted.
+ */
 async function running(job: string): Promise<Task> {
   return eventually(`${job} runs`, async () => {
     const { items } = await cluster.json<{ items: Task[] }>('get', 'tasks');
@@ -21,7 +27,7 @@ async function running(job: string): Promise<Task> {
   });
 }
 
-it('runs beside a service that has reserved the node, makes way when that wants it back, and ends in peace later', async () => {
+it('a task on reclaimed resources is evicted when the service needs them, and completes later', async () => {
   await cluster.succeed('apply', '-f', 'manifests/27-lent-room.yaml');
   await running('busy-shop');
   const { metadata, spec } = await running('crunch');
@@ -36,7 +42,8 @@ it('runs beside a service that has reserved the node, makes way when that wants 
     'the tasks that reserved it now need',
   );
   expect((await taskOf('busy-shop-0-0')).status.containerStatuses?.[0]?.restartCount).toBe(0);
-  // What so young a service has used for twenty seconds is not lent again for a quarter of an hour.
+  // Resources that a new service has used for 20 seconds are not reclaimed again for 15 minutes, so delete
+  // the service.
   await cluster.succeed('delete', 'job/busy-shop');
   await cluster.succeed('wait', 'job/crunch', '--for=condition=Complete', '--timeout=100s');
 });

@@ -5,7 +5,7 @@ import { sleep, systemClock } from '../../lib/clock.ts';
 import { eventually } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
 
-/** cpuacct (v1) or cpu.stat (v2) of the container's cgroup, in seconds. */
+/** Returns the CPU time of the container's cgroup in seconds, from cpuacct (v1) or cpu.stat (v2). */
 function cpuSeconds(pid: number): number {
   const lines = readFileSync(`/proc/${pid}/cgroup`, 'utf8')
     .trim()
@@ -29,7 +29,7 @@ describe('limits of real containers', () => {
   beforeAll(() => cluster.up());
   afterAll(() => cluster.remove());
 
-  it('end a task that eats more memory than its limit as OOMKilled with 137', async () => {
+  it('kill a task that exceeds its memory limit, with OOMKilled and exit code 137', async () => {
     await cluster.succeed('apply', '-f', 'manifests/03-limits.yaml');
     const task = await eventually('the eater is over', async () => {
       const found = await cluster.json<Task>('get', 'task', 'eater-0-0');
@@ -53,7 +53,7 @@ describe('limits of real containers', () => {
     expect(cores).toBeCloseTo(0.3, 1);
   });
 
-  it('hold for fifty tasks on three nodes, and all traces are gone after delete', async () => {
+  it('work for fifty tasks on three nodes, which leave nothing behind after deletion', async () => {
     await cluster.succeed('delete', 'job', 'throttled', 'eater');
     const many = JSON.stringify({
       apiVersion: 'gantry.dev/v1',

@@ -1,6 +1,6 @@
 /**
- * A local cluster for a test, made and removed by the real commands: `gantry up` and `gantry down` with a
- * home and a kubeconfig of its own.
+ * A local cluster for tests, created and removed by the real `gantry up` and `gantry down`, with its own home
+ * directory and kubeconfig.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -22,7 +22,7 @@ export interface CommandResult {
 export class LocalCluster {
   readonly name: string;
   readonly directory: string;
-  /** Its name on the machine; other homes may have clusters of the same. */
+  /** The cluster's machine-wide unique name. Clusters in other home directories may have the same `name`. */
   readonly machineName: string;
   readonly runDirectory: string;
   readonly environment: Record<string, string>;
@@ -44,13 +44,13 @@ export class LocalCluster {
     };
   }
 
-  /** On the driver that `GANTRY_DRIVER` names, where the test does not choose one. */
+  /** Starts the cluster. Uses the driver in `GANTRY_DRIVER` unless the test specifies one. */
   up(...flags: string[]): Promise<CommandResult> {
     const driver = process.env['GANTRY_DRIVER'];
     return this.succeed('up', '--name', this.name, ...(driver ? ['--driver', driver] : []), ...flags);
   }
 
-  /** Runs the CLI; rejects when it fails, with everything it printed. */
+  /** Runs the CLI, and rejects with its full output if it fails. */
   async succeed(...args: string[]): Promise<CommandResult> {
     const result = await this.gantry(args);
     if (result.exitCode !== 0)
@@ -60,7 +60,7 @@ export class LocalCluster {
     return result;
   }
 
-  /** Runs the CLI, whatever its exit code. */
+  /** Runs the CLI and returns the result regardless of the exit code. */
   async gantry(args: string[], options: Options = {}): Promise<CommandResult> {
     return outcome(
       await execa(join(root, 'gantry'), args, {
@@ -73,7 +73,7 @@ export class LocalCluster {
     );
   }
 
-  /** Starts a command that does not end by itself. */
+  /** Starts a long-running command and returns its output lines. */
   lines(...args: string[]): Lines {
     return this.#linesOf(join(root, 'gantry'), args);
   }
@@ -165,7 +165,10 @@ function outcome(result: Result<Options>): CommandResult {
 
 let kubectlPath: string | undefined;
 
-/** The newest kubectl of this machine: `kubectl.1.NN` beside the plain one, else the plain one. */
+/**
+ * Returns the path of the newest `kubectl.1.NN` in the directory of `kubectl`, or of `kubectl` itself if
+ * there is none.
+ */
 export function newestKubectl(): string {
   kubectlPath ??= findKubectl();
   return kubectlPath;

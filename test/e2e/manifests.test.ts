@@ -2,7 +2,7 @@ import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { LocalCluster } from './local-cluster.ts';
 
-/** What each manifest must come to. Every file under manifests/ has a line here. */
+/** The state that each manifest must reach. Every file under manifests/ has an entry. */
 const outcomes: Record<string, string[][]> = {
   'quickstart.yaml': [['wait', 'job/web', '--for=condition=Available']],
   '01-service.yaml': [['wait', 'job/hello', '--for=condition=Available']],
@@ -90,12 +90,12 @@ describe('the manifests', () => {
   beforeAll(() => cluster.up());
   afterAll(() => cluster.remove());
 
-  it('are all known here', () => {
+  it('all have an expected outcome', () => {
     expect(readdirSync('manifests').sort()).toEqual(Object.keys(outcomes).sort());
   });
 
   it.each(Object.keys(outcomes))(
-    '%s is applied, does what it says, and is applied again without a change',
+    '%s reaches its expected state, and applying it again changes nothing',
     async (file) => {
       await cluster.succeed('apply', '-f', `manifests/${file}`);
       for (const command of outcomes[file] ?? []) await cluster.succeed(...command, '--timeout=60s');

@@ -1,4 +1,7 @@
-/** A scheduler and its executors, both on the classes of mesos-framework as they are, in a cluster whose agent dies. */
+/**
+ * Tests a scheduler and executors built on the unmodified mesos-framework package, in a cluster whose agent
+ * is killed.
+ */
 import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -22,7 +25,7 @@ interface Scheduler {
 const mesos = createRequire(import.meta.url)('mesos-framework') as {
   Scheduler: new (options: object) => Scheduler;
 };
-/** What who leads says to a GET. */
+/** The status with which the leading master responds to a GET request. */
 const notPosted = 405;
 const checkout = resolve(import.meta.dirname, '../..');
 const executor: ExecutorInfo = {
@@ -47,7 +50,7 @@ describe('a scheduler and its executor', () => {
     await cluster.up('--nodes', '1', '--mount', checkout);
     master = cluster.lines('mesos', '--listen', '127.0.0.1:0');
     const [, port = ''] = /:(\d+)$/.exec(await master.next()) ?? [];
-    // The class gives up on a master that does not lead yet.
+    // The client library gives up on a master that is not yet the leader.
     await eventually('the master leads', async () => {
       const answer = await fetch(`http://127.0.0.1:${port}/api/v1/scheduler`);
       return answer.status === notPosted;
@@ -93,7 +96,7 @@ describe('a scheduler and its executor', () => {
     eventually(`${id} is ${state}`, () => statesOf(id).includes(state));
   const tasks = async (): Promise<Task[]> => (await cluster.json<{ items: Task[] }>('get', 'tasks')).items;
 
-  it('loses no task with the agent, and runs none twice', async () => {
+  it('lose no task and run none twice when the agent restarts', async () => {
     launch('keeps', 'echo begun; sleep 100000');
     await until('keeps', 'TASK_RUNNING');
     const [name, killed] =
@@ -118,7 +121,7 @@ describe('a scheduler and its executor', () => {
     });
   });
 
-  it('end one task, and then all of them', async () => {
+  it('kill one task, and then tear down the rest', async () => {
     scheduler.kill('keeps', agent);
     await until('keeps', 'TASK_KILLED');
     launch('last', 'sleep 100000');

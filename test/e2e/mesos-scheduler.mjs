@@ -1,9 +1,9 @@
 /**
- * A scheduler as its author would write it for Mesos, with the client mesos-framework as it was published. Prints a line for
- * each thing that it hears.
+ * An ordinary Mesos scheduler, built on the unmodified mesos-framework package. Prints a line for each event
+ * that it receives.
  *
- *   node mesos-scheduler.mjs PORT INSTANCES LOG-DIRECTORY [FRAMEWORK-ID]
- *   teardown, or kill TASK AGENT, on its standard input
+ *   Usage: node mesos-scheduler.mjs PORT INSTANCES LOG-DIRECTORY [FRAMEWORK-ID]
+ *   Commands on standard input: teardown, kill TASK AGENT
  */
 import { createInterface } from 'node:readline';
 import mesosFramework from 'mesos-framework';

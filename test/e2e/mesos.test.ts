@@ -1,4 +1,4 @@
-/** A scheduler that was written for Mesos, unmodified, on a cluster of this machine. */
+/** Runs an unmodified Mesos scheduler on a local cluster. */
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Framework, Task } from '../../api/kinds/resources.ts';
@@ -39,7 +39,7 @@ const tasks = async () => (await cluster.json<ObjectList<Task>>('get', 'tasks'))
 const frameworks = async () => (await cluster.json<ObjectList<Framework>>('get', 'frameworks')).items;
 const pids = async () => (await tasks()).map(({ status }) => status.containerStatuses?.[0]?.pid).sort();
 
-it('launches, dies and comes back, scales, and tears down', async () => {
+it('a Mesos scheduler launches tasks, fails over, scales and tears down', async () => {
   const first = new Scheduler(2);
   await first.lines.until(/heard: subscribed/);
   for (let count = 0; count < 2; count++) await first.lines.until(/heard: TASK_RUNNING judge\.loop-/);
@@ -52,7 +52,7 @@ it('launches, dies and comes back, scales, and tears down', async () => {
   await eventually('nobody listens', async () => !(await frameworks())[0]?.status.connected);
   const second = new Scheduler(1, metadata.uid);
   await second.lines.until(new RegExp(`heard: subscribed ${metadata.uid}`));
-  // What ran goes on, and one more comes: the client starts its list anew.
+  // The existing tasks keep running, and one more starts because the client does not remember them.
   const after = await eventually('three tasks run', async () => {
     const now = await pids();
     return now.length === 3 && now.every(Boolean) && now;
@@ -68,7 +68,7 @@ it('launches, dies and comes back, scales, and tears down', async () => {
   await eventually('nothing is left', async () => [...(await frameworks()), ...(await tasks())].length === 0);
 });
 
-it("the master and the scheduler's decisions refuse containers and other users on their loopback address", async () => {
+it('the loopback endpoints of the master and the scheduler reject containers and other users', async () => {
   const { mesosPort, schedulerMetricsPort } = cluster.record;
   const urls = [`http://127.0.0.1:${mesosPort}/state`, `http://127.0.0.1:${schedulerMetricsPort}/decisions`];
   const statuses = async (command: string[], setup = ''): Promise<string> => {
@@ -77,12 +77,12 @@ it("the master and the scheduler's decisions refuse containers and other users o
     return (await execa(file, args)).stdout;
   };
   expect(await statuses([])).toBe('200\n200');
-  // As a task on the node's network is: root, in a PID namespace of its own.
+  // Imitate a host-network task: root, in its own PID namespace.
   expect(await statuses(['unshare', '--pid', '--fork'])).toBe('403\n403');
   expect(await statuses([], 'process.setuid(65534);')).toBe('403\n403');
 });
 
-it('finds its master again after the next gantry up', async () => {
+it('the Mesos master keeps its port when the cluster is restarted', async () => {
   const { mesosPort } = cluster.record;
   await cluster.succeed('down', '--keep-data', '--name', cluster.name);
   await cluster.up();

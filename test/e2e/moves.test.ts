@@ -1,4 +1,7 @@
-/** A drained node's service moves without a gap: somebody who asks all the time is always answered. */
+/**
+ * Checks that a service moves off a drained node without downtime: every request of a continuous client
+ * succeeds.
+ */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
 import { patience } from '../kit/eventually.ts';
@@ -23,7 +26,7 @@ const shop = [
       update: { maxSurge: 1 },
       disruption: { maxUnavailable: 0 },
       template: {
-        // For `kubectl drain`, which cannot ask for it.
+        // `kubectl drain` cannot request a replacement before eviction, so this annotation does.
         metadata: { labels: { app: 'shop' }, annotations: { 'gantry.dev/stand-in': 'first' } },
         spec: {
           terminationGracePeriodSeconds: 2,
@@ -46,7 +49,7 @@ const shop = [
   },
 ];
 
-/** It asks from a node that nobody drains. */
+/** The client job. It runs on a node that is never drained. */
 const visitor = {
   apiVersion: 'gantry.dev/v1',
   kind: 'Job',
@@ -109,7 +112,7 @@ afterAll(async () => {
 });
 
 it.each(['gantry', 'kubectl'])(
-  '%s drain leaves no request of a service of one task unanswered',
+  '%s drain moves a single-task service without a failed request',
   async (by) => {
     await cluster.succeed('cordon', 'n1');
     const { metadata, spec } = await shopTask();
@@ -132,7 +135,7 @@ it.each(['gantry', 'kubectl'])(
   },
 );
 
-it('rebalance spreads a service over nodes that came later, and leaves no request unanswered', async () => {
+it('rebalance spreads a service over newly available nodes without a failed request', async () => {
   const { spec } = await shopTask();
   const others = ['n1', 'n2', 'n3'].filter((name) => name !== spec.nodeName);
   await cluster.succeed('cordon', ...others);
@@ -141,7 +144,7 @@ it('rebalance spreads a service over nodes that came later, and leaves no reques
   await cluster.succeed('uncordon', ...others);
   const before = await answers();
   await cluster.succeed('rebalance');
-  // The one that moved may still be ending.
+  // The task that moved may still be terminating.
   const serving = (await shopTasks()).filter(({ metadata }) => metadata.deletionTimestamp === undefined);
   const nodes = serving.map((task) => task.spec.nodeName);
   expect(nodes).toHaveLength(2);
