@@ -1,4 +1,4 @@
-/** Logs on their way to a receiver of OpenTelemetry's protocol. */
+/** Tests exporting container logs to an OTLP (OpenTelemetry) receiver. */
 import { appendFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingHttpHeaders, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -60,7 +60,7 @@ function destination(headersFile?: string): OtlpExport {
 const records = (): LogRecord[] => taken.flatMap(({ body }) => body.resourceLogs[0].scopeLogs[0].logRecords);
 const lines = (): string[] => records().map(({ body }) => body.stringValue);
 
-it('a line goes with its time and with whose it is, in the words of OpenTelemetry', async () => {
+it('exports a line with its timestamp and OpenTelemetry resource attributes', async () => {
   const headersFile = join(directory, 'headers');
   writeFileSync(headersFile, '\uFEFF# ours\r\nAuthorization: Bearer a:b\r\n\r\nX-Scope-OrgID : shop \r\n');
   appendFileSync(node.path, '2030-01-01T01:00:00.000000123+01:00 stderr F grüße "you"\n');
@@ -103,7 +103,7 @@ it('a line goes with its time and with whose it is, in the words of OpenTelemetr
 });
 
 it.each([1, 2])(
-  'every line comes once, whatever is rotated, restarted or put off (seed %i)',
+  'exports every line once, despite rotations, restarts and failed requests (seed %i)',
   async (seed) => {
     const random = seededRandom(seed);
     status = () => [200, 200, 200, 307, 401, 429, 503][Math.floor(random.next() * 7)]!;
@@ -123,7 +123,7 @@ it.each([1, 2])(
   },
 );
 
-it('lines that are refused for good hold up no later ones, and the archive has them all the same', async () => {
+it('permanently rejected lines do not block later ones, and are still archived', async () => {
   node.write('too old');
   status = () => 400;
   await node.copier(destination()).copy();
@@ -138,7 +138,7 @@ it('lines that are refused for good hold up no later ones, and the archive has t
   expect([lines(), await node.read()]).toEqual([['new'], ['too old', 'new']]);
 });
 
-it('a line in parts is whole again, also within a letter, and what is no text becomes text', async () => {
+it('joins partial lines, even when split inside a character, and replaces invalid UTF-8', async () => {
   const entry = (tag: string, bytes: number[]) =>
     Buffer.from([...Buffer.from(`2030-01-01T00:00:00Z ${tag} `), ...bytes, 10]);
   const parts = [
@@ -151,7 +151,7 @@ it('a line in parts is whole again, also within a letter, and what is no text be
   expect(lines()).toEqual(['aü', '\ufffd\u001b\u0000']);
 });
 
-it('equal lines that were written at once get times of their own', async () => {
+it('gives identical lines with the same timestamp distinct timestamps', async () => {
   const times = ['05', '05', '05', '01'];
   appendFileSync(node.path, times.map((second) => `2030-01-01T00:00:${second}Z stdout F again\n`).join(''));
   await node.copier(destination()).copy();
@@ -163,14 +163,14 @@ it('equal lines that were written at once get times of their own', async () => {
   ]);
 });
 
-it('a long log goes in requests of a bounded size, and equal lines without times stay apart', async () => {
+it('exports a long log in bounded requests, and gives lines without a timestamp distinct ones', async () => {
   appendFileSync(node.path, `${'x'.repeat(999)}\n`.repeat(600));
   await node.copier(destination(), 'plain').copy();
   expect([taken.length, lines().length]).toEqual([3, 600]);
   expect(new Set(records().map(({ timeUnixNano }) => timeUnixNano)).size).toBe(600);
 });
 
-it('what says how far a log has come goes with the log of an earlier start', async () => {
+it('checkpoint files are deleted together with the log of an earlier start', async () => {
   node.write();
   await Promise.all([node.copier().copy(), node.copier(destination()).copy()]);
   const old = await logPaths(node.logDirectory, owner.uid, 'main').olderThan(1);
@@ -178,7 +178,7 @@ it('what says how far a log has come goes with the log of an earlier start', asy
   expect(readdirSync(dirname(node.path))).toHaveLength(3);
 });
 
-it('addresses and headers that are wrong are named without their secrets', () => {
+it('errors for invalid URLs and headers do not reveal secrets', () => {
   for (const given of ['https://c:4318', 'https://c:4318/', 'https://c:4318/v1/logs'])
     expect(logReceiver(given, 'log-export').href).toBe('https://c:4318/v1/logs');
   for (const given of ['loki:3100', 'ftp://loki', 'https://me:secret@loki'])

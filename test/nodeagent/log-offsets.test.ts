@@ -24,7 +24,7 @@ async function read(offsetBytes: number, query: Partial<OffsetQuery> = {}, files
   return Buffer.concat(chunks).toString();
 }
 
-it('gives the text from any byte on, over files and beside the other stream', async () => {
+it('reads one stream from any byte offset, across rotated files', async () => {
   writeFileSync(`${path}.1`, entry('one') + entry('noise', 'stderr') + entry('tw', 'stdout', 'P'));
   writeFileSync(path, entry('o') + entry('three'));
   const text = 'one\ntwo\nthree\n';
@@ -33,18 +33,18 @@ it('gives the text from any byte on, over files and beside the other stream', as
   expect(await read(4, { stream: 'stdout', limitBytes: 5 }, [`${path}.1`, path])).toBe('two\nt');
 });
 
-it('does not read again what was read before', async () => {
+it('does not rescan a part of the log that it has already read', async () => {
   const lines = Array.from({ length: 20_000 }, (_, at) => `line ${at}`.padEnd(60)).map((line) => entry(line));
   writeFileSync(path, lines.join(''));
   const size = (await read(0)).length;
-  // Read anew, this would count otherwise.
+  // Overwrite the start of the file. A rescan would now compute different offsets.
   writeFileSync(path, 'x\n'.repeat(1000), { flag: 'r+' });
   appendFileSync(path, entry('last'));
   expect(await read(size)).toBe('last\n');
   expect(await read(size - 61)).toBe(`${'line 19999'.padEnd(60)}\nlast\n`);
 });
 
-it('a byte keeps its number when the oldest file is gone', async () => {
+it('offsets stay stable after the oldest file is deleted', async () => {
   writeFileSync(path, entry('one'));
   expect(await read(0)).toBe('one\n');
   renameSync(path, `${path}.1`);
@@ -56,7 +56,7 @@ it('a byte keeps its number when the oldest file is gone', async () => {
   expect(await read(0)).toBe('two\nthree\n');
 });
 
-it('an entry that is not whole yet comes when it is', async () => {
+it('an incomplete entry is returned once it is complete', async () => {
   const whole = entry('later');
   writeFileSync(path, entry('one') + whole.slice(0, 50));
   expect(await read(0)).toBe('one\n');

@@ -29,7 +29,7 @@ describe('LogLines', () => {
     expect(text('no entry at all', 'k8s-file')).toBe('no entry at all');
   });
 
-  it('gives the same entries wherever the bytes are cut, within characters too', () => {
+  it('parses the same entries wherever the input is split, even inside a character', () => {
     const bytes = Buffer.from(line(1, 'grüße €') + line(2, 'x', 'P') + line(3, 'y'));
     const whole = new LogLines('k8s-file').push(bytes);
     for (let cut = 0; cut <= bytes.length; cut++) {
@@ -38,7 +38,7 @@ describe('LogLines', () => {
     }
   });
 
-  it('holds no line without an end', () => {
+  it('emits an unterminated line in pieces instead of buffering it', () => {
     const lines = new LogLines('plain');
     const pieces = Array.from({ length: 200 }, () => lines.push(Buffer.alloc(1024, 'x'))).flat();
     expect(pieces.length).toBeGreaterThan(2);
@@ -55,7 +55,7 @@ describe('readLog', () => {
   });
   afterEach(() => rmSync(directory, { recursive: true }));
 
-  /** What the last reader has got so far. */
+  /** The text that the latest reader has received so far. */
   let text = '';
   async function read(query: LogQuery, files = [path], isLive = () => false): Promise<string> {
     text = '';
@@ -76,13 +76,13 @@ describe('readLog', () => {
     expect(await read({})).toBe('€\n');
   });
 
-  it('gives what was written to one of the streams', async () => {
+  it('filters by stream', async () => {
     writeFileSync(path, line(1, 'out') + line(2, 'err').replace('stdout', 'stderr') + line(3, 'more'));
     expect(await read({ stream: 'stdout' })).toBe('out\nmore\n');
     expect(await read({ stream: 'stderr' })).toBe('err\n');
   });
 
-  it('puts the time once in front of a line', async () => {
+  it('prefixes a line written in parts with a single timestamp', async () => {
     writeFileSync(path, line(1, 'one ', 'P') + line(2, 'line'));
     expect(await read({ timestamps: true })).toBe('2030-01-01T00:00:01.000000001+00:00 one line\n');
   });
@@ -92,12 +92,12 @@ describe('readLog', () => {
     [1, 'three\n'],
     [2, 'two\nthree\n'],
     [9, 'one\ntwo\nthree\n'],
-  ])('gives the last %i lines', async (tailLines, expected) => {
+  ])('returns the last %i lines', async (tailLines, expected) => {
     writeFileSync(path, line(1, 'one') + line(2, 'two') + line(3, 'three'));
     expect(await read({ tailLines })).toBe(expected);
   });
 
-  it('counts a line as one, however long it is and in how many parts it was written', async () => {
+  it('counts a long line written in many parts as one line', async () => {
     const parts = Array.from({ length: 30 }, () => line(2, 'x'.repeat(8000), 'P')).join('');
     writeFileSync(path, line(1, 'before') + parts + line(2, 'end') + line(3, 'last'));
     expect(await read({ tailLines: 2 })).toBe(`${'x'.repeat(240_000)}end\nlast\n`);
@@ -107,7 +107,7 @@ describe('readLog', () => {
     expect(await read({ tailLines: 1 }, [`${path}.1`, path])).toBe(`${'x'.repeat(240_000)}end\n`);
   });
 
-  it('finds the last lines wherever its blocks end, and across files', async () => {
+  it('finds the last lines across block and file boundaries', async () => {
     const texts = Array.from({ length: 3000 }, (_, index) => `${index} ${'.'.repeat(index % 97)}`);
     writeFileSync(
       `${path}.1`,
@@ -127,7 +127,7 @@ describe('readLog', () => {
       expect(await read({ tailLines }, [`${path}.1`, path])).toBe(`${texts.slice(-tailLines).join('\n')}\n`);
   });
 
-  it('gives what is newer than a time', async () => {
+  it('returns only lines newer than a given time', async () => {
     writeFileSync(path, line(1, 'old') + line(3, 'new'));
     expect(await read({ sinceMs: Date.UTC(2030, 0, 1, 0, 0, 2) })).toBe('new\n');
   });
@@ -138,7 +138,7 @@ describe('readLog', () => {
     expect(await read({}, [`${path}.1`, path])).toBe('old\nnew\n');
   });
 
-  it('goes through all files in their order, though they are rotated while they are read', async () => {
+  it('reads all files in order even if they are rotated during the read', async () => {
     const rotate = (text: string): void => {
       for (const age of [3, 2, 1])
         if (existsSync(`${path}.${age}`)) renameSync(`${path}.${age}`, `${path}.${age + 1}`);
@@ -155,7 +155,7 @@ describe('readLog', () => {
     expect(texts.join('')).toBe('one\ntwo\nthree\nfour\nfive\n');
   });
 
-  it('stops at the limit of bytes', async () => {
+  it('stops at the byte limit', async () => {
     writeFileSync(path, line(1, 'abcdef'));
     expect(await read({ limitBytes: 3 })).toBe('abc');
   });

@@ -23,10 +23,10 @@ import type { ContainerLife } from '../../nodeagent/task/task-record.ts';
 import { patience } from '../kit/eventually.ts';
 import { record, task } from '../kit/nodeagent-objects.ts';
 
-test('a process that keeps its log file loses no line while the file is copied and cut', async () => {
+test('copy-and-truncate rotation loses no lines of a process that keeps its log file open', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-rotation-'));
   const path = join(directory, 'log');
-  // Copying this takes long enough for several lines to come.
+  // The file is large enough that several lines are written while it is being copied.
   writeFileSync(path, `${'.'.repeat(100 * 1024 ** 2)}\n`);
   const log = openSync(path, 'a');
   const script = "let line = 0; setInterval(() => console.log('line', ++line), 4);";
@@ -51,11 +51,11 @@ test('a process that keeps its log file loses no line while the file is copied a
   }
 });
 
-test('a process that writes faster than its log is copied does not hold up the agent', async () => {
+test('rotation finishes even if a process writes faster than its log is copied', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-rotation-'));
   const path = join(directory, 'log');
   const log = openSync(path, 'a');
-  // Ends by itself when its file has half a gigabyte.
+  // The file size limit stops the writer at about 500 MB.
   const script = 'ulimit -f 1000000; exec cat /dev/zero';
   const writer = spawn('/bin/sh', ['-c', script], { stdio: ['ignore', log, 'ignore'] });
   closeSync(log);
@@ -71,7 +71,7 @@ test('a process that writes faster than its log is copied does not hold up the a
   }
 });
 
-test('a log whose rotation ended after the renaming is opened anew, whatever becomes of others', async () => {
+test('a log is reopened after an interrupted rotation, even if reopening another log fails', async () => {
   const reopened: string[] = [];
   const reopenLog = async (cid: string): Promise<void> => {
     reopened.push(cid);
@@ -89,7 +89,7 @@ test('a log whose rotation ended after the renaming is opened anew, whatever bec
   await rotation.stop();
 });
 
-test('a log that cannot be copied, because the disk is full for instance, costs none of the older ones', async () => {
+test('a failed copy, for example on a full disk, does not delete older log files', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-rotation-'));
   const path = join(directory, 'log');
   writeFileSync(`${path}.1`, 'older');
@@ -101,7 +101,7 @@ test('a log that cannot be copied, because the disk is full for instance, costs 
   }
 });
 
-test('a log that grew faster than it was looked at is cut when its container has ended, and read to its end', async () => {
+test('an oversized log is trimmed after its container exits, and an open reader still gets all of it', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-rotation-'));
   const entry = (text: string): string => `2030-01-01T00:00:01.0+00:00 stdout F ${text}\n`;
   const ended = { state: 'ended', termination: { cid: 'c' } } as ContainerLife;

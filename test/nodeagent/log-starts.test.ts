@@ -19,7 +19,9 @@ describe('readStarts', () => {
   const line = (text: string): string => `2030-01-01T00:00:00Z stdout F ${text}\n`;
   const running = (cid: string) => ({ state: 'running', cid, pid: 1, startedAtMs: 0 }) as const;
 
-  /** A container that ends, waits, and is started again; a second end is for good. */
+  /**
+   * Follows the log of a container that exits, restarts after a back-off, and then exits for the last time.
+   */
   async function read(query: Partial<StartsQuery>): Promise<string> {
     const of = record(task(), {}, { life: running('0'), starts: 1 });
     const container = of.containers[0]!;
@@ -55,15 +57,15 @@ describe('readStarts', () => {
     return reading;
   }
 
-  it('goes on after a restart, until the container is over for good', async () => {
+  it('follows across restarts until the container exits for the last time', async () => {
     expect(await read({ tailLines: 1 })).toBe('two\nthree\nagain\nlast\n');
   });
 
-  it('ends with the container for who has not asked for more', async () => {
+  it('stops at the first exit unless restarts are requested', async () => {
     expect(await read({ restarts: false })).toBe('one\ntwo\nthree\n');
   });
 
-  it('counts the bytes of all starts', async () => {
+  it('applies the byte limit across all restarts', async () => {
     expect(await read({ limitBytes: 17 })).toBe('one\ntwo\nthree\naga');
   });
 });

@@ -14,7 +14,7 @@ import { record, task, testUid } from '../kit/nodeagent-objects.ts';
 export const owner = { namespace: 'default', task: 'web-0-0', uid: testUid, container: 'main' };
 export const firstMs = Date.parse('2030-01-01T00:00:00Z');
 
-/** A node's log directory with the log of one container, and whatever copies it. */
+/** A node's log directory with one container log, and helpers to write, rotate and copy it. */
 export class LoggingNode {
   readonly logDirectory: string;
   readonly archive: DirectoryArchive;
@@ -49,7 +49,7 @@ export class LoggingNode {
     return new LogCopier({ ...place, destination, format, records: () => this.records, keptLogs });
   }
 
-  /** The agent forgets the task, as it does when it is deleted. */
+  /** Drops the task's record, as the agent does when the task is deleted. */
   async forget(): Promise<void> {
     const place = { logDirectory: this.logDirectory, clock: new VirtualClock(firstMs), logger: silentLogger };
     const keptLogs = new KeptLogs({ ...place, keepMs: 0, keepBytes: 0, areCopied: true });

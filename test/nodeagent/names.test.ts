@@ -9,8 +9,11 @@ import { record } from '../kit/nodeagent-objects.ts';
 const volumeDirectory = mkdtempSync(join(tmpdir(), 'gantry-names-'));
 afterAll(() => rmSync(volumeDirectory, { recursive: true }));
 
-/** The kernel mounts no file that was replaced since it was opened, and containers of one task start side by side. */
-it('files with names are left as they are when the next container of their task starts', async () => {
+/**
+ * Containers of one task start concurrently, and the kernel refuses to mount a file that was replaced after
+ * it was opened.
+ */
+it("the hosts, hostname and resolv.conf files are not replaced when the task's next container starts", async () => {
   const node = { volumeDirectory, cgroups: {}, address: '10.0.0.1' };
   const filesOf = async (cid: string): Promise<string[]> => {
     const start = { node, record: record(), cid, spec: {} } as unknown as Start;

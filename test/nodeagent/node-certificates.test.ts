@@ -1,4 +1,4 @@
-/** What an agent says of the certificates it was given. */
+/** Tests how an agent validates, reports and reloads its certificates. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -41,12 +41,12 @@ current-context: prod`;
 });
 afterAll(() => rmSync(directory, { recursive: true }));
 
-it('a file that was not copied is named', async () => {
+it('the error names a missing certificate or kubeconfig file', async () => {
   await expect(ServingCertificate.open('/no/such')).rejects.toThrow('/no/such/ca.crt does not exist');
   expect(() => loadConfigFile('/no/such.kubeconfig')).toThrow('/no/such.kubeconfig does not exist');
 });
 
-it("another node's certificate is refused in a line that names both", async () => {
+it("another node's certificate is rejected with an error that names both nodes", async () => {
   const config = await loadConfigFile(join(directory, 'node.kubeconfig'));
   expect(refuseOthersCertificate(config, 'w3')).toBeUndefined();
   expect(reasonOf(() => refuseOthersCertificate(config, 'worker3')).message).toBe(
@@ -54,7 +54,7 @@ it("another node's certificate is refused in a line that names both", async () =
   );
 });
 
-it('the condition tells an end that is near, and another address', async () => {
+it('the condition reports a certificate that expires soon or is for another address', async () => {
   const tell = async (days: number, address: string) => {
     const { certPem: cert, keyPem: key } = await issue(days);
     return certificateCondition({ ca: '', cert, key }, { address, nowMs: clock.now() }).reason;
@@ -63,7 +63,7 @@ it('the condition tells an end that is near, and another address', async () => {
   expect(await tell(1 / 1440, '10.0.0.13')).toBe('Ending');
 });
 
-it('renewed files are taken over when both are there, by the agent as a client and as a server', async () => {
+it("the agent's client and server load a renewed certificate once its key is also in place", async () => {
   const credentials = new Credentials(await loadConfigFile(join(directory, 'node.kubeconfig')), clock);
   const serving = await ServingCertificate.open(directory);
   const served: string[] = [];

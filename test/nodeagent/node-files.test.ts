@@ -12,7 +12,7 @@ test.each(['/etc/ssl/private', '/etc/shadow', '/etc/ssh', '/root', '/var/lib'])(
   },
 );
 
-test('what ordinary users cannot read is found, down to the given depth', () => {
+test('finds files that ordinary users cannot read, down to the given depth', () => {
   const root = mkdtempSync(join(tmpdir(), 'gantry-node-files-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const modes = {

@@ -17,7 +17,7 @@ beforeEach(async () => {
   return () => cluster.stop();
 });
 
-/** What became of an agent's claim, as it goes along. */
+/** A fake agent that runs a node lease and records whether it settled or another agent holds it. */
 class Agent {
   isSettled = false;
   rival: string | undefined;
@@ -37,7 +37,7 @@ class Agent {
 
 const nodeGroups = ['system:nodes', 'system:authenticated'];
 
-it('a renewal that is not answered is given up in time for the next, and the lease holds', async () => {
+it('a renewal without a response times out in time for the next one, so the lease stays valid', async () => {
   const { client, clock } = cluster;
   let silent = 2;
   const flaky: Client = {
@@ -58,7 +58,7 @@ it('a renewal that is not answered is given up in time for the next, and the lea
 });
 
 describe('two agents of one node', () => {
-  it('the second never has the lease, and is told who has it', async () => {
+  it('the second never gets the lease, and learns which agent holds it', async () => {
     const first = new Agent('10.0.0.11:10250');
     await cluster.until(() => first.isSettled);
     const second = new Agent('10.0.0.13:10250');
@@ -69,7 +69,7 @@ describe('two agents of one node', () => {
     await Promise.all([first.lease.stop(), second.lease.stop()]);
   });
 
-  it('another machine gets the node when the first has been silent for a whole lease, and the first then hears of it', async () => {
+  it('another machine takes over after a full lease without renewal, and the first agent detects it', async () => {
     const first = new Agent('10.0.0.11:10250');
     await cluster.until(() => first.isSettled);
     await first.lease.stop();
@@ -82,7 +82,7 @@ describe('two agents of one node', () => {
     await Promise.all([second.lease.stop(), back.lease.stop()]);
   });
 
-  it('one that is started again goes on at once', async () => {
+  it('a restarted agent resumes its lease immediately', async () => {
     const first = new Agent('10.0.0.11:10250');
     await cluster.until(() => first.isSettled);
     await first.lease.stop();
@@ -92,7 +92,7 @@ describe('two agents of one node', () => {
   });
 });
 
-it('an agent that cannot reach the API server looks after its tasks all the same', async () => {
+it('an agent that cannot reach the API server still manages its tasks', async () => {
   const faulty = new FaultyClient(cluster.client).inject({ verb: 'get', fault: 'unavailable', times: 100 });
   const agent = new Agent('10.0.0.11:10250', faulty.client);
   await cluster.until(() => agent.isSettled);

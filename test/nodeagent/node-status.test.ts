@@ -25,7 +25,7 @@ const node = (changes: object = {}): Node =>
   ({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1' }, spec: {}, status: {}, ...changes }) as Node;
 
 describe('the Node an agent reports', () => {
-  it('has a new heartbeat after a restart of the agent, once', () => {
+  it('gets exactly one new heartbeat after the agent restarts', () => {
     const before = nodeStatus(identity, state, {}, 0);
     const restarted = { ...identity, startedMs: 60_400 };
     const first = nodeStatus(restarted, state, before, 60_700);
@@ -44,7 +44,7 @@ describe('the Node an agent reports', () => {
     expect(status.conditions?.find(({ type }) => type === 'Ready')?.status).toBe('True');
   });
 
-  it('has the old names of its labels, too, which manifests still select by', () => {
+  it('also has the deprecated beta labels that manifests still select on', () => {
     const labels = { 'topology.kubernetes.io/zone': 'z1' };
     const marks = missingMarks(node(), { ...identity, labels }) as { metadata: Node['metadata'] };
     expect(marks.metadata.labels).toMatchObject({
@@ -55,7 +55,7 @@ describe('the Node an agent reports', () => {
     expect(marks.metadata.labels).not.toHaveProperty('beta.kubernetes.io/instance-type');
   });
 
-  it('lets tasks have what people say that the machine has, until they take it back', () => {
+  it('makes extended resources that an operator adds to its capacity allocatable until they are removed', () => {
     const dongle = { 'example.com/dongle': '3' };
     const status = nodeStatus(identity, state, {}, 0);
     const told = { ...status, capacity: { ...status.capacity, ...dongle } };
@@ -74,8 +74,8 @@ describe('the Node an agent reports', () => {
     expect(changedStatus(lost, nodeStatus(identity, state, lost, 60_000))).toHaveProperty('conditions');
   });
 
-  // Once kubectl showed the first of January of the year 1.
-  it('says when it was last looked at, anew after five minutes', () => {
+  // Regression test: kubectl showed the heartbeat time as January 1 of year 1.
+  it('refreshes its heartbeat time every five minutes', () => {
     const status = nodeStatus(identity, state, {}, 0);
     const later = nodeStatus(identity, state, status, 300_000);
     const heartbeats = ({ conditions = [] }: typeof status) =>
@@ -87,7 +87,7 @@ describe('the Node an agent reports', () => {
     );
   });
 
-  it('says that its tasks are plain processes, and keeps others away', () => {
+  it('has the Unconfined condition and taint if it runs tasks as plain processes', () => {
     const unconfined = { ...identity, driver: 'unconfined' as const, driverReason: 'no root' };
     const { conditions } = nodeStatus(unconfined, state, {}, 0);
     expect(conditions).toContainEqual(
@@ -100,7 +100,7 @@ describe('the Node an agent reports', () => {
     expect(missingMarks(labelled, { ...unconfined, plainForAll: true })).toBeUndefined();
   });
 
-  it('puts back labels that were lost and leaves those of others alone', () => {
+  it('gets its own labels restored, and keeps labels that others set', () => {
     const marks = missingMarks(
       node({ metadata: { name: 'n1', labels: { other: 'x', zone: 'b' } } }),
       identity,
@@ -109,7 +109,7 @@ describe('the Node an agent reports', () => {
     expect(JSON.stringify(marks)).not.toContain('other');
   });
 
-  it('says which addresses its tasks can have, unless the object says so already', () => {
+  it("has the agent's podCIDR unless one is already set", () => {
     const ranged = { ...identity, taskRange: '10.88.1.0/24' };
     const spec = { podCIDR: '10.88.1.0/24', podCIDRs: ['10.88.1.0/24'] };
     expect(nodeSpec(ranged)).toEqual({ taints: [], ...spec });

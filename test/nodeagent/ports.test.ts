@@ -18,13 +18,13 @@ const refusal = async (hostIP?: string): Promise<string | undefined> => {
   return (await portsHook(start as unknown as Start))?.message;
 };
 
-test('a port that another process has is refused on its address and on all, not on others', async () => {
+test('a port in use by another process is rejected on that address and the wildcard, but not on others', async () => {
   const isTaken = `port ${port}/TCP is already in use by another process on node n1`;
   expect(await refusal('127.0.0.1')).toBe(isTaken);
   expect(await refusal('0.0.0.0')).toBe(isTaken);
   expect(await refusal('127.0.0.2')).toBeUndefined();
 });
 
-test('an address the node does not have is named', async () => {
+test('a hostIP that the node does not have is rejected', async () => {
   expect(await refusal('192.0.2.7')).toBe('hostIP 192.0.2.7 is not an address of node n1');
 });

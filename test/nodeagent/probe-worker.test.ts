@@ -24,7 +24,7 @@ describe('ProbeWorker', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  /** Answers are taken in order; the last one is given for ever. */
+  /** Starts a probe worker whose attempts return `answers` in order, repeating the last one. */
   function watch(probes: Parameters<typeof container>[0], answers: (boolean | 'unknown')[]) {
     const asked: number[] = [];
     const failures: string[] = [];
@@ -49,19 +49,19 @@ describe('ProbeWorker', () => {
     return { worker, asked, failures, warnings };
   }
 
-  it('asks after the initial delay, then every period', async () => {
+  it('probes after the initial delay, then once per period', async () => {
     const { asked } = watch({ livenessProbe: probe({ initialDelaySeconds: 3, periodSeconds: 5 }) }, [true]);
     await clock.advance(14_000);
     expect(asked).toEqual([3, 8, 13]);
   });
 
-  it('tells what is odd about a success, and counts it as one', async () => {
+  it('reports a warning attached to a success, and still counts the success', async () => {
     const { worker, failures, warnings } = watch({ readinessProbe: probe() }, [true]);
     await clock.advance(0);
     expect([failures, warnings, worker.health.ready]).toEqual([[], ['readiness'], true]);
   });
 
-  it('calls for the end after enough failures of liveness, and asks no more', async () => {
+  it('reports a fatal failure at the liveness failure threshold, and stops probing', async () => {
     const { worker, asked, failures } = watch({ livenessProbe: probe({ failureThreshold: 2 }) }, [
       true,
       false,
@@ -74,7 +74,7 @@ describe('ProbeWorker', () => {
     expect(failures).toEqual(['liveness', 'liveness']);
   });
 
-  it('counts no attempt that its node could not make', async () => {
+  it('does not count an attempt that the node could not run', async () => {
     const { worker, failures, warnings } = watch({ livenessProbe: probe({ failureThreshold: 2 }) }, [
       false,
       'unknown',
@@ -84,7 +84,7 @@ describe('ProbeWorker', () => {
     expect([failures.length, warnings.length]).toEqual([1, 6]);
   });
 
-  it('waits for its initial delay, no less and no more, though the clock is set meanwhile', async () => {
+  it('waits exactly the initial delay even if the clock is changed', async () => {
     const { asked } = watch({ livenessProbe: probe({ initialDelaySeconds: 30 }) }, [true]);
     clock.jump(-3_600_000);
     await clock.advance(29_000);
@@ -94,7 +94,7 @@ describe('ProbeWorker', () => {
     clock.jump(3_600_000);
   });
 
-  it('follows readiness up and down and never calls for the end', async () => {
+  it('tracks readiness changes and never treats them as fatal', async () => {
     const { worker } = watch({ readinessProbe: probe({ failureThreshold: 1, periodSeconds: 1 }) }, [
       false,
       true,
@@ -109,7 +109,7 @@ describe('ProbeWorker', () => {
     expect(worker.fatal).toBeUndefined();
   });
 
-  it('asks nothing else before the startup probe has passed', async () => {
+  it('runs no other probe until the startup probe has passed', async () => {
     const { worker, failures } = watch(
       {
         startupProbe: probe({ periodSeconds: 1, failureThreshold: 9 }),
@@ -124,7 +124,7 @@ describe('ProbeWorker', () => {
     expect(failures).toEqual(['startup', 'startup']);
   });
 
-  it('goes on from what a previous agent has found out', async () => {
+  it('marks the container ready after the first successful readiness probe', async () => {
     const { worker } = watch({ readinessProbe: probe() }, [true]);
     await clock.advance(0);
     expect(worker.health.ready).toBe(true);

@@ -21,6 +21,6 @@ it.each([
     'mount --bind: mount: a file of the node agent: wrong fs type',
   ],
   ['configmap "conf" has no key "a"', 'configmap "conf" has no key "a"'],
-])('of %j says %j', (said, words) => {
+])('rewrites the start error %j as %j', (said, words) => {
   expect(problemWords(said, ['/var/lib/gantry', '/run/g'])).toBe(words);
 });

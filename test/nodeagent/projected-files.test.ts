@@ -23,14 +23,14 @@ describe('projected files', () => {
   const names = async (): Promise<string[]> =>
     (await readdir(directory)).filter((name) => !name.startsWith('..')).sort();
 
-  it('are there under their keys, with their mode', async () => {
+  it('are named after their keys and have the requested mode', async () => {
     await writeProjected(directory, files({ a: '1', 'b.txt': '2' }));
     expect(await names()).toEqual(['a', 'b.txt']);
     expect(await read('b.txt')).toBe('2');
     expect((await stat(join(directory, 'a'))).mode & 0o777).toBe(0o640);
   });
 
-  it('change all at once, by one link, and leave nothing of the old version', async () => {
+  it('are updated atomically by swapping one symbolic link, and the old version is removed', async () => {
     await writeProjected(directory, files({ a: '1', gone: '2' }));
     const before = await readlink(join(directory, '..data'));
     await writeProjected(directory, files({ a: '3', fresh: '4' }));
@@ -47,7 +47,7 @@ describe('projected files', () => {
     expect((await stat(join(directory, 'a'))).ino).toBe(ino);
   });
 
-  it('are whole again after an agent died while writing them', async () => {
+  it('are repaired after an agent crashed while writing them', async () => {
     await writeProjected(directory, files({ a: '1' }));
     const version = await readlink(join(directory, '..data'));
     await writeFile(join(directory, '..0000.part'), 'half');
@@ -57,7 +57,7 @@ describe('projected files', () => {
     expect((await readdir(directory)).sort()).toEqual([version, '..data', 'a'].sort());
   });
 
-  it('go where items say, and only those', async () => {
+  it('are limited to the listed items, at the given paths', async () => {
     const items = [{ key: 'a', path: 'deep/er/file', mode: 0o400 }];
     const projected = projectedFiles(data({ a: '1', b: '2' }), { items, defaultMode: 0o644 }, 'it');
     await writeProjected(directory, projected);
@@ -65,7 +65,7 @@ describe('projected files', () => {
     expect(await read('deep/er/file')).toBe('1');
   });
 
-  it('name the key that is not there, unless it is optional', () => {
+  it('fail with the name of a missing key, unless the source is optional', () => {
     const items = [{ key: 'x', path: 'x' }];
     expect(() => projectedFiles(data({}), { items, defaultMode: 0o644 }, 'secret "s"')).toThrow(
       'secret "s" has no key "x"',
@@ -77,7 +77,7 @@ describe('projected files', () => {
 describe('ConfigSource', () => {
   const key = { namespace: 'default', name: 'c' };
 
-  it('asks once for many within a few seconds, and again after', async () => {
+  it('caches a response for a few seconds and shares it between readers', async () => {
     const clock = new VirtualClock();
     const { client } = new FakeCluster(clock);
     await client.create(ConfigMap, { metadata: key, data: { a: '1' }, binaryData: { b: 'AAE=' } });
@@ -99,14 +99,14 @@ describe('ConfigSource', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  it('tells what is not there from what cannot be known', async () => {
+  it('distinguishes a missing object from an unavailable API server', async () => {
     const clock = new VirtualClock();
     expect(await new ConfigSource(new FakeCluster(clock).client, clock).read('secret', key)).toBeUndefined();
     const away = { get: () => Promise.reject(new ApiError('ServiceUnavailable', 'away')) };
     await expect(new ConfigSource(away, clock).read('secret', key)).rejects.toThrow('away');
   });
 
-  it('does not wait for ever', async () => {
+  it('times out if the API server does not respond', async () => {
     const clock = new VirtualClock();
     const answer = new ConfigSource({ get: () => new Promise(() => {}) }, clock).read('secret', key);
     const refused = expect(answer).rejects.toThrow(/did not respond/);

@@ -1,4 +1,4 @@
-/** How a node comes into the cluster, what it may not decide, and when it stays out. */
+/** Tests node registration, including labels that the node may not change and deleted nodes. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Node } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -57,7 +57,7 @@ async function node(of = cluster): Promise<Node | undefined> {
 
 const isReported = async (): Promise<boolean> => (await node())?.status?.capacity?.['cpu'] === '1';
 
-it('the status is reported though the API server refuses labels an operator has changed', async () => {
+it('the agent reports its status even if the API server rejects labels that an operator changed', async () => {
   await cluster.client.create(Node, {
     metadata: { name: 'n1', labels: { disk: 'hdd' } },
     spec: {},
@@ -76,21 +76,21 @@ describe('a node that was deleted', () => {
     await cluster.clock.advance(60_000);
   });
 
-  it('is not there again by itself, but with the next start of its agent', async () => {
+  it('registers again only when its agent restarts', async () => {
     expect(await node()).toBeUndefined();
     await registration.stop();
     await start();
     await cluster.until(isReported);
   });
 
-  it('is reported again when somebody makes its object', async () => {
+  it('reports its status again once its Node object is recreated', async () => {
     await cluster.client.create(Node, { metadata: key, spec: { unschedulable: true }, status: {} });
     await cluster.until(isReported);
     expect((await node())?.spec.unschedulable).toBe(true);
   });
 });
 
-it('a node that a restored store does not know joins again', async () => {
+it('a node that is missing from a restored store registers again', async () => {
   const restored = await testCluster({ clock: cluster.clock });
   let current = cluster;
   const switching = new Proxy({} as Client, {

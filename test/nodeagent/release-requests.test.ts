@@ -8,12 +8,12 @@ import { outcomeFile, ReleaseRequests } from '../../nodeagent/release-requests.t
 
 const version = '0.1.0+aaaaaaa';
 
-it('how the last try of a build went is not told of the next one', async () => {
+it('the outcome of a previous upgrade attempt is not reported for the next one', async () => {
   const data = mkdtempSync(join(tmpdir(), 'gantry-test-release-'));
   onTestFinished(() => rmSync(data, { recursive: true }));
   for (const directory of ['releases', 'logs', 'build']) mkdirSync(join(data, directory));
   writeFileSync(outcomeFile(data), JSON.stringify({ version, state: 'went-back' }));
-  // In place of the program that tries the build: it has not said anything yet.
+  // `true` replaces the upgrade program, so the new attempt never writes an outcome.
   const programs = { node: 'true', directory: data };
   const requests = new ReleaseRequests({ machine: [data, data, data], programs });
   const server = httpServer();

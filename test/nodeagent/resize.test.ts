@@ -33,7 +33,7 @@ describe('a resize', () => {
     expect(decideResize(has, spec, 0)).toEqual({ do: outcome });
   });
 
-  it('to less memory than is used waits, and says why', () => {
+  it('below the current memory usage waits and reports why', () => {
     const spec = container({ resources: { ...has, limits: { ...has.limits, memory: '70Mi' } } });
     expect(decideResize(has, spec, 80 * mebibyte)).toEqual({
       do: 'wait',

@@ -15,7 +15,7 @@ describe('decideRestart', () => {
     expect(decideRestart(restartPolicy, { failures: 0 }, end(exitCode)).restart).toBe(restart);
   });
 
-  it('restarts at once first, then after 10 s, doubling up to 5 minutes', () => {
+  it('restarts immediately the first time, then after 10 s, doubling up to 5 minutes', () => {
     const delays: number[] = [];
     for (let failures = 0; failures < 8; failures++) {
       const verdict = decideRestart('Always', { failures }, end(1));
@@ -24,12 +24,12 @@ describe('decideRestart', () => {
     expect(delays).toEqual([0, 10, 20, 40, 80, 160, 300, 300]);
   });
 
-  it('begins anew after ten good minutes', () => {
+  it('resets the back-off after the container has run for ten minutes', () => {
     const verdict = decideRestart('Always', { failures: 6 }, end(1, 600_000));
     expect(verdict).toEqual({ restart: true, failures: 1, delayMs: 0 });
   });
 
-  it('looks for a missing image or a taken port after 1 s, then less often, at least every 30 s', () => {
+  it('retries a missing image or a port in use after 1 s, backing off to at most 30 s', () => {
     expect([1, 2, 3, 6, 60].map(preparationDelayMs)).toEqual([1000, 2000, 4000, 30_000, 30_000]);
   });
 });

@@ -7,7 +7,7 @@ import { Runc } from '../../nodeagent/runtime/oci/runc.ts';
 const directory = mkdtempSync(join(tmpdir(), 'gantry-runc-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
-/** What `--version` says first on Debian 12, Ubuntu 22.04, conda-forge, and of a runtime of another make. */
+/** The first line of `--version` on Debian 12, Ubuntu 22.04 and conda-forge, and for crun. */
 it.each([
   ['runc version 1.1.5+ds1', 'runc://1.1.5', true],
   ['runc version 1.1.10', 'runc://1.1.10', true],

@@ -44,7 +44,7 @@ describe('openBelow', () => {
     }
   };
 
-  it('opens files and directories below', async () => {
+  it('opens files and directories under the root', async () => {
     expect(await open('inner')).toBe(join(root, 'volume/inner'));
     expect(await open('./inner//file')).toBe(join(root, 'volume/inner/file'));
   });
@@ -61,27 +61,27 @@ describe('openBelow', () => {
     await expect(open(path)).rejects.toThrow();
   });
 
-  it('names the link, not where the agent met it', async () => {
+  it('names the symbolic link in the error, without the path on the node', async () => {
     await expect(open('link/secret')).rejects.toThrow(/^"link" is not a .* symbolic links are not followed$/);
     await expect(open('inner/passwd')).rejects.toThrow(/^"passwd" is not a /);
   });
 
-  it('finds what is no file without opening it: a device might do something', async () => {
+  it('gets a handle to a special file without opening it, which could have side effects', async () => {
     const pipe = join(root, 'volume/pipe');
     execFileSync('mkfifo', [pipe]);
     const handle = await openBelow(join(root, 'volume'), 'pipe');
-    // There is nobody who reads.
+    // ENXIO shows that the pipe has no reader, so `openBelow` did not open it.
     await expect(openFile(pipe, constants.O_WRONLY | constants.O_NONBLOCK)).rejects.toThrow(/ENXIO/);
     await handle.close();
   });
 
-  it('makes missing directories, and none behind a link', async () => {
+  it('creates missing directories, but not behind a symbolic link', async () => {
     expect(await open('new/deep', true)).toBe(join(root, 'volume/new/deep'));
     await expect(open('link/new', true)).rejects.toThrow();
     await expect(readFile(join(root, 'outside/new'))).rejects.toThrow();
   });
 
-  it('makes directories as open as the volume is: who is not root may write to a subPath', async () => {
+  it("creates directories with the volume's mode, so that non-root users can write to a subPath", async () => {
     await mkdir(join(root, 'open'));
     await chmod(join(root, 'open'), 0o2777);
     await (await openBelow(join(root, 'open'), 'a/b', { create: true })).close();
@@ -89,7 +89,7 @@ describe('openBelow', () => {
       expect((await stat(join(root, 'open', path))).mode & 0o7777).toBe(0o2777);
   });
 
-  it('keeps hold of a file whose path is swapped for a link afterwards', async () => {
+  it('keeps its handle to the original directory if the path is later replaced by a link', async () => {
     await mkdir(join(root, 'volume/swapped'));
     await writeFile(join(root, 'volume/swapped/secret'), 'own');
     const handle = await openBelow(join(root, 'volume'), 'swapped');
@@ -120,13 +120,13 @@ describe('the allow-list of host paths', () => {
       entries.map(([entry, writable]) => ({ path: join(root, entry), writable })),
     );
 
-  it('allows what is below an entry, to be read, or written where that is said', async () => {
+  it('allows paths under an entry, read-only unless the entry is writable', async () => {
     expect(await allow('volume/inner', true, ['volume', false])).toBe(join(root, 'volume/inner'));
     expect(await allow('volume', false, ['volume', true])).toBe(join(root, 'volume'));
     await expect(allow('volume', false, ['volume', false])).rejects.toThrow(/allowed only read-only/);
   });
 
-  it('goes by the most exact entry', async () => {
+  it('uses the most specific entry', async () => {
     await expect(allow('volume/inner', false, ['', true], ['volume/inner', false])).rejects.toThrow(
       /allowed only read-only/,
     );
@@ -148,7 +148,7 @@ describe('the allow-list of host paths', () => {
     return stats;
   };
 
-  it('makes a directory or a file that is to be there, where it may be written', async () => {
+  it('creates a missing directory or file for the OrCreate types, only where writing is allowed', async () => {
     expect((await opened('volume/a/b', 'DirectoryOrCreate')).isDirectory()).toBe(true);
     expect((await opened('volume/a/b/f', 'FileOrCreate')).size).toBe(0);
     await writeFile(join(root, 'volume/a/b/f'), 'kept');
@@ -160,7 +160,7 @@ describe('the allow-list of host paths', () => {
     await expect(opened('volume/link/c', 'DirectoryOrCreate')).rejects.toThrow(/not allowed/);
   });
 
-  it('gives sockets and devices to who asks for them, and says what is something else', async () => {
+  it('opens sockets and devices of the requested type, and reports a type mismatch', async () => {
     const server = createServer().listen(join(root, 'volume/socket'));
     await once(server, 'listening');
     expect((await opened('volume/socket', 'Socket')).isSocket()).toBe(true);
@@ -174,7 +174,7 @@ describe('the allow-list of host paths', () => {
     await device.close();
   });
 
-  it('judges the path by its type, whatever is asked for within it', async () => {
+  it('checks the type against the host path, not its subPath', async () => {
     expect((await opened('volume/inner', 'Directory', { subPath: 'file' })).isFile()).toBe(true);
     expect((await opened('volume/inner', 'Directory', { subPath: 'new' })).isDirectory()).toBe(true);
   });

@@ -13,7 +13,10 @@ const crashed: ContainerLife = { state: 'waiting', reason: 'CrashLoopBackOff', r
 const termination = { cid: 'i', exitCode: 0, reason: 'Completed', finishedAtMs: 5 };
 const ended: ContainerLife = { state: 'ended', termination };
 
-/** Left by an agent before, under the boot `first`: `init` is done, `side` and `main` run. */
+/**
+ * Returns a record that a previous agent left during boot `first`: `init` has completed, and `side` and
+ * `main` are running.
+ */
 function left(): TaskRecord {
   const sidecar = { ...container({ name: 'side' }), restartPolicy: 'Always' as const };
   const spec = { initContainers: [container({ name: 'init' }), sidecar], containers: [container()] };
@@ -39,7 +42,7 @@ describe.each([
   ['a reboot', { bootId: 'second' }],
   ['the loss of its network', { bootId: 'first', networks }],
 ])('after %s', (_loss, node) => {
-  it('a task begins anew, its init containers first, when all of it has ended', async () => {
+  it('a task restarts from its init containers once all of its containers have exited', async () => {
     const record = left();
     const [init, side, main] = record.containers;
     const check = checkOf(record, node);
@@ -56,7 +59,7 @@ describe.each([
     expect(stepsOf(record)).toEqual(['start main']);
   });
 
-  it('a task whose main container is not started again ends', async () => {
+  it('a task whose main container is not restarted terminates', async () => {
     const record = left();
     const check = checkOf(record, node);
     await check.attend();
@@ -66,7 +69,7 @@ describe.each([
   });
 });
 
-it('a sidecar ends as soon as the main containers have when their network is lost', async () => {
+it("a sidecar stops right after the main containers when the task's network is lost", async () => {
   const record = left();
   await checkOf(record, { bootId: 'first', networks }).attend();
   expect(stepsOf(record)).toEqual(['signal main']);
@@ -74,7 +77,7 @@ it('a sidecar ends as soon as the main containers have when their network is los
   expect(stepsOf(record)).toEqual(['signal side']);
 });
 
-it('a task that begins anew takes no device that was given to another one since', async () => {
+it('a restarting task does not take a device that has since been assigned to another task', async () => {
   const gpus = ['a', 'b'].map((name) => ({ resource: 'example.com/gpu', name, edits: [] }));
   const wish = container({ resources: { limits: { 'example.com/gpu': '1' } } });
   const [own, other] = [left(), newRecord(task(), 0)];
@@ -90,7 +93,7 @@ it('a task that begins anew takes no device that was given to another one since'
   expect(init!.devices).toEqual(['example.com/gpu=b']);
 });
 
-it('a container that waited for its next try is tried at once when its machine has restarted', async () => {
+it('a container in back-off is retried immediately after a reboot', async () => {
   const record = left();
   for (const each of record.containers) each.life = { ...crashed, retryAtMs: 300_000 };
   const check = checkOf({ ...record, containers: record.containers.slice(2) }, { bootId: 'second' });
@@ -98,7 +101,7 @@ it('a container that waited for its next try is tried at once when its machine h
   expect(record.containers[2]!.life).toMatchObject({ retryAtMs: 0 });
 });
 
-it('a task that the next agent finds whole runs on', async () => {
+it('a task whose sandbox is intact keeps running after an agent restart', async () => {
   const record = left();
   await checkOf(record, { bootId: 'first', networks: { check: async () => undefined } }).attend();
   expect(record).toEqual(left());

@@ -13,19 +13,19 @@ describe('the conditions of a node', () => {
     ['runc://1.3.3', 'False'],
     ['runc://1.4.0', 'False'],
     ['plain', 'Unknown'],
-  ])('say of %s whether it has known holes', (runtimeVersion, status) => {
+  ])('report whether %s has known vulnerabilities', (runtimeVersion, status) => {
     const conditions = securityConditions({ runtimeVersion, userNamespaceProblem: undefined });
     expect(conditions).toContainEqual(expect.objectContaining({ type: 'RuntimeVulnerable', status }));
   });
 
-  it('say why containers have no users of their own', () => {
+  it('explain why user namespaces are unavailable', () => {
     const [users] = securityConditions({ runtimeVersion: '', userNamespaceProblem: 'no perl' });
     expect(users).toMatchObject({ status: 'False', message: expect.stringContaining('no perl') });
   });
 });
 
-describe('the users of a task', () => {
-  it('are in a range that nobody else on the node has, and lie above those of the node', () => {
+describe('the user IDs of a task', () => {
+  it("are in a range that is unique on the node and above the node's own IDs", () => {
     const taken = new Set<number>();
     for (let task = 0; task < 500; task++) taken.add(freeUserBase(`uid-${task}`, taken));
     expect(taken.size).toBe(500);
@@ -39,7 +39,7 @@ describe('the users of a task', () => {
       user: { uid, gid: 0 },
     });
 
-  it("are its own by default, and the node's where it needs something of the node", () => {
+  it('are in a user namespace by default, unless the task needs host access', () => {
     expect(wants({})).toBe(true);
     expect(wants({ hostUsers: true })).toBe(false);
     expect(wants({ hostNetwork: false })).toBe(true);

@@ -88,7 +88,7 @@ describe("the agent's server", () => {
     });
   }
 
-  it('reads copies of logs that any node has written', async () => {
+  it('serves archived logs that any node wrote', async () => {
     const of = (namespace: string) => call(`/logs/${namespace}/db-0-0/main?uid=7-7&copied=true&grep=shop`);
     expect(await of('shop')).toEqual({ status: 200, text: 'shop/db-0-0/7-7/main/0/00000000-1.txt.gz\n' });
     expect((await of('other')).status).toBe(404);
@@ -120,7 +120,7 @@ describe("the agent's server", () => {
     expect((await call('/healthz', 'node')).status).toBe(403);
   });
 
-  it('gives images only to administrators: the API server calls on behalf of users', async () => {
+  it('serves images only to administrators, because the API server calls on behalf of users', async () => {
     expect((await call('/images', 'admin')).status).toBe(200);
     for (const path of ['/images', '/%69mages', '/images/archive?reference=private', '/release'])
       expect((await call(path, 'apiserver')).status).toBe(403);
@@ -129,7 +129,7 @@ describe("the agent's server", () => {
 
   const blob = `/blobs/sha256:${'a'.repeat(64)}`;
 
-  it('gives a node blobs by their digest', async () => {
+  it('serves blobs to a node by digest', async () => {
     expect(await call(blob, 'node')).toEqual({ status: 200, text: blob.slice('/blobs/'.length) });
   });
 
@@ -142,15 +142,15 @@ describe("the agent's server", () => {
     ['one that climbs in disguise', '/blobs/%2e%2e/images', 'GET'],
     ['more than the digest', `${blob}/../../images`, 'GET'],
     ['a query', `${blob}?reference=x`, 'GET'],
-  ])('gives a node nothing else: not %s', async (_what, path, method) => {
+  ])('forbids a node any other request: %s', async (_what, path, method) => {
     expect((await call(path, 'node', method)).status).toBe(403);
   });
 
-  it.each(['nobody', 'forged'])('does not even listen to %s', async (who) => {
+  it.each(['nobody', 'forged'])('rejects the TLS connection of the %s client', async (who) => {
     await expect(call('/healthz', who)).rejects.toThrow();
   });
 
-  it('gives the log of the present start, and of the previous one', async () => {
+  it('serves the log of the current and the previous container start', async () => {
     const path = `/logs/default/web-0-0/main?uid=${testUid}`;
     expect(await call(path)).toEqual({ status: 200, text: 'now\n' });
     expect((await call(`${path}&previous=true`)).text).toBe('before\n');
@@ -170,19 +170,14 @@ describe("the agent's server", () => {
     ["a task's uid under another name", `/logs/default/db-0-0/main?uid=${testUid}`, 404, /not on this node/],
     ['a container it does not have', '/logs/default/web-0-0/side', 404, /no container side/],
     ['a path that climbs', '/logs/default/web-0-0/..%2F..%2Fetc', 404, /no container/],
-    ['a number that is none', '/logs/default/web-0-0/main?tailLines=-1', 400, /tailLines/],
+    ['an invalid number', '/logs/default/web-0-0/main?tailLines=-1', 400, /tailLines/],
     [
-      'two beginnings',
+      'both sinceSeconds and sinceTime',
       '/logs/default/web-0-0/main?sinceSeconds=1&sinceTime=2030-01-01T00:00:00Z',
       400,
       /only one/,
     ],
-    [
-      'a stream that is none',
-      '/logs/default/web-0-0/main?stream=stdin',
-      400,
-      /must be All, Stdout or Stderr/,
-    ],
+    ['an invalid stream', '/logs/default/web-0-0/main?stream=stdin', 400, /must be All, Stdout or Stderr/],
     [
       'the last lines of one stream',
       '/logs/default/web-0-0/main?stream=Stdout&tailLines=1',
@@ -198,13 +193,13 @@ describe("the agent's server", () => {
     expect(JSON.parse(answer.text).message).toMatch(message);
   });
 
-  it('counts what runs', async () => {
+  it('serves agent metrics', async () => {
     const { text } = await call('/metrics');
     expect(text).toContain('gantry_agent_tasks 1\n');
     expect(text).toContain('kubelet_node_name{node="n1"} 1\n');
   });
 
-  it('tells what is used, to those it serves alone', async () => {
+  it('serves usage statistics, but not to other nodes', async () => {
     expect(JSON.parse((await call('/stats/summary')).text)).toEqual({ node: { nodeName: 'n1' } });
     expect((await call('/metrics/resource')).text).toBe('resource_scrape_error 1\n');
     expect((await call('/metrics/cadvisor')).text).toBe('machine_cpu_cores 4\n');

@@ -1,4 +1,4 @@
-/** Steps of a start that refuse what cannot work, and say why. */
+/** Tests the start hooks that reject an unworkable container configuration with a reason. */
 import { describe, expect, it } from 'vitest';
 import type { Start } from '../../nodeagent/hooks/hook.ts';
 import { limitsHook } from '../../nodeagent/hooks/limits.ts';
@@ -8,7 +8,7 @@ import { container, record } from '../kit/nodeagent-objects.ts';
 const node = { memoryBytes: 2 ** 30, cgroups: {} };
 
 describe('a memory limit', () => {
-  it('with which nothing starts is named', async () => {
+  it('that is too low to start a container is reported', async () => {
     const start = {
       container: container({ resources: { limits: { memory: '100m' } } }),
       node,
@@ -22,7 +22,7 @@ describe('a memory limit', () => {
   });
 });
 
-describe('a path within a volume', () => {
+describe('subPathExpr', () => {
   async function mounted(subPathExpr: string) {
     const given: unknown[] = [];
     const refusal = await volumesHook({
@@ -44,13 +44,13 @@ describe('a path within a volume', () => {
     return refusal ? `${refusal.reason}: ${refusal.message}` : given;
   }
 
-  it('has the values of variables', async () => {
+  it('expands variables', async () => {
     expect(await mounted('logs/$(POD)')).toEqual([
       { name: 'v', mountPath: '/v', readOnly: false, subPath: 'logs/web-0' },
     ]);
   });
 
-  it('is refused where a variable is not there, or leads out of the volume', async () => {
+  it('is rejected if a variable is undefined or the path leaves the volume', async () => {
     expect(await mounted('$(NODE)/x')).toMatch(
       /^CreateContainerConfigError: .*the container has no variable NODE/,
     );

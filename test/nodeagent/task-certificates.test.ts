@@ -1,4 +1,7 @@
-/** Certificates of tasks, from the node's agent over the real API server to the controllers that sign. */
+/**
+ * Tests task certificates end to end: the agent requests them through a real API server, and the controllers
+ * sign them.
+ */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { Service, Task } from '../../api/kinds/resources.ts';
@@ -38,7 +41,7 @@ const createService = (name: string, selector: object) =>
 const record = () => ({ uid: task.metadata.uid, task }) as unknown as TaskRecord;
 const namesOf = ({ certPem }: { certPem: string }) => new X509Certificate(certPem).subjectAltName;
 
-it('have the names of the services that lead to the task, and a key that stays on its node', async () => {
+it('a task certificate names the services that select the task, and its key stays on the node', async () => {
   const clock = new VirtualClock(Date.now());
   const services: Service[] = [];
   const certificates = new TaskCertificates({
@@ -46,7 +49,7 @@ it('have the names of the services that lead to the task, and a key that stays o
     clock,
     services: () => services,
   });
-  // The client polls for the answer.
+  // Advance the virtual clock, because the client polls for the signed certificate.
   const ticking = setInterval(() => void clock.advance(100), 20);
   try {
     const first = await certificates.credential(record(), wish);
@@ -68,7 +71,7 @@ it('have the names of the services that lead to the task, and a key that stays o
   }
 });
 
-it('are refused to other nodes, and by signers that nobody is', async () => {
+it('a certificate request fails from another node or with an unsupported signer', async () => {
   const clock = new VirtualClock(Date.now());
   const other = new TaskCertificates({ client: plane.clientOfNode('n2'), clock, services: () => [] });
   const ticking = setInterval(() => void clock.advance(100), 20);

@@ -11,7 +11,7 @@ beforeEach(() => {
 });
 afterEach(() => void execFileSync('rm', ['-rf', directory]));
 
-it('a task whose files lie deeper than a path can name is removed', async () => {
+it('a task directory is removed even if it is nested deeper than the path length limit', async () => {
   const deep = Array.from({ length: 15 }, () => 'd'.repeat(200)).join('/');
   for (const half of ['upper', 'lower']) mkdirSync(join(directory, half, deep), { recursive: true });
   renameSync(join(directory, 'lower'), join(directory, 'upper', deep, 'lower'));
@@ -19,7 +19,7 @@ it('a task whose files lie deeper than a path can name is removed', async () => 
   expect(existsSync(directory)).toBe(false);
 });
 
-it('a stray directory that cannot be removed holds up no other', async () => {
+it('a stray directory that cannot be removed does not block the others', async () => {
   const deep = join(directory, ...Array.from({ length: 19 }, () => 'd'.repeat(200)));
   const names = ['b', 'c'];
   const tooLong = 'a'.repeat(250);

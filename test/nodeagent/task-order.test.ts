@@ -14,7 +14,10 @@ const ended = (exitCode: number): ContainerLife => ({
   termination: { cid: 'c', exitCode, reason: exitCode ? 'Error' : 'Completed', finishedAtMs: 5000 },
 });
 
-/** `init` and `main` as they are called; `side` is a sidecar. */
+/**
+ * Builds a record from container states. The name sets the role: `init*` is an init container, `side*` a
+ * sidecar and `main*` a main container.
+ */
 function recordOf(lives: Record<string, ContainerLife>): TaskRecord {
   const names = Object.keys(lives);
   const inits = names.filter((name) => !name.startsWith('main'));
@@ -72,14 +75,14 @@ describe('the order of containers', () => {
     expect(stepsOf(recordOf(lives))).toEqual(steps);
   });
 
-  it('stops main containers before sidecars, which are not waited for longer than the grace', () => {
+  it('stops main containers before sidecars, until the grace period expires', () => {
     const record = recordOf({ side: running, main: running });
     record.stop = { sinceMs: 0, graceSeconds: 10 };
     expect(stepsOf(record)).toEqual(['signal main']);
     expect(stepsOf(record, 10_000)).toEqual(['signal side', 'signal main']);
   });
 
-  it('gives a sidecar all of its grace, though the task had ended long before an agent saw it', () => {
+  it("gives a sidecar its full grace period even if the agent saw the main container's exit late", () => {
     const record = recordOf({
       side: { ...running, signalledAtMs: 60_000 },
       main: Object.assign(ended(0), { knownSinceMs: 60_000 }),
@@ -94,7 +97,7 @@ describe('the status of a task with init containers', () => {
   const initialized = (lives: Record<string, ContainerLife>) =>
     statusOf(lives).conditions?.find(({ type }) => type === 'Initialized');
 
-  it('is not Initialized until all have done their part', () => {
+  it('is not Initialized until init containers have completed and sidecars have started', () => {
     expect(initialized({ init: running, main: waiting })).toMatchObject({
       status: 'False',
       message: 'containers with incomplete status: [init]',
@@ -102,7 +105,7 @@ describe('the status of a task with init containers', () => {
     expect(initialized({ init: ended(0), side: running, main: waiting })?.status).toBe('True');
   });
 
-  it('tells of them apart from the others', () => {
+  it('lists init containers separately', () => {
     const status = statusOf({ init: ended(0), main: running });
     expect(status.initContainerStatuses).toMatchObject([{ name: 'init', ready: true }]);
     expect(status.containerStatuses).toMatchObject([{ name: 'main', ready: true }]);
@@ -115,13 +118,13 @@ describe('the status of a task with init containers', () => {
     expect(status.message).toMatch(/exit code 3/);
   });
 
-  it('stays Pending while its sidecars end after an init container that failed', () => {
+  it('stays Pending while its sidecars stop after an init container failed', () => {
     const termination = refused('', { reason: 'ContainerNotStarted' }, 5000);
     const main: ContainerLife = { state: 'ended', termination };
     expect(statusOf({ side: running, init: ended(3), main }).phase).toBe('Pending');
   });
 
-  it('is Succeeded whatever its sidecars say in the end', () => {
+  it("is Succeeded regardless of its sidecars' exit codes", () => {
     expect(statusOf({ side: ended(143), main: ended(0) }).phase).toBe('Succeeded');
   });
 });

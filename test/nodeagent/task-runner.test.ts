@@ -19,11 +19,11 @@ import { container, record, task, testUid } from '../kit/nodeagent-objects.ts';
 const full = new Error('ENOSPC: no space left on device');
 const running: ContainerLife = { state: 'running', cid: 'c', pid: 1, startedAtMs: 0 };
 
-describe('a task that runs', () => {
+describe('a running task', () => {
   const clock = new VirtualClock();
   let directory: string;
   let runner: TaskRunner;
-  /** What the runtime was told, and what was written down, in order. */
+  /** The runtime calls, saved records and change notifications, in order. */
   let log: string[];
   let state: ContainerState;
   let look: () => void;
@@ -97,12 +97,15 @@ describe('a task that runs', () => {
     runner.start();
   }
 
-  /** Lets seconds pass until it holds; what reads files takes its own time besides. */
+  /**
+   * Advances the virtual clock by seconds until `holds` passes. It also polls in real time, because file I/O
+   * is real.
+   */
   function inTime(holds: () => void): Promise<void> {
     return vi.waitFor(() => clock.advance(1000).then(holds), patience);
   }
 
-  it('ends with its deadline, and has failed', async () => {
+  it('is stopped and fails when its deadline expires', async () => {
     const limited = task({ spec: { activeDeadlineSeconds: 30 } });
     const own = record(limited, { startedAtMs: clock.now() }, { life: { ...running } });
     run(own);
@@ -117,7 +120,7 @@ describe('a task that runs', () => {
     });
   });
 
-  it('and has filled the disk is removed though its end cannot be written down, and told of', async () => {
+  it('that filled the disk is reported and removed even though its exit cannot be saved', async () => {
     run(record(task({ spec: { restartPolicy: 'Never' } }), {}, { life: { ...running } }));
     await clock.advance(0);
     problem = full;
@@ -126,7 +129,7 @@ describe('a task that runs', () => {
     await inTime(() => expect(log.slice(0, 2)).toEqual(['told', 'deleted c']));
   });
 
-  it('and whose end found no room on the disk is written down when there is some', async () => {
+  it('that exited on a full disk is saved once there is space', async () => {
     const own = record(task({ spec: { restartPolicy: 'Never' } }), {}, { life: { ...running } });
     run(own);
     problem = full;
@@ -138,7 +141,7 @@ describe('a task that runs', () => {
     expect(own.containers[0]?.life).toMatchObject({ termination: { exitCode: 3 } });
   });
 
-  it('is fenced only when that is on disk, however often it is asked for', async () => {
+  it('is fenced only once that is saved to disk, however often fencing is requested', async () => {
     run(record(task(), { isClaimed: true }, { life: { ...running } }));
     problem = full;
     await expect(runner.fence('the lease ran out')).rejects.toThrow(full);
@@ -148,7 +151,7 @@ describe('a task that runs', () => {
     expect(saved?.fenced).toBe('the lease ran out');
   });
 
-  it('is fenced on disk though it is being killed already', async () => {
+  it('is saved as fenced even if it is already being killed', async () => {
     run(record(task(), { isClaimed: true }, { life: { ...running } }));
     runner.evict({ reason: 'Evicted', message: 'the node has no memory left' }, 0);
     await clock.advance(0);
@@ -156,7 +159,7 @@ describe('a task that runs', () => {
     expect(saved?.fenced).toBe('the lease ran out');
   });
 
-  it('is started when there is room for its record, and makes no container before', async () => {
+  it('creates no container until its record can be saved', async () => {
     const own = record(task());
     run(own);
     problem = full;
@@ -172,7 +175,7 @@ describe('a task that runs', () => {
     await inTime(() => expect(log).toContain('created 0123abcd456789ef-0-0'));
   });
 
-  it('and leaves a process that cannot be killed gives back its network and its files before that ends', async () => {
+  it('with an unkillable process releases its network and files before that process exits', async () => {
     const killAll = vi.fn(async () => {}).mockRejectedValueOnce(new Error('processes 7 cannot be killed'));
     const cgroups = { killAll, remove: async () => {} } as Partial<Cgroups> as Cgroups;
     const networks = { remove: async () => void log.push('network removed') };
@@ -186,7 +189,7 @@ describe('a task that runs', () => {
     await inTime(() => expect(own.cleaned).toBe(true));
   });
 
-  it('waits, and says why, when there is no room for its files', async () => {
+  it('waits with a reason when its directory cannot be created', async () => {
     const own = record(task());
     writeFileSync(join(directory, 'volumes'), 'no directory');
     run(own, { cgroups: {} as Cgroups });
@@ -198,7 +201,7 @@ describe('a task that runs', () => {
     );
   });
 
-  it('waits, longer each time, and says why when its container cannot be made', async () => {
+  it('backs off with a reason when its container cannot be created', async () => {
     const own = record(task());
     createProblem = full;
     state = { status: 'absent' };
@@ -220,7 +223,7 @@ describe('a task that runs', () => {
     await inTime(() => expect(own.containers[0]).toMatchObject({ refusals: 0, life: { state: 'running' } }));
   });
 
-  it('has failed when the node refuses to restart its sidecar, though its main container ends well then', async () => {
+  it('fails when the node refuses to restart its sidecar, even if its main container then succeeds', async () => {
     const sidecar = { ...container({ name: 'side' }), restartPolicy: 'Always' as const };
     const own = record(
       task({ spec: { initContainers: [sidecar], runPolicy: 'AtMostOnce' } }),
@@ -238,7 +241,7 @@ describe('a task that runs', () => {
     });
   });
 
-  it('is not started when it is deleted while its container is being made, and is gone at once', async () => {
+  it('that is deleted during container creation is not started, and is cleaned up immediately', async () => {
     const own = record(task());
     onCreate = () => runner.stop(30);
     run(own, {
@@ -255,14 +258,14 @@ describe('a task that runs', () => {
     expect(own.containers[0]!.life).toMatchObject({ termination: { reason: 'ContainerNotStarted' } });
   });
 
-  it('is sent TERM before that is written down: an agent killed in between must not forget it', async () => {
+  it('is sent TERM before the signal is saved, so that an agent crash cannot skip it', async () => {
     run(record(task(), {}, { life: { ...running } }));
     runner.stop(30);
     await clock.advance(0);
     expect(log.slice(log.indexOf('TERM'))).toEqual(['TERM', 'saved signalled', 'told']);
   });
 
-  it('and is to end has the begin of its grace on disk before it is sent TERM', async () => {
+  it('that is stopping has the start of its grace period saved before it is sent TERM', async () => {
     run(record(task(), {}, { life: { ...running } }));
     runner.stop(30);
     await clock.advance(0);
@@ -270,7 +273,7 @@ describe('a task that runs', () => {
     expect(saved?.stop).toEqual({ sinceMs: clock.now(), graceSeconds: 30 });
   });
 
-  it('keeps its grace though the clock is set just when its containers are looked at', async () => {
+  it('keeps its grace period even if the clock jumps while its containers are inspected', async () => {
     run(record(task(), {}, { life: { ...running } }));
     runner.stop(30);
     await clock.advance(0);
@@ -279,7 +282,7 @@ describe('a task that runs', () => {
     expect(log).not.toContain('KILL');
   });
 
-  it('is evicted within two minutes, however long its own grace is, and at once if need be', async () => {
+  it('is evicted within two minutes whatever its grace period, or immediately if required', async () => {
     const patient = record(
       task({ spec: { terminationGracePeriodSeconds: 86_400 } }),
       {},

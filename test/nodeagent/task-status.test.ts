@@ -42,7 +42,7 @@ describe('taskStatus', () => {
     ).toEqual(['True', 'True', 'True', 'True']);
   });
 
-  it('is Ready when the conditions that others set hold as well', () => {
+  it('is Ready only when its readiness gates are also true', () => {
     const given = (conditions: { type: string; status: 'True' | 'False' }[]) => {
       const gated = task({
         spec: { readinessGates: [{ conditionType: 'balanced' }] },
@@ -55,7 +55,7 @@ describe('taskStatus', () => {
     expect(['ContainersReady', 'Ready'].map((type) => condition(open, type))).toEqual(['True', 'True']);
   });
 
-  it('says that the node gave the task up, unless that was the fault of the task', () => {
+  it('sets DisruptionTarget when the node terminated the task, unless the task was at fault', () => {
     const life: ContainerLife = { state: 'ended', termination: termination({ exitCode: 137 }) };
     const given = (change: Partial<TaskRecord>) =>
       condition(
@@ -69,7 +69,7 @@ describe('taskStatus', () => {
     expect(given({})).toBeUndefined();
   });
 
-  it('says that a task which is not started again went with its cluster, and is not to blame', () => {
+  it('reports a task that stopped with its cluster and is not restarted as disrupted', () => {
     const stopped = { reason: 'StoppedWithCluster', message: 'stopped with the cluster' };
     const end = termination({ exitCode: 255, ...stopped, isInterruption: true });
     const status = statusWith({ state: 'ended', termination: end });
@@ -77,7 +77,7 @@ describe('taskStatus', () => {
     expect(condition(status, 'DisruptionTarget')).toBe('True');
   });
 
-  it('names the container that runs, or the one that ran last', () => {
+  it('reports the ID of the running container, or else of the last one', () => {
     const waiting: ContainerLife = { state: 'waiting', reason: 'CrashLoopBackOff', retryAtMs: 1 };
     const ended: ContainerLife = { state: 'ended', termination: termination() };
     const named = (status: ReturnType<typeof statusWith>) => status.containerStatuses?.[0]?.containerID;
@@ -97,7 +97,7 @@ describe('taskStatus', () => {
     });
   });
 
-  it('is Succeeded when every container ended well', () => {
+  it('is Succeeded when every container exited with code 0', () => {
     const status = statusWith({ state: 'ended', termination: termination() });
     expect(status).toMatchObject({ phase: 'Succeeded', finishTime: '2030-01-01T00:00:02Z' });
     expect(status.reason).toBeUndefined();
@@ -119,7 +119,7 @@ describe('taskStatus', () => {
     expect(taskStatus(two, { address: '' }, now).phase).toBe('Pending');
   });
 
-  it('is Failed with reason Fenced when the lease of its node ran out, however its containers ended', () => {
+  it("is Failed with reason Fenced when its node's lease expired, however its containers exited", () => {
     const ended = record(
       task(),
       { fenced: 'not heard since' },
@@ -143,12 +143,12 @@ describe('taskStatus', () => {
 });
 
 describe('statusPatch', () => {
-  it('is nothing when the server knows all of it', () => {
+  it("is undefined when the server's status is up to date", () => {
     const status = statusWith(running);
     expect(statusPatch(status, structuredClone(status))).toBeUndefined();
   });
 
-  it('names only what changed and takes away what no longer holds', () => {
+  it('contains only changed fields, and nulls those that were removed', () => {
     const known = { phase: 'Unknown', reason: 'NodeLost', hostIP: '10.0.0.1' } as const;
     expect(statusPatch(known, { phase: 'Running', hostIP: '10.0.0.1' })).toEqual({
       phase: 'Running',

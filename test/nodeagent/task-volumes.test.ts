@@ -18,27 +18,27 @@ const volumes = [{ name: 'config', configMap: { name: 'config', defaultMode: 0o6
 const own = record(task({ spec: { volumes } }));
 const mounts = [{ name: 'config', mountPath: '/config', readOnly: true }];
 
-/** As one agent has them. */
+/** Creates the task's volumes as a newly started agent would, with `read` as the source of ConfigMaps. */
 function volumesWith(read: () => Promise<ConfigData | undefined>): TaskVolumes {
   const configs: Pick<ConfigSource, 'read'> = { read };
   return new TaskVolumes({ volumeDirectory } as NodeFacts, own, configs);
 }
 const away = (): Promise<never> => Promise.reject(new ApiError('ServiceUnavailable', 'nobody answers'));
 
-it('a container restarts with the files its task has, under an agent that never reached the API server', async () => {
+it("a container restarts with its task's existing files even if the new agent cannot reach the API server", async () => {
   await volumesWith(async () => new Map([['key', Buffer.from('value')]])).mount('c-0', mounts);
   const [bound] = await volumesWith(away).mount('c-1', mounts);
   expect(await readFile(join(bound?.source ?? '', 'key'), 'utf8')).toBe('value');
 });
 
-it('a container does not start without files its task never had', async () => {
+it('a container does not start if its files were never fetched', async () => {
   await expect(volumesWith(away).mount('c-0', mounts)).rejects.toThrow('nobody answers');
 });
 
 it.each([
   [{ configMap: { name: 'conf', defaultMode: 0o644 } }, 'configmap "conf" has no key "app.cfg"'],
   [{ downwardAPI: { defaultMode: 0o644 } }, 'volume "v" has no file "app.cfg"'],
-])('a subPath that %j does not have is told by its key', async (source, message) => {
+])('a subPath that is missing from %j is named in the error', async (source, message) => {
   const spec = { volumes: [{ name: 'v', ...source }] };
   const configs = { read: async () => new Map([['app.conf', Buffer.from('x')]]) };
   const node = { volumeDirectory } as NodeFacts;
@@ -47,7 +47,7 @@ it.each([
   await expect(volumes.mount('c-0', asked)).rejects.toThrow(message);
 });
 
-it('a subPath of an optional ConfigMap that is not there is an empty directory', async () => {
+it('a subPath of a missing optional ConfigMap is an empty directory', async () => {
   const configMap = { name: 'conf', optional: true, defaultMode: 0o644 };
   const own = record(task({ spec: { volumes: [{ name: 'v', configMap }] } }));
   const volumes = new TaskVolumes({ volumeDirectory } as NodeFacts, own, { read: async () => undefined });
@@ -55,7 +55,7 @@ it('a subPath of an optional ConfigMap that is not there is an empty directory',
   expect(await readdir(bound?.source ?? '')).toEqual([]);
 });
 
-it('what a ConfigMap was at a revision is asked for once', async () => {
+it('a ConfigMap pinned to a revision is requested only once', async () => {
   const annotations = { 'gantry.dev/settings': 'configmap/config@7@2030-01-01T00:00:00Z' };
   const { metadata, ...rest } = own.task;
   const pinned = record({ ...rest, metadata: { ...metadata, annotations } });

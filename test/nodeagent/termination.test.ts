@@ -6,7 +6,7 @@ import { lastWords } from '../../nodeagent/hooks/termination.ts';
 import type { NodeFacts } from '../../nodeagent/node/node-facts.ts';
 import { container, record, testUid } from '../kit/nodeagent-objects.ts';
 
-test('the last words of a container are there for the next agent, too, when one dies over them', async () => {
+test('reading a termination message does not consume it, so that the next agent can read it after a crash', async () => {
   const volumeDirectory = mkdtempSync(join(tmpdir(), 'gantry-words-'));
   const directory = join(volumeDirectory, testUid, 'termination');
   mkdirSync(directory, { recursive: true });

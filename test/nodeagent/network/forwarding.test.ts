@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { allowForwarding } from '../../../nodeagent/network/forwarding.ts';
 
-it('a machine that passes IPv6 on still hears its routers, whichever links come and go', async () => {
+it('enabling IPv6 forwarding keeps router advertisements working, even if a link disappears', async () => {
   const settings = mkdtempSync(join(tmpdir(), 'gantry-test-forwarding-'));
   onTestFinished(() => rmSync(settings, { recursive: true }));
   const fileOf = (name: string): string => join(settings, 'ipv6/conf', name);
@@ -18,7 +18,7 @@ it('a machine that passes IPv6 on still hears its routers, whichever links come 
     mkdirSync(dirname(fileOf(name)), { recursive: true });
     writeFileSync(fileOf(name), `${value}\n`);
   }
-  // Its task has ended since the links were listed.
+  // This link has no settings files, as if its task exited after the links were listed.
   mkdirSync(fileOf('veth1'));
   await allowForwarding(6, settings);
   const after = Object.keys(before).map((name) => readFileSync(fileOf(name), 'utf8').trim());

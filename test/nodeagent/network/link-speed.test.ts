@@ -20,18 +20,18 @@ async function link(name: string, speed: string, mac = '02:00:00:00:00:01'): Pro
   return linkSpeed('10.0.0.7', { lo: [], [name]: [info] }, directory);
 }
 
-it('a node offers the speed of the link that has its address', async () => {
+it('a node reports the speed of the link that has its address', async () => {
   expect(await link('eth0', '10000\n')).toBe('10G');
   expect(await link('eth1', '2500\n')).toBe('2500M');
 });
 
-it('a node offers nothing where the kernel does not know, or tells of the interface of another namespace', async () => {
+it("a node reports no speed if it is unknown or sysfs shows another namespace's interface", async () => {
   expect(await link('eth0', '-1\n')).toBeUndefined();
   expect(await link('eth0', '1000\n', '02:00:00:00:00:02')).toBeUndefined();
   expect(await linkSpeed('10.0.0.8', {}, directory)).toBeUndefined();
 });
 
-it('what an agent is told counts, and disks are only told', async () => {
+it('bandwidth flags override detection, and disk bandwidth comes only from its flag', async () => {
   const flags = { address: '10.0.0.7', networkBandwidth: '25G', diskBandwidth: '500M' };
   expect(await bandwidthCapacity(flags)).toEqual({
     'gantry.dev/network-bandwidth': '25G',

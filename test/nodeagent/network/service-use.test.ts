@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { countedPackets, useOfServices } from '../../../nodeagent/network/service-use.ts';
 
-test('packets are counted only for services whose jobs may have no tasks, of both protocols of a port together', () => {
+test('packets are counted only for services that can scale to zero, with TCP and UDP summed per port', () => {
   const rule = { address: '10.96.0.7', port: 53, targets: [], wakes: ['default/dns'] };
   const { wakes: _wakes, ...plain } = { ...rule, address: '10.96.0.8', protocol: 'TCP' };
   const rules = useOfServices([{ ...rule, protocol: 'TCP' }, { ...rule, protocol: 'UDP' }, plain]).slice(1);

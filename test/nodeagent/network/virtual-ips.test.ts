@@ -31,12 +31,12 @@ test.each<[string, object, string]>([
     web,
     'dnat ip addr . port to numgen random mod 2 map { 0 : 10.0.0.1 . 8080, 1 : 10.0.0.2 . 8080 }',
   ],
-  ['those of the own node, on wish', { ...web, internalTrafficPolicy: 'Local' }, 'dnat to 10.0.0.1:8080'],
-])('the address of a service leads to %s', (_name, spec, rule) => {
+  ['local endpoints with policy Local', { ...web, internalTrafficPolicy: 'Local' }, 'dnat to 10.0.0.1:8080'],
+])('a cluster IP routes to %s', (_name, spec, rule) => {
   expect(rules(spec)).toEqual([`ip daddr 10.96.0.7 tcp dport 80 ${rule}`]);
 });
 
-test('the rules that replace others forget no client, but those of endpoints that are gone', () => {
+test('a rule update preserves session affinity, except for removed endpoints', () => {
   const tableWith = (addresses: string[], known?: string[]): string => {
     const slices = [slice(addresses.map((address) => ({ addresses: [address] })))];
     const services = [service('web', { ...web, sessionAffinity: 'ClientIP' })];
@@ -54,7 +54,7 @@ test('the rules that replace others forget no client, but those of endpoints tha
   expect(knownIds('')).toBeUndefined();
 });
 
-test('without a ready endpoint those that end lead on, and without any it refuses at once', () => {
+test('a service falls back to terminating endpoints, and rejects connections if it has none', () => {
   const ending = [
     { addresses: ['10.0.0.1'], conditions: { ready: false, serving: true, terminating: true } },
   ];
@@ -67,12 +67,12 @@ test('endpoints of one service may have different ports', () => {
   expect(rules(web, slices)[0]).toContain('map { 0 : 10.0.0.1 . 20001, 1 : 10.0.0.1 . 20002 }');
 });
 
-test('what has no address has no rule', () => {
+test('a service without a cluster IP has no rules', () => {
   expect(rules({ clusterIP: 'None' })).toEqual([]);
   expect(rules({ type: 'ExternalName', externalName: 'x.example' })).toEqual([]);
 });
 
-test('datagrams on their way to what is no endpoint of the service are found by who is asked and who answers', () => {
+test('finds UDP conntrack entries that point to something other than a current endpoint', () => {
   const spec = { ...web, ports: [{ name: 'http', port: 53, protocol: 'UDP' }] };
   const ports = [{ name: 'http', port: 8080, protocol: 'UDP' as const }];
   const facts = { node: 'n1', nodeAddresses: ['10.0.0.1'], slicesOf: () => [{ ...slice(endpoints), ports }] };
@@ -91,7 +91,7 @@ test('datagrams on their way to what is no endpoint of the service are found by 
   expect(keptTargets(others, 'UDP').size).toBe(0);
 });
 
-test('the order in which things are listed changes nothing', () => {
+test('the rules do not depend on the order of services and endpoints', () => {
   const services = [service('a', web), service('b', { clusterIP: '10.96.0.8' })];
   const table = (list: typeof services, reversed: boolean): string =>
     tableOf({
@@ -103,7 +103,7 @@ test('the order in which things are listed changes nothing', () => {
   expect(table(services, false)).toBe(table([...services].reverse(), true));
 });
 
-test('a port on the node leads to all endpoints in the name of the node, or to its own alone', () => {
+test('a node port routes to all endpoints with masquerading, or only to local ones with policy Local', () => {
   const spec = {
     ...web,
     type: 'NodePort',
@@ -125,14 +125,14 @@ test('a port on the node leads to all endpoints in the name of the node, or to i
 
 test.each<[string, object, string[]]>([
   [
-    'leads to all endpoints, and who comes from elsewhere is answered through the node',
+    'routes to all endpoints, with masquerading',
     {},
     [
       'ip daddr 192.0.2.200 tcp dport 80 meta mark set meta mark or 0x4000 dnat ip addr . port to numgen random mod 2 map { 0 : 10.0.0.1 . 8080, 1 : 10.0.0.2 . 8080 }',
     ],
   ],
   [
-    'leads whoever is outside to endpoints of the node alone, on wish',
+    'routes external clients only to local endpoints with policy Local',
     { externalTrafficPolicy: 'Local' },
     [
       'ip daddr 192.0.2.200 tcp dport 80 meta mark set meta mark or 0x4000 dnat ip addr . port to numgen random mod 2 map { 0 : 10.0.0.1 . 8080, 1 : 10.0.0.2 . 8080 }',
@@ -140,7 +140,7 @@ test.each<[string, object, string[]]>([
     ],
   ],
   [
-    'is closed to all but some; what is no range lets nobody in',
+    'admits only its source ranges, and ignores invalid ones',
     { loadBalancerSourceRanges: ['10.0.0.0/8', ' 192.0.2.0/24 ', '} accept'] },
     [
       expect.stringContaining('dnat') as never,
@@ -165,7 +165,7 @@ test.each<[string, object, string[]]>([
   expect(text).not.toMatch(/accept'|\} accept|192\.0\.2\.9/);
 });
 
-test('an IPv6 address of a load balancer has the ranges and endpoints of its family, if the service has that', () => {
+test('an IPv6 load balancer address uses IPv6 source ranges and endpoints, if the service has that family', () => {
   const status = { loadBalancer: { ingress: [{ ip: '192.0.2.200' }, { ip: '2001:DB8::200' }] } };
   const spec = {
     clusterIP: 'None',
@@ -188,7 +188,7 @@ test('an IPv6 address of a load balancer has the ranges and endpoints of its fam
   expect(rulesWith(['IPv4'])).toMatchObject([{ address: '192.0.2.200' }]);
 });
 
-test('addresses from outside lead to a service that has their IP family, and what is none leads nowhere', () => {
+test("external IPs route only for the service's IP families, and invalid ones are ignored", () => {
   const externalIPs = ['192.0.2.10', '2001:DB8::10', '2001:db8:0::10', 'door.example'];
   const status = { conditions: [{ type: externalAddressesCondition, status: 'True' }] };
   const leading = (ipFamilies: string[]): unknown[] =>
@@ -205,14 +205,14 @@ test('addresses from outside lead to a service that has their IP family, and wha
   ]);
 });
 
-test('endpoints that are names or IPv6 addresses lead nowhere, and keep no other from its rules', () => {
+test('an IPv4 service ignores host name and IPv6 endpoints, and still routes to the rest', () => {
   const written = ['db.example', 'fd00::1', '10.0.0.9 }'].map((each) => slice([{ addresses: [each] }]));
   expect(rules(web, [...written, slice([endpoints[1]!])])).toEqual([
     'ip daddr 10.96.0.7 tcp dport 80 dnat to 10.0.0.1:8080',
   ]);
 });
 
-test('a service with addresses of both IP families has rules for each, to endpoints of the same', () => {
+test('a dual-stack service has rules for each IP family, to endpoints of that family', () => {
   const dual = {
     clusterIP: '10.96.0.7',
     clusterIPs: ['10.96.0.7', 'fd96:0::7'],
@@ -236,7 +236,7 @@ test('a service with addresses of both IP families has rules for each, to endpoi
   expect(text).toContain('table ip6 gantry {');
   expect(text).toContain('dnat to [fd88::1]:8080');
   expect(text).not.toMatch(/\bip [sd]addr|ipv4_addr/);
-  // A node without IPv6 has no rules for it.
+  // A node without an IPv6 address gets no IPv6 rules.
   expect(servicePortRules({ ...input, nodeAddresses: ['192.0.2.1'] })).toHaveLength(2);
 });
 

@@ -1,4 +1,4 @@
-/** Connections that wait for a task, over real sockets on the loopback address. */
+/** Tests holding connections while a service scales up from zero, over real loopback sockets. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, expect, test, vi } from 'vitest';
 import { systemClock } from '../../../lib/clock.ts';
@@ -30,13 +30,13 @@ const rule = (targets: string[] = []): ServicePortRule => ({
   wakes: ['default/web'],
 });
 
-/** Where the kernel would lead a client now. */
+/** Returns the waker port to which the service's rules currently send clients. */
 async function door(): Promise<number> {
   const [led] = await waker.lead([rule()]);
   return Number(led?.targets[0]?.split(' . ')[1]);
 }
 
-/** A task that answers, once it has heard all, with how much that was. */
+/** Starts a fake task that reads its whole input and then responds with the byte count. */
 async function startTask(): Promise<string> {
   const server: Server = createServer({ allowHalfOpen: true }, (socket) => {
     let bytes = 0;
@@ -62,7 +62,7 @@ function client(port: number): { socket: Socket; answer: Promise<string> } {
   return { socket, answer };
 }
 
-test('a connection is held until there is a task, and goes through whole', async () => {
+test('a connection is held until a task is ready, and no data is lost', async () => {
   start();
   const { socket, answer } = client(await door());
   const said = Buffer.alloc(3 << 20, 'x');
@@ -72,7 +72,7 @@ test('a connection is held until there is a task, and goes through whole', async
   expect(await answer).toBe(`heard ${said.length}`);
 });
 
-test('a task that is said to be ready and does not listen yet is tried again', async () => {
+test('the waker retries when a ready task is not listening yet', async () => {
   start();
   const { socket, answer } = client(await door());
   socket.end('hello');
@@ -81,7 +81,7 @@ test('a task that is said to be ready and does not listen yet is tried again', a
   expect(await answer).toBe('heard 5');
 });
 
-test('who waits too long is refused, and so is one too many', async () => {
+test('a connection is reset if it waits too long or exceeds the connection limit', async () => {
   start({ holdMs: 300, maxHeld: 1 });
   const port = await door();
   const first = client(port);
@@ -91,7 +91,7 @@ test('who waits too long is refused, and so is one too many', async () => {
   await expect(first.answer).rejects.toMatchObject({ code: 'ECONNRESET' });
 });
 
-test('services that wake nobody, and those with tasks, are led where they were', async () => {
+test('rules stay unchanged for UDP, for services with endpoints and for those that cannot scale to zero', async () => {
   start();
   const { wakes: _wakes, ...plain } = rule();
   const ready = rule(['10.0.0.1 . 80']);
@@ -102,7 +102,7 @@ test('services that wake nobody, and those with tasks, are led where they were',
   expect(waker.portsOf(4)).toHaveLength(1);
 });
 
-test('a client that network policies keep from the task is refused when there is one', async () => {
+test('a held connection is reset if network policies deny it access to the new task', async () => {
   const asked = vi.fn(() => false);
   start({ isAllowed: asked, unheardMs: 1 });
   const { answer } = client(await door());
@@ -112,7 +112,7 @@ test('a client that network policies keep from the task is refused when there is
   expect(asked).toHaveBeenCalledWith(host, target);
 });
 
-test('a client is served by a task of which the rules of policies hear a moment later', async () => {
+test('a held connection succeeds if the policy rules learn of the new task shortly afterwards', async () => {
   const isAllowed = vi.fn(() => true).mockReturnValueOnce(false);
   start({ isAllowed });
   const { socket, answer } = client(await door());

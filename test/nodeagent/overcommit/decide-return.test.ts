@@ -26,14 +26,14 @@ const view = (leftMebibytes: number, ownersMebibytes = 0, atMs = 1000) => ({
   requestedBytes: 900 * mebibyte,
 });
 
-test('nobody ends while enough is left, whatever lent tasks do with it', () => {
+test('no task is evicted while enough memory is left, even if overcommitted tasks grow', () => {
   expect(returnMemory(view(101), { guests: [guest('a')], reserveBytes })).toBeUndefined();
   expect(
     returnMemory(view(110, 500), { before: view(300, 500, 0), guests: [guest('a')], reserveBytes }),
   ).toBeUndefined();
 });
 
-test('a lent task ends before an owner that grows has taken all', () => {
+test('an overcommitted task is evicted before a growing owner exhausts the memory', () => {
   const decided = returnMemory(view(300, 550), {
     before: view(350, 500, 0),
     guests: [guest('a')],
@@ -43,16 +43,16 @@ test('a lent task ends before an owner that grows has taken all', () => {
   expect(decided?.message).toContain('300Mi was left on the node, and the task used 200Mi');
 });
 
-test('growth beyond what owners request ends nobody in advance', () => {
+test("growth beyond the owners' requests does not cause an early eviction", () => {
   const before = view(350, 900, 0);
   expect(returnMemory(view(300, 950), { before, guests: [guest('a')], reserveBytes })).toBeUndefined();
 });
 
-test('with next to nothing left it ends at once', () => {
+test('eviction has no grace period when almost no memory is left', () => {
   expect(returnMemory(view(20), { guests: [guest('a')], reserveBytes })?.graceSeconds).toBe(0);
 });
 
-test('the lowest band goes first, in it who took too much, then the least work that is enough', () => {
+test('evicts the lowest band first, then tasks above their request, then the least work that frees enough', () => {
   const first = (...guests: Guest[]): string | undefined =>
     returnMemory(view(0), { guests, reserveBytes })?.uid;
   const old = guest('old', { workNanos: 9e9 });
@@ -65,14 +65,14 @@ test('the lowest band goes first, in it who took too much, then the least work t
   );
 });
 
-test('what those that end already will leave counts, so that no more end than have to', () => {
+test('memory that terminating tasks will free counts, so that no extra task is evicted', () => {
   const leaving = guest('leaving', { isEnding: true });
   expect(returnMemory(view(0), { guests: [leaving, guest('b')], reserveBytes })).toBeUndefined();
   const little = { ...leaving, memoryBytes: mebibyte };
   expect(returnMemory(view(0), { guests: [little, guest('b')], reserveBytes })?.uid).toBe('b');
 });
 
-test('a lent task ends for want of cpu only after minutes with next to none', () => {
+test('an overcommitted task is evicted for CPU only after minutes of starvation', () => {
   const cpu = (atMs: number, leftMilli: number) => ({ atMs, leftMilli, requestedMilli: 2000 });
   const guests = [guest('a')];
   expect(starvingSince(cpu(0, 500), undefined)).toBeUndefined();

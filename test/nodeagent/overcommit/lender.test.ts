@@ -17,7 +17,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true }));
 
-/** A node of 4 cores and 1 GiB; tasks use what `used` says, in MiB and thousandths of a core. */
+/** A fake node with 4 cores and 1000 MiB. `used` sets each task's usage, in MiB and millicores. */
 class LendingNode {
   readonly clock = new VirtualClock();
   readonly records: TaskRecord[] = [];
@@ -81,8 +81,8 @@ class LendingNode {
   }
 }
 
-describe('a lender', () => {
-  it('says what production does not use, and seldom something else', async () => {
+describe('the overcommit manager', () => {
+  it('reports the resources that production tasks leave unused, and rarely changes the report', async () => {
     const node = await new LendingNode().open();
     node.run('web', 200_000);
     node.run('batch', 100_000);
@@ -95,7 +95,7 @@ describe('a lender', () => {
     expect(node.changes).toBe(before);
   });
 
-  it('knows after a restart what it knew, and begins anew with a file that is cut off', async () => {
+  it('keeps its forecasts across a restart, and starts over if the state file is truncated', async () => {
     const node = await new LendingNode().open();
     node.run('web', 200_000);
     await node.measureFor(60);
@@ -117,7 +117,7 @@ describe('a lender', () => {
         await node.open();
       },
     ],
-  ])('lends no more of what an owner has just used when %s', async (_name, upset) => {
+  ])('does not reclaim resources that an owner has just used when %s', async (_name, upset) => {
     const node = await new LendingNode().open();
     node.run('web', 200_000);
     node.used['web'] = { memory: 700, cpu: 2700 };
@@ -128,7 +128,7 @@ describe('a lender', () => {
     expect(node.lender.reclaimable).toEqual({ cpu: '0', memory: '0' });
   });
 
-  it('offers no memory that it has just taken back, until it has measured its owners again', async () => {
+  it('offers no memory after an eviction until it has measured the owners again', async () => {
     const node = await new LendingNode().open();
     node.run('web', 200_000);
     node.used['web'] = { memory: 100, cpu: 500 };
@@ -143,7 +143,7 @@ describe('a lender', () => {
     expect(node.lender.reclaimable).toEqual({ cpu: '2400m', memory: '320Mi' });
   });
 
-  it('ends lent tasks when an owner grows, one after the other, and no others', async () => {
+  it('evicts only overcommitted tasks, one at a time, when an owner grows', async () => {
     const node = await new LendingNode().open();
     node.run('web', 200_000);
     node.run('own', 0);

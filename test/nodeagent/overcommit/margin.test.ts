@@ -4,7 +4,10 @@ import { afterEnd, afterTime, type Margin, newMargin } from '../../../nodeagent/
 const hourMs = 3600_000;
 const budget = 0.01;
 
-/** `days` with so many lent tasks; `endEvery`: hours from one end to the next. */
+/**
+ * Returns the safety margin after `days` with `guests` overcommitted tasks and one eviction every `endEvery`
+ * hours.
+ */
 function lived(days: number, guests: number, endEvery = Number.POSITIVE_INFINITY): Margin {
   let margin = newMargin(0);
   for (let hour = 1; hour <= days * 24; hour++) {
@@ -14,12 +17,12 @@ function lived(days: number, guests: number, endEvery = Number.POSITIVE_INFINITY
   return margin;
 }
 
-test('more room stays unlent with each end that is too many, until nothing is lent', () => {
+test('the margin grows with each eviction above the budget, until nothing is reclaimed', () => {
   expect(lived(1, 10, 12).surging).toBeGreaterThan(newMargin(0).surging * 1.5);
   expect(lived(30, 10, 24).surging).toBe(1);
 });
 
-test('slowly less stays unlent while ends are within the budget', () => {
+test('the margin shrinks slowly while evictions stay within the budget', () => {
   const month = lived(30, 200, 24);
   expect(month.surging).toBeLessThan(newMargin(0).surging * 0.8);
   expect(lived(365, 200).surging).toBe(0.1);

@@ -20,7 +20,7 @@ const owner = (uid: string, share?: number): Owner => ({
     : { used: { cpuMilli: requests.cpuMilli * share, memoryBytes: requests.memoryBytes * share } }),
 });
 
-/** Looks once every ten seconds. */
+/** Returns the forecasts after sampling the owners every ten seconds for `minutes`. */
 function watched(owners: readonly Owner[], minutes: number, known: Forecasts = {}, from = 0): Forecasts {
   let forecasts = known;
   for (let at = 0; at <= minutes * 6; at++)
@@ -28,7 +28,7 @@ function watched(owners: readonly Owner[], minutes: number, known: Forecasts = {
   return forecasts;
 }
 
-test('what a task leaves unused can be lent after some minutes, less the margin', () => {
+test("a task's unused resources become reclaimable after some minutes, minus the margin", () => {
   const owners = [owner('a', 0.25)];
   expect(reclaimable(watched(owners, 0), owners, usualCaution).cpuMilli).toBe(0);
   const later = reclaimable(watched(owners, 60), owners, usualCaution);
@@ -37,7 +37,7 @@ test('what a task leaves unused can be lent after some minutes, less the margin'
   expect(later.memoryBytes / gibibyte).toBeCloseTo(later.cpuMilli / 1000, 1);
 });
 
-test('what half of the owners leave stays unlent, that of those who leave the most', () => {
+test('the margin withholds the unused resources of the owners that leave the most unused', () => {
   const owners = [owner('a', 0.1), owner('b', 0.5), owner('c', 0.8)];
   const forecasts = watched(owners, 60);
   const lent = (surging: number): number =>
@@ -47,19 +47,19 @@ test('what half of the owners leave stays unlent, that of those who leave the mo
   expect(lent(1)).toBe(0);
 });
 
-test('a task that takes back what it left has it lent no more at the next look', () => {
+test('resources stop being reclaimable at the next sample after their owner uses them', () => {
   const calm = watched([owner('a', 0.25)], 60);
   const owners = [owner('a', 0.9)];
   expect(reclaimable(watched(owners, 0, calm, 61), owners, usualCaution)).toEqual(nothing);
 });
 
-test('tasks that are not measured, or gone, lend nothing', () => {
+test('unmeasured and deleted tasks contribute nothing', () => {
   const known = watched([owner('a', 0.25)], 60);
   expect(reclaimable(watched([owner('b')], 60), [owner('b')], usualCaution)).toEqual(nothing);
   expect(Object.keys(watched([], 0, known))).toEqual([]);
 });
 
-test('the status changes in steps, at once when there is less, and not to and fro', () => {
+test('the reported amount changes in steps, drops immediately, and does not flap', () => {
   const node = { cpuMilli: 10_000, memoryBytes: 100 * gibibyte };
   const at = (before: number, now: number): number =>
     told({ ...nothing, cpuMilli: before }, { ...nothing, cpuMilli: now }, node).cpuMilli;

@@ -3,7 +3,7 @@ import { takenRoom } from '../../../api/kinds/reservations/taken-room.ts';
 import { unusedUnits } from '../../../nodeagent/overcommit/unit-room.ts';
 import { taskOf } from '../../scheduler/cell.ts';
 
-test('what a unit keeps can be lent, less what the tasks in it have', () => {
+test("a reservation unit's resources are reclaimable, minus the requests of the tasks in it", () => {
   const unit = taskOf('unit', { reservation: 'night', requests: { cpu: '4', memory: '1Gi' } });
   const guest = taskOf('guest', { unit: 'unit', requests: { cpu: '3' } });
   const other = taskOf('other', { requests: { cpu: '8' } });
@@ -12,7 +12,7 @@ test('what a unit keeps can be lent, less what the tasks in it have', () => {
   expect(unusedUnits([unit, ended]).cpuMilli).toBe(4000);
 });
 
-test('a task in a unit takes no room of its node beside it, but for what it has grown beyond', () => {
+test('a task in a reservation unit uses node capacity only for what exceeds the unit', () => {
   const unit = taskOf('unit', { reservation: 'night', requests: { cpu: '4' } });
   const guest = taskOf('guest', { unit: 'unit', requests: { cpu: '3' } });
   expect(takenRoom([unit, guest])).toEqual({ cpu: 4000, pods: 2 });

@@ -1,4 +1,4 @@
-/** Simulated nodes: tasks bound to them look to everybody as if they ran. */
+/** Tests simulated nodes, which report the tasks bound to them as running without starting anything. */
 
 import { afterEach, beforeEach, describe, expect, it, test } from 'vitest';
 import { simulatedLabel } from '../../../api/kinds/nodes/node-labels.ts';
@@ -30,7 +30,7 @@ test.each([
   [['sleep', '10m'], 600],
   [['sleep', '1h'], 3600],
   [['make'], 1],
-])('%j seems to take %i s', (command, seconds) => {
+])('%j is simulated as taking %i s', (command, seconds) => {
   expect(decideSimulated(running(command), startMs)).toEqual({ type: 'none', afterMs: seconds * 1000 });
   expect(decideSimulated(running(command), startMs + seconds * 1000)).toMatchObject({
     type: 'report',
@@ -38,12 +38,12 @@ test.each([
   });
 });
 
-test('what never ends, or is always started again, runs on', () => {
+test('a task that never exits or always restarts keeps running', () => {
   for (const task of [running(['sleep', 'infinity']), running(['sleep', '1'], 'Always')])
     expect(decideSimulated(task, startMs + 1e9)).toEqual({ type: 'none' });
 });
 
-test('a task whose node was taken for lost runs again, and nothing is said of the loss', () => {
+test('a task on a node that was marked lost returns to Running, and its NodeLost reason is cleared', () => {
   const task = running(['sleep', '5']);
   const status = {
     ...task.status,
@@ -57,7 +57,7 @@ test('a task whose node was taken for lost runs again, and nothing is said of th
   expect(step).not.toHaveProperty('status.message');
 });
 
-describe('on a cluster', () => {
+describe('simulated nodes in a cluster', () => {
   let cluster: TestCluster;
   let runtime: ControllerRuntime;
 
@@ -85,7 +85,7 @@ describe('on a cluster', () => {
     await cluster.stop();
   });
 
-  it('they are there, and heard', async () => {
+  it('are created with capacity and renew their leases', async () => {
     const nodes = async () => (await cluster.client.list(Node)).items;
     expect(await nodes()).toHaveLength(150);
     expect((await nodes()).every(({ status }) => status.allocatable?.['cpu'] === '32')).toBe(true);
@@ -94,7 +94,7 @@ describe('on a cluster', () => {
     expect(await nodes()).toHaveLength(151);
   });
 
-  it('one that was made, but got no status before the command was cut off, gets it from the next', async () => {
+  it('get their status from the next command if the first was interrupted', async () => {
     const key = { name: 'sim-151' };
     await cluster.client.create(Node, { metadata: { ...key, labels: { [simulatedLabel]: 'true' } } });
     await createSimulatedNodes(cluster.client, 151);
@@ -105,7 +105,7 @@ describe('on a cluster', () => {
     });
   });
 
-  it('one that was taken for lost is ready again once it is heard', async () => {
+  it('become Ready again after being marked Unknown', async () => {
     const ready = async () =>
       (await cluster.client.get(Node, { name: 'sim-1' })).status.conditions?.[0]?.status;
     const body = { status: { conditions: [{ type: 'Ready', status: 'Unknown' }] } };
@@ -114,7 +114,7 @@ describe('on a cluster', () => {
     await cluster.until(async () => (await ready()) === 'True');
   });
 
-  it('a task that is seen before its node runs when the node comes', async () => {
+  it('run a task that was observed before its node', async () => {
     const { client } = cluster;
     const key = { namespace: 'default', name: 'early' };
     await client.create(Node, { metadata: { name: 'sim-151' } });
@@ -130,7 +130,7 @@ describe('on a cluster', () => {
     await cluster.until(async () => (await client.get(Task, key)).status.phase === 'Running');
   });
 
-  it('they lend what services are taken not to use, and nothing once these are gone', async () => {
+  it('report reclaimable resources for services, and none once the services are deleted', async () => {
     const { client } = cluster;
     const key = { namespace: 'default', name: 'web' };
     const resources = { requests: { cpu: '30', memory: '60Gi' } };
@@ -148,7 +148,7 @@ describe('on a cluster', () => {
     await cluster.until(async () => (await lent())?.['cpu'] === '0');
   });
 
-  it('a task runs, completes or goes, with the rights of the controllers', async () => {
+  it("run, complete and delete tasks with the controllers' permissions", async () => {
     const key = { namespace: 'default', name: 'a' };
     const containers = [{ name: 'main', command: ['sleep', '30'] }];
     const phase = async () => (await cluster.client.get(Task, key)).status.phase;

@@ -7,7 +7,7 @@ import { diskUsage } from '../../../nodeagent/stats/disk-usage.ts';
 const directory = mkdtempSync(join(tmpdir(), 'gantry-disk-usage-'));
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-it('what is named before what is around it is counted once', async () => {
+it('a nested directory that is listed before its parent is counted once', async () => {
   const inner = join(directory, 'inner');
   mkdirSync(inner);
   writeFileSync(join(inner, 'file'), Buffer.alloc(1024 ** 2, 1));

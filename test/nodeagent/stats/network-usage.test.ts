@@ -3,7 +3,7 @@ import { diskBytesIn } from '../../../nodeagent/cgroup/cgroups-v2.ts';
 import { bytesThrough } from '../../../nodeagent/stats/network-usage.ts';
 import { UsageWindow } from '../../../nodeagent/stats/usage-window.ts';
 
-it('what leads out of a machine is counted once, in and out together', () => {
+it('network usage sums received and sent bytes, excluding loopback and veth interfaces', () => {
   const table = `Inter-|   Receive                                                |  Transmit
  face |bytes    packets errs drop fifo frame compressed multicast|bytes    packets errs drop fifo colls carrier compressed
     lo:  700 1 0 0 0 0 0 0 700 1 0 0 0 0 0 0
@@ -13,13 +13,13 @@ vethab:  500 9 0 0 0 0 0 0 500 5 0 0 0 0 0 0
   expect(bytesThrough(table)).toBe(1234);
 });
 
-it('disks are counted together', () => {
+it('disk usage sums all disks', () => {
   const stat =
     '254:0 rbytes=100 wbytes=20 rios=1 wios=1 dbytes=9 dios=0\n8:0 rbytes=3 wbytes=0 rios=1 wios=0\n';
   expect(diskBytesIn(stat)).toBe(123);
 });
 
-it('a rate needs two looks at the same counter', () => {
+it('a rate needs two samples of the same counter', () => {
   const rest = { throttledPeriods: 0, memoryBytes: 0, workingSetBytes: 0, rssBytes: 0, pids: 0, oomKills: 0 };
   const window = new UsageWindow(0);
   const sample = (monotonicMs: number, diskBytes: number, networkBytes?: number): void => {

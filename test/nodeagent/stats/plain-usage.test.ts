@@ -7,7 +7,7 @@ import type { ContainerLife } from '../../../nodeagent/task/task-record.ts';
 import { patience } from '../../kit/eventually.ts';
 import { record, task, testUid } from '../../kit/nodeagent-objects.ts';
 
-describe('plain processes of tasks', () => {
+describe('unconfined task processes', () => {
   const clock = new VirtualClock();
   const running = (cid: string, pid: number): ContainerLife => ({
     state: 'running',
@@ -16,11 +16,11 @@ describe('plain processes of tasks', () => {
     startedAtMs: 0,
   });
 
-  it('are counted with what they started, by container, task and node; and their time stays used', async () => {
+  it('are counted with their descendants per container, task and node, and CPU time survives restarts', async () => {
     const known = record(task(), {}, { life: running('c1', 7) });
     let rows: ProcessRow[] = [
       { pid: 7, parent: 1, group: 7, cpuNanos: 4, memoryBytes: 90 },
-      // Its parent may be gone, or it may have left the group.
+      // A descendant may have lost its parent (pid 12) or left the process group (pids 10 and 11).
       { pid: 12, parent: 1, group: 7, cpuNanos: 2, memoryBytes: 50 },
       { pid: 11, parent: 10, group: 10, cpuNanos: 0, memoryBytes: 4 },
       { pid: 10, parent: 7, group: 10, cpuNanos: 1, memoryBytes: 6 },
@@ -29,7 +29,7 @@ describe('plain processes of tasks', () => {
     const usage = new PlainUsage({ parent: '/n1', records: () => [known], table: () => rows, clock });
     for (const path of ['/n1', `/n1/${testUid}`, `/n1/${testUid}/c1`])
       expect(usage.usage(path)).toMatchObject({ cpuNanos: 8, workingSetBytes: 150, pids: 4 });
-    // It ended, and was started again.
+    // The container exits and restarts.
     known.containers[0]!.life = running('c2', 8);
     rows = [{ pid: 8, parent: 1, group: 8, cpuNanos: 3, memoryBytes: 10 }];
     await clock.advance(1000);
@@ -39,13 +39,13 @@ describe('plain processes of tasks', () => {
   });
 });
 
-describe('the table of processes', () => {
+describe('the process table', () => {
   const started: number[] = [];
   afterEach(() => {
     for (const pid of started.splice(0)) process.kill(-pid, 'SIGKILL');
   });
 
-  it('has those that run, by their group', async () => {
+  it('lists running processes with their process group', async () => {
     const { pid = 0 } = spawn('sh', ['-c', 'sleep 600 & wait'], { detached: true, stdio: 'ignore' });
     started.push(pid);
     const rows = (): ProcessRow[] => processTable().filter(({ group }) => group === pid);

@@ -9,7 +9,7 @@ function usage(seconds: number, cpu: string, memory: string) {
 
 const known = usage(0, '100m', '100Mi');
 
-describe("a task's usage is told", () => {
+describe("a task's usage is reported", () => {
   it.each([
     ['the first time', undefined, usage(0, '1m', '1Mi'), true],
     ['not again while it is steady', known, usage(3600, '100m', '100Mi'), false],
@@ -22,12 +22,12 @@ describe("a task's usage is told", () => {
     expect(isWorthTelling(before, next)).toBe(told);
   });
 
-  it('at its end, however little time has passed', () => {
+  it('when it terminates, however recent the last report', () => {
     expect(isWorthTelling(known, usage(10, '100m', '120Mi'), true)).toBe(true);
     expect(isWorthTelling(known, usage(10, '100m', '101Mi'), true)).toBe(false);
   });
 
-  it('when one of its containers took over from another', () => {
+  it('when usage shifts between its containers', () => {
     const parts = (...amounts: string[]) =>
       amounts.map((cpu, at) => ({ ...usage(0, cpu, '9Mi'), name: `c${at}` }));
     const before = { ...known, containers: parts('80m', '20m') };

@@ -34,7 +34,7 @@ function sampler() {
 }
 
 describe('usage', () => {
-  it('of a task is measured from its beginning', async () => {
+  it('of a task is measured from its start', async () => {
     const { usage, measure } = sampler();
     await measure(10_000, 5e9);
     const [first] = usage.tasks();
@@ -49,7 +49,7 @@ describe('usage', () => {
     expect(usage.tasks()[0]?.measured.usage.cpuNanos).toBe(5e9);
   });
 
-  it('of a task whose containers have ended is forgotten', async () => {
+  it('of a task is dropped once its record is gone', async () => {
     const { usage, measure, records } = sampler();
     await measure(10_000, 5e9);
     records.splice(0);
@@ -58,7 +58,7 @@ describe('usage', () => {
     expect(usage.statusOf(testUid)).toBeUndefined();
   });
 
-  it('is summed up for the status once there is half a minute of it', async () => {
+  it('is summarized in the status once there are 30 seconds of samples', async () => {
     const { usage, measure } = sampler();
     await measure(10_000, 5e9);
     await measure(10_000, 6e9);
@@ -71,7 +71,7 @@ describe('usage', () => {
     });
   });
 
-  it('is summed up by container where there are several', async () => {
+  it('is summarized per container if the task has several', async () => {
     const { usage, measure, records } = sampler();
     const [main] = records[0]!.containers;
     records[0]!.containers.push({ ...main!, name: 'side', life: { ...main!.life, cid: 'c2' } as never });
@@ -81,7 +81,7 @@ describe('usage', () => {
     ]);
   });
 
-  it("is told in kubelet's shapes", async () => {
+  it("is served in the kubelet's summary and resource metrics formats", async () => {
     const { usage, measure } = sampler();
     await measure(10_000, 5e9);
     await measure(10_000, 6e9);
@@ -109,7 +109,7 @@ describe('usage', () => {
     expect(text).toContain('\nresource_scrape_error 0\n');
   });
 
-  it("is told with cAdvisor's names and labels", async () => {
+  it("is served with cAdvisor's metric names and labels", async () => {
     const { usage, measure } = sampler();
     await measure(10_000, 5e9);
     await measure(10_000, 6e9);

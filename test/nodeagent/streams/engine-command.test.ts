@@ -1,11 +1,13 @@
-/** A command in a container of an engine, which here is a server that takes the connection and says nothing. */
+/**
+ * Tests exec in a CRI container. The runtime is a fake server that accepts the connection and sends nothing.
+ */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { expect, it } from 'vitest';
 import { EngineCommand } from '../../../nodeagent/runtime/cri/engine-command.ts';
 
-it('a client that goes on writing after the end of its input does the agent no harm', async () => {
+it('a write after the end of stdin does not crash the agent', async () => {
   const server = createServer().on('upgrade', (_request, socket: Socket) => {
     socket
       .resume()

@@ -1,4 +1,4 @@
-/** A port's connection, fed by a client who has much to say. */
+/** Tests port forwarding with a client that sends a large amount of data. */
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { connect, createServer } from 'node:net';
@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import type { ChannelSocket } from '../../../client/transport/channel-socket.ts';
 import { servePort } from '../../../nodeagent/streams/port-forward.ts';
 
-it('what waits for the port to take more leaves nothing behind', async () => {
+it('waiting on backpressure does not leak event listeners', async () => {
   const server = createServer((socket) => socket.resume()).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const target = connect((server.address() as AddressInfo).port, '127.0.0.1');

@@ -1,4 +1,4 @@
-/** The agent's streams over real sockets, with plain processes in the place of containers. */
+/** Tests exec, attach and port forwarding over real sockets, with plain processes instead of containers. */
 import { once } from 'node:events';
 import {
   appendFileSync,
@@ -45,7 +45,7 @@ let port = 0;
 const typedFile = join(directory, 'typed');
 const sizes: object[] = [];
 
-/** As runc does: a session of its own, and its pid in a file before the command's first instruction. */
+/** Runs a command as runc does: in its own session, with its pid written to a file before it starts. */
 const plainProcess: PrepareExec = async (_cid, { args, directory: own }) => ({
   command: 'setsid',
   args: ['sh', '-c', 'echo $$ > "$0/pid" && exec "$@"', own, ...args],
@@ -165,7 +165,7 @@ async function outcome(
   return result;
 }
 
-/** Waits for a pid the command prints, and gives it. */
+/** Waits for the command to print a pid, and returns it. */
 async function printedPid(stream: ChannelSocket): Promise<number> {
   for await (const { channel: number, payload } of stream.frames())
     if (number === channel.stdout) return Number(String(payload).trim());
@@ -177,37 +177,37 @@ const isAlive = (pid: number): boolean =>
 
 describe('a command', () => {
   it.each(['v5.channel.k8s.io', 'v4.channel.k8s.io'])(
-    'over %s gives both outputs and its exit code',
+    'over %s returns stdout, stderr and its exit code',
     async (protocol) => {
       const { stream } = await open(script('echo out; echo err >&2; exit 3'), [protocol]);
       expect(await outcome(stream)).toEqual({ out: 'out\n', err: 'err\n', code: 3 });
     },
   );
 
-  it('reads its input to the end that is said', async () => {
+  it('reads stdin until the client closes that channel', async () => {
     const { stream } = await open(command(['wc', '-c'], 'stdin=true'));
     for (let count = 0; count < 100; count++) await stream.send(channel.stdin, Buffer.alloc(60_000));
     await stream.closeChannel(channel.stdin);
     expect((await outcome(stream)).out.trim()).toBe('6000000');
   });
 
-  it('has no input unless it was asked for', async () => {
+  it('has no stdin unless the client requested it', async () => {
     const { stream } = await open(command(['cat']));
     void stream.send(channel.stdin, Buffer.from('unasked'));
     expect(await outcome(stream)).toEqual({ out: '', err: '', code: 0 });
   });
 
-  it('sends only what is wanted', async () => {
+  it('sends only the requested streams', async () => {
     const { stream } = await open(script('echo out; echo err >&2', 'stdout=false'));
     expect(await outcome(stream)).toEqual({ out: '', err: 'err\n', code: 0 });
   });
 
-  it('that cannot be started ends as one not found', async () => {
+  it('that cannot be started exits with code 127', async () => {
     const { stream } = await open(command(['/no/such/program']));
     expect((await outcome(stream)).code).toBe(127);
   });
 
-  it('and what it started are gone soon after the client is', async () => {
+  it('and its children are killed soon after the client disconnects', async () => {
     const { socket, stream } = await open(script('sleep 1000 & echo $!; sleep 1000'));
     const pid = await printedPid(stream);
     expect(isAlive(pid)).toBe(true);
@@ -215,7 +215,7 @@ describe('a command', () => {
     await eventually('the process is gone', () => !isAlive(pid));
   });
 
-  it('waits for a client that does not read, and is killed with it', async () => {
+  it('blocks while the client does not read, and is killed when the client disconnects', async () => {
     const { socket } = await open(command(['cat', '/dev/zero']));
     socket.pause();
     const [own = ''] = await eventually('it runs', () => {
@@ -228,7 +228,7 @@ describe('a command', () => {
   });
 });
 
-describe('attached to a container', () => {
+describe('an attach session', () => {
   const path = '/attach/default/web-0-0/main';
   const log = join(directory, 'logs', testUid, 'main', '0.log');
   const entry = (stream: string, tag: string, text: string): string =>
@@ -238,7 +238,7 @@ describe('attached to a container', () => {
     writeFileSync(log, entry('stdout', 'F', 'before'));
   });
 
-  it('one sees what it writes from now on, byte for byte, until it ends', async () => {
+  it("receives the container's new output byte for byte until it exits", async () => {
     const { stream } = await open(path);
     appendFileSync(
       log,
@@ -248,14 +248,14 @@ describe('attached to a container', () => {
     expect(await outcome(stream)).toEqual({ out: 'prompt> x\n', err: 'oh\n', code: 0 });
   });
 
-  // `kubectl run -i` printed nothing when the command was quicker than its attach.
-  it('whose input is for one session alone shows that session all it wrote', async () => {
+  // Regression test: `kubectl run -i` printed nothing if the command finished before the client attached.
+  it('receives all earlier output of a stdinOnce container', async () => {
     const { stream } = await open('/attach/default/once-0-0/main');
     Object.assign(life, { state: 'ended' });
     expect(await outcome(stream)).toEqual({ out: 'before\n', err: '', code: 0 });
   });
 
-  it('what is typed reaches it, and the size of the terminal', async () => {
+  it('forwards input and terminal size to the container', async () => {
     const { socket, stream } = await open(`${path}?stdin=true&tty=true`);
     await stream.send(channel.stdin, Buffer.from('typed\n'));
     await stream.sendFrame(encodeSize({ columns: 100, rows: 30 }));
@@ -265,7 +265,7 @@ describe('attached to a container', () => {
     socket.terminate();
   });
 
-  it('its own input is closed for nobody who has none', async () => {
+  it("without stdin cannot write to or close the container's stdin", async () => {
     writeFileSync(typedFile, 'untouched');
     const { socket, stream } = await open(path);
     await stream.send(channel.stdin, Buffer.from('unasked'));
@@ -274,7 +274,7 @@ describe('attached to a container', () => {
     expect(readFileSync(typedFile, 'utf8')).toBe('untouched');
   });
 
-  it('a log that is rotated meanwhile is read on', async () => {
+  it('keeps reading when the log is rotated', async () => {
     const { stream } = await open(path);
     appendFileSync(log, entry('stdout', 'F', 'old'));
     renameSync(log, `${log}.1`);
@@ -284,8 +284,8 @@ describe('attached to a container', () => {
   });
 });
 
-describe('a port', () => {
-  it('gives back what goes in, after naming itself as the client does, and each half ends by itself', async () => {
+describe('a forwarded port', () => {
+  it('sends its port number first, then relays data, and supports half-close', async () => {
     const { stream } = await open('/portforward/default/web-0-0?ports=80');
     const sent = Buffer.from('x'.repeat(300_000));
     for (let at = 0; at < sent.length; at += 50_000) await stream.send(0, sent.subarray(at, at + 50_000));
@@ -297,7 +297,7 @@ describe('a port', () => {
     expect(all.subarray(2).equals(sent)).toBe(true);
   });
 
-  it('that nobody listens on is refused', async () => {
+  it('without a listener is rejected', async () => {
     expect(await refused('/portforward/default/web-0-0?ports=1')).toMatchObject({ status: 503 });
   });
 });
@@ -309,23 +309,23 @@ describe('the agent refuses', () => {
     ['a container it does not have', '/exec/default/web-0-0/side?command=ls', 404],
     ['no command', '/exec/default/web-0-0/main', 400],
     ['no port', '/portforward/default/web-0-0', 400],
-    ['a path of nobody', '/debug/default/web-0-0/main', 404],
+    ['an unknown path', '/debug/default/web-0-0/main', 404],
     ['a broken path', '/%E0%A4%A?command=ls', 404],
   ])('%s', async (_case, path, status) => {
     expect((await refused(path)).status).toBe(status);
   });
 
-  it('a container that does not run', async () => {
+  it('a container that is not running', async () => {
     life = { state: 'waiting', reason: 'CrashLoopBackOff', retryAtMs: 0 };
     expect(await refused(command(['ls']))).toMatchObject({ status: 409 });
     expect(await refused('/attach/default/web-0-0/main')).toMatchObject({ status: 409 });
   });
 
-  it('a protocol it does not speak', async () => {
+  it('an unsupported protocol', async () => {
     expect(await refused(command(['ls']), ['v1.channel.k8s.io'])).toMatchObject({ status: 400 });
   });
 
-  it('more streams than a task, or the node, may have; those that end make room', async () => {
+  it('streams above the task or node limit, until another stream ends', async () => {
     const [first] = await Promise.all([1, 2, 3].map(() => open(command(['sleep', '1000']))));
     expect((await refused(command(['ls']))).status).toBe(429);
     const other = '/exec/default/other-0-0/main?command=sleep&command=1000';
@@ -339,21 +339,24 @@ describe('the agent refuses', () => {
   });
 });
 
-describe('garbage', () => {
+describe('invalid input', () => {
   it.each([
     ['text', 'hello', false],
     ['an empty message', Buffer.alloc(0), true],
     ["a server's channel", encodeFrame(channel.stdout, Buffer.from('x')), true],
-    ['a channel of nobody', encodeFrame(77, Buffer.from('x')), true],
-    ['a size that is none', encodeFrame(channel.resize, Buffer.from('{"Width":"wide"}')), true],
-  ])('such as %s ends the stream as a protocol error, and the command', async (_case, message, binary) => {
-    const { socket, stream } = await open(script('echo $$; sleep 1000'));
-    const pid = await printedPid(stream);
-    const closed = once(socket, 'close');
-    socket.send(message, { binary });
-    expect((await closed)[0]).toBe(1002);
-    await eventually('the process is gone', () => !isAlive(pid));
-  });
+    ['an unknown channel', encodeFrame(77, Buffer.from('x')), true],
+    ['an invalid terminal size', encodeFrame(channel.resize, Buffer.from('{"Width":"wide"}')), true],
+  ])(
+    'such as %s closes the stream with a protocol error and kills the command',
+    async (_case, message, binary) => {
+      const { socket, stream } = await open(script('echo $$; sleep 1000'));
+      const pid = await printedPid(stream);
+      const closed = once(socket, 'close');
+      socket.send(message, { binary });
+      expect((await closed)[0]).toBe(1002);
+      await eventually('the process is gone', () => !isAlive(pid));
+    },
+  );
 
   it('of any kind leaves the agent serving', async () => {
     await fc.assert(
@@ -371,7 +374,7 @@ describe('garbage', () => {
     expect((await outcome(stream)).out).toBe('well\n');
   });
 
-  it('and clients that leave during the handshake leave no command', async () => {
+  it('and disconnects during the handshake leave no command running', async () => {
     const headers =
       'Host: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Protocol: v5.channel.k8s.io\r\n' +
       'Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n';

@@ -4,7 +4,7 @@ import { HealthDoors } from '../../../../nodeagent/network/l2-announcer/health-d
 import { freePorts } from '../../../kit/free-port.ts';
 import { service, slice } from '../../dns/names.ts';
 
-test('a balancer learns from each node whether it has endpoints', async () => {
+test('the health check node port tells a load balancer whether the node has endpoints', async () => {
   const [port = 0] = await freePorts(1);
   const doors = new HealthDoors({ node: 'n1', nodeAddress: '127.0.0.1', logger: silentLogger });
   const near = service('near', {
@@ -21,7 +21,7 @@ test('a balancer learns from each node whether it has endpoints', async () => {
     addresses: [`10.0.0.${index}`],
     nodeName,
   }));
-  // One task, by its other address.
+  // The IPv6 address of a task that is already listed. It must not be counted twice.
   const again = slice([{ addresses: ['fd00::1'], nodeName: 'n1' }]);
   await doors.follow([near], () => [slice(endpoints), again]);
   expect(await ask()).toEqual([200, { ...answer, localEndpoints: 2 }]);

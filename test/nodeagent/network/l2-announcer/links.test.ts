@@ -7,7 +7,7 @@ const link = (ifname: string, flags: string[], ...addresses: string[]) => ({
   addr_info: addresses.map((each) => ({ local: each.split('/')[0]!, prefixlen: Number(each.split('/')[1]) })),
 });
 
-test('an address is answered for on the link whose network it is in', () => {
+test('an address is announced on the link whose subnet contains it', () => {
   const up = ['BROADCAST', 'UP'];
   const networks = linkNetworks([
     link('lo', ['LOOPBACK', 'UP'], '127.0.0.1/8'),

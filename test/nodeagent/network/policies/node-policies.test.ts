@@ -1,4 +1,4 @@
-/** What goes on in a node as long as nobody says which network policies there are. */
+/** Tests a node's behavior while it cannot list network policies. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -26,7 +26,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** Of a node whose API server gives this answer, and no other. */
+/** Creates the policy enforcer of a node whose API server fails every request with `reason`. */
 function policiesWith(reason: 'Forbidden' | 'ServiceUnavailable'): NodePolicies {
   const refuse = () => Promise.reject(new ApiError(reason, 'no'));
   const client = { list: refuse, watch: refuse } as unknown as Client;
@@ -43,7 +43,7 @@ function policiesWith(reason: 'Forbidden' | 'ServiceUnavailable'): NodePolicies 
   return policies;
 }
 
-test('no container starts before there are rules for its task, however often it is tried', async () => {
+test("no container starts before its task's policy rules are in place, even on retries", async () => {
   const networks = { ensure: async () => ({ namespace: { path: '/n' }, address: '10.64.0.5' }) };
   const node = { networks, policies: policiesWith('ServiceUnavailable') };
   const start = { node, record: own, spec: {}, tasks: () => [own] } as unknown as Start;
@@ -58,7 +58,7 @@ test('no container starts before there are rules for its task, however often it 
   }
 });
 
-test('beside an API server of an earlier build, who waits for a service without tasks is let through', async () => {
+test('with an older API server, connections held for a service that is scaled to zero are allowed', async () => {
   policiesWith('Forbidden').start();
   await vi.waitFor(() => expect(policies.isAllowed('10.64.0.9', '10.64.0.5 . 80')).toBe(true), patience);
 });

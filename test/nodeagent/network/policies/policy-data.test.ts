@@ -1,4 +1,4 @@
-/** What an agent takes for the network policies that there are, by who answers it. */
+/** Tests which network policies an agent assumes, depending on the API server's response. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -38,7 +38,7 @@ function refusing(reason: 'Forbidden' | 'ServiceUnavailable'): Client {
   return Object.assign(Object.create(plane.clientOfNode('n1')), { list });
 }
 
-test('a node reads the policies, and goes on with its copy when nobody answers', async () => {
+test('a node reads the policies, and falls back to its saved copy when the API server is unavailable', async () => {
   await plane.client.create(NetworkPolicy, { metadata: { namespace: 'default', name: 'p' }, spec: {} });
   const first = await dataFrom(plane.clientOfNode('n1'));
   await first.whenKnown();
@@ -48,7 +48,7 @@ test('a node reads the policies, and goes on with its copy when nobody answers',
   expect(second.policiesIn('default').map(({ metadata }) => metadata.name)).toEqual(['p']);
 });
 
-test('an API server of an earlier build, which tells nodes of no policies, keeps no task from its start', async () => {
+test('an older API server that forbids nodes to list policies does not block task starts', async () => {
   const data = await dataFrom(refusing('Forbidden'));
   expect(data.isKnown).toBe(false);
   await data.whenKnown();

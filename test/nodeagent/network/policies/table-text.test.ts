@@ -1,4 +1,7 @@
-/** The rules of network policies as text for the kernel: here for a small one, which knows what nft refuses. */
+/**
+ * Tests the nftables text for network policies against a small model of the kernel that rejects what nft
+ * would reject.
+ */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { NetworkPolicy, Task } from '../../../../api/kinds/resources.ts';
@@ -6,7 +9,7 @@ import { wordsOf } from '../../../../nodeagent/network/ip-family.ts';
 import { decideTable, type PolicyTable } from '../../../../nodeagent/network/policies/decide-table.ts';
 import { tableChanges, wholeTable } from '../../../../nodeagent/network/policies/table-text.ts';
 
-/** Sets, maps and chains with what is in them. */
+/** A minimal model of nftables that tracks the contents of sets, maps and chains. */
 class SmallKernel {
   readonly state = new Map<string, Set<string>>();
 
@@ -58,7 +61,7 @@ const cluster = fc.record({
 });
 
 interface Cluster {
-  /** The last part of the address, and the app. */
+  /** The last octet of each task's address, and its app label. */
   tasks: [number, string][];
   policies: { app: string; ingress: object[] }[];
 }
@@ -90,8 +93,8 @@ function tableOf({ tasks, policies }: Cluster): PolicyTable {
   });
 }
 
-describe('the table of network policies', () => {
-  test('is after its changes what it would be as a whole, and refers to nothing that is gone', () => {
+describe('the nftables table for network policies', () => {
+  test('is the same after incremental updates as after a full rewrite, with no dangling references', () => {
     fc.assert(
       fc.property(cluster, cluster, (first, second) => {
         const [before, after] = [tableOf(first), tableOf(second)];
@@ -102,7 +105,7 @@ describe('the table of network policies', () => {
     );
   });
 
-  test('changes by an element when a pod comes to those whom a rule names', () => {
+  test("adds a single set element when a new pod matches a rule's peers", () => {
     const policies = [
       { app: 'a', ingress: [{ from: [{ podSelector: { matchLabels: { app: 'b' } } }], ports: [] }] },
     ];
@@ -121,7 +124,7 @@ describe('the table of network policies', () => {
     );
   });
 
-  test('has blocks of addresses without their exceptions, and ports that overlap as one range', () => {
+  test('subtracts exceptions from IP blocks and merges overlapping port ranges', () => {
     const block = { cidr: '172.17.0.0/16', except: ['172.17.1.0/24'] };
     const ports = [{ port: 80, endPort: 90 }, { port: 85 }, { port: 53, protocol: 'UDP' as const }];
     const policy = { spec: { podSelector: {}, ingress: [{ from: [{ ipBlock: block }], ports }] } };
@@ -136,7 +139,7 @@ describe('the table of network policies', () => {
     ]);
   });
 
-  test('has of each IP family what is of it', () => {
+  test('contains only the addresses of its own IP family', () => {
     const spec = {
       podSelector: {},
       ingress: [{ from: [{ ipBlock: { cidr: '2001:db8::/32' } }, peerOf('b')] }],

@@ -13,21 +13,16 @@ const away: KernelRoute = { dst: 'default', gateway: '192.0.2.1', dev: 'eth0', p
 const near = { node: 'near', range: '10.64.1.0/24', address: '192.0.2.3' };
 const far = { node: 'far', range: '10.64.2.0/24', address: '198.51.100.2' };
 
-describe('the way to a node', () => {
+describe('the route to a node', () => {
   test.each<[string, KernelRoute[], RouteMode, Record<string, string>]>([
     [
-      'is straight on a shared link, and a tunnel behind a router',
+      'is direct on a shared link, and a tunnel behind a router',
       [link, away],
       'auto',
       { near: 'straight', far: 'tunnel' },
     ],
-    [
-      'is a tunnel for all where the network wants it',
-      [link, away],
-      'vxlan',
-      { near: 'tunnel', far: 'tunnel' },
-    ],
-    ['is not ours where others make the routes', [link, away], 'none', {}],
+    ['is always a tunnel in vxlan mode', [link, away], 'vxlan', { near: 'tunnel', far: 'tunnel' }],
+    ['is not managed in none mode', [link, away], 'none', {}],
     ['waits for a link', [link], 'auto', { near: 'straight' }],
     [
       'is a tunnel where a gateway has the link to itself, as in some clouds',
@@ -42,13 +37,13 @@ describe('the way to a node', () => {
       { near: 'straight', far: 'tunnel' },
     ],
     [
-      'is none over a route that leads nowhere',
+      'is not created if the node is unreachable',
       [link, away, { dst: '198.51.100.0/24', type: 'unreachable' }],
       'auto',
       { near: 'straight' },
     ],
     [
-      'stays as somebody else made it',
+      'is left alone if another program created it',
       [link, away, { dst: near.range, gateway: '192.0.2.9', protocol: 'boot' }],
       'auto',
       { far: 'tunnel' },
@@ -67,7 +62,7 @@ describe('the routes', () => {
     { dst: far.range, gateway: far.address, dev: 'gantry-vxlan', protocol: '77' },
   ];
 
-  it('are made once, and left alone after that', () => {
+  it('are created once and then left unchanged', () => {
     expect(routeChanges(ways, [link, away])).toEqual([
       'route replace 10.64.1.0/24 via 192.0.2.3 proto 77',
       'route replace 10.64.2.0/24 via 198.51.100.2 dev gantry-vxlan onlink proto 77',
@@ -75,7 +70,7 @@ describe('the routes', () => {
     expect(routeChanges(ways, [link, away, ...made])).toEqual([]);
   });
 
-  it('go with their node, and nobody else’s do', () => {
+  it('are deleted with their node, while routes that Gantry did not create stay', () => {
     const others: KernelRoute = { dst: '10.64.9.0/24', gateway: '192.0.2.9', protocol: 'static' };
     expect(routeChanges([], [link, away, others, ...made])).toEqual([
       'route delete 10.64.1.0/24 proto 77',
@@ -83,7 +78,7 @@ describe('the routes', () => {
     ]);
   });
 
-  it('follow a node that has another address, or moved behind a router', () => {
+  it('are updated when a node changes its address or moves behind a router', () => {
     const moved = decideWays([{ ...near, address: far.address }], [link, away]);
     expect(routeChanges(moved, made.slice(0, 1))).toEqual([
       'route replace 10.64.1.0/24 via 198.51.100.2 dev gantry-vxlan onlink proto 77',
@@ -91,7 +86,7 @@ describe('the routes', () => {
   });
 });
 
-it('the tunnel knows the ends it needs, and forgets the others', () => {
+it('the tunnel gains entries for the nodes it needs and drops stale ones', () => {
   const ways = decideWays([near, far], [link, away]);
   const mac = tunnelMac(far.address);
   expect(mac).toBe('02:67:c6:33:64:02');

@@ -1,4 +1,7 @@
-/** What an agent knows of the addresses of tasks, with the record of the controllers on the real API server. */
+/**
+ * Tests how an agent learns the nodes' task address ranges from the controllers' ConfigMap, on a real API
+ * server.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -34,7 +37,7 @@ const open = (client = plane.client, given?: string[]): RangeData =>
   new RangeData({ client, node: 'n1', given, directory, logger: silentLogger, clock: systemClock });
 const rangesOf = (data: RangeData) => [...data.own, ...data.others.map(({ range }) => range)];
 
-test('a node finds its own addresses and those of the others, also while the API server is away', async () => {
+test("a node knows its own and other nodes' ranges, even while the API server is unavailable", async () => {
   const data = open();
   await data.start();
   await vi.waitFor(() => expect(data.own).toEqual(['10.64.0.0/24']), patience);
@@ -48,7 +51,7 @@ test('a node finds its own addresses and those of the others, also while the API
   expect(rangesOf(later)).toEqual(['10.64.0.0/24', '10.64.1.0/24', '10.64.2.0/24']);
 });
 
-test('a node that was deleted has nothing when its agent starts again, whatever the copy says', async () => {
+test('a deleted node has no range after its agent restarts, despite the saved copy', async () => {
   const { metadata, data = {} } = await plane.client.get(ConfigMap, record);
   const { n1: _gone, ...others } = data;
   await plane.client.update(ConfigMap, { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: others });
@@ -60,7 +63,7 @@ test('a node that was deleted has nothing when its agent starts again, whatever 
   await agent.stop();
 });
 
-test('a range of its own counts, and leads nobody away from its tasks', async () => {
+test('an explicitly configured range wins, and overlapping ranges of other nodes are ignored', async () => {
   const data = open(plane.client, ['10.64.1.128/25']);
   await data.start();
   await vi.waitFor(() => expect(rangesOf(data)).toEqual(['10.64.1.128/25', '10.64.2.0/24']), patience);
