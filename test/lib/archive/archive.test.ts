@@ -128,7 +128,7 @@ describe('an archive', () => {
     const read = async (): Promise<void> => {
       for await (const chunk of packTar(here, 'data', silent)) if (chunk.length > 512) truncateSync(file);
     };
-    await expect(read()).rejects.toThrow('became shorter');
+    await expect(read()).rejects.toThrow('was truncated while it was being read');
     await expect(packed(join(here, 'missing'), 'data')).rejects.toThrow('ENOENT');
   });
 
