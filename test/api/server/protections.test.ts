@@ -15,7 +15,7 @@ describe('the server protects', () => {
   });
 });
 
-describe('node a, on a task bound to node b', () => {
+describe('node a', () => {
   const tasks = '/apis/gantry.dev/v1/namespaces/default/tasks';
   const user = nodeUser('a');
   const running = { status: { phase: 'Running' } };
@@ -36,7 +36,7 @@ describe('node a, on a task bound to node b', () => {
     }
   });
 
-  test('is refused everything', async () => {
+  test('is denied all access to node b and its tasks', async () => {
     const answers = await Promise.all([
       server.get(`${tasks}/b`, { user }),
       server.get(tasks, { user }),
@@ -59,7 +59,7 @@ describe('node a, on a task bound to node b', () => {
     expect((await server.get(`${tasks}/b`)).body.status.phase).toBe('Pending');
   });
 
-  test('does its own work on its own', async () => {
+  test('can read and update its own tasks and create its own lease', async () => {
     expect((await server.get(`${tasks}?fieldSelector=spec.nodeName%3Da`, { user })).body.items).toHaveLength(
       1,
     );

@@ -1,4 +1,7 @@
-/** Many writers at one object: every write is done once or refused with 409, and the last state is one of theirs. */
+/**
+ * Concurrent writes to one object: each is applied once or rejected with 409, and the final state comes from
+ * one of them.
+ */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import {
@@ -26,13 +29,13 @@ const count = (statuses: number[], status: number): number =>
   statuses.filter((each) => each === status).length;
 
 describe('racing writers', () => {
-  test('of one name: one creates it, the others are told that it exists', async () => {
+  test('that create the same name get one success and otherwise conflicts', async () => {
     const answers = await Promise.all(numbers(100).map(() => server.post(configMaps, configMapDraft('one'))));
     const statuses = answers.map(({ status }) => status);
     expect([count(statuses, 201), count(statuses, 409)]).toEqual([1, 99]);
   });
 
-  test('that create and delete one name a thousand times see every life of it once', async () => {
+  test('that repeatedly create and delete one name delete each instance exactly once', async () => {
     const created = new Set<string>();
     const deleted: string[] = [];
     await Promise.all(
@@ -60,7 +63,7 @@ describe('racing writers', () => {
     expect(Object.keys((await server.get(`${configMaps}/shared`)).body.data)).toHaveLength(50);
   });
 
-  test('that update the same version: one does, the others conflict', async () => {
+  test('that update the same version get one success and otherwise conflicts', async () => {
     const { body } = await server.post(configMaps, configMapDraft('versioned'));
     const answers = await Promise.all(
       numbers(50).map((index) =>
@@ -71,7 +74,7 @@ describe('racing writers', () => {
     expect([count(statuses, 200), count(statuses, 409)]).toEqual([1, 49]);
   });
 
-  test('that apply as managers of their own all have their say', async () => {
+  test('that apply as different managers keep every accepted change', async () => {
     const headers = { 'content-type': 'application/apply-patch+yaml' };
     const answers = await Promise.all(
       numbers(20).map((index) =>
@@ -94,7 +97,7 @@ describe('racing writers', () => {
     ['PUT', '', 'application/json'],
     ['PATCH', '?fieldManager=me&force=true', 'application/apply-patch+yaml'],
   ])(
-    'that %s through a server that lags change what is stored, not what it was',
+    'that %s through a lagging server change the stored object, not the cached one',
     async (method, query, type) => {
       const path = `${jobs}/known-${method.toLowerCase()}`;
       const draft = jobDraft(`known-${method.toLowerCase()}`);
@@ -114,7 +117,7 @@ describe('racing writers', () => {
     },
   );
 
-  test('of one uid delete that one and no later one', async () => {
+  test('with a uid precondition cannot delete a recreated object', async () => {
     const { body } = await server.post(configMaps, configMapDraft('lives'));
     await server.delete(`${configMaps}/lives`);
     await server.post(configMaps, configMapDraft('lives'));
@@ -127,7 +130,7 @@ describe('racing writers', () => {
 });
 
 describe('a task', () => {
-  test('bound by many at once is bound to one node', async () => {
+  test('that is bound concurrently ends up on exactly one node', async () => {
     await server.post(tasks, taskDraft('t'));
     const answers = await Promise.all(
       numbers(20).map((index) =>
@@ -138,7 +141,7 @@ describe('a task', () => {
     expect([count(statuses, 201), count(statuses, 409)]).toEqual([1, 19]);
   });
 
-  test('takes its status from the agent of its node alone, and never goes back', async () => {
+  test('accepts status only from its own node, and never returns to an earlier phase', async () => {
     const { nodeName } = (await server.get(`${tasks}/t`)).body.spec;
     const stranger = nodeUser(nodeName === 'n1' ? 'n2' : 'n1');
     const report = async (phase: string, user = nodeUser(nodeName)): Promise<number> =>

@@ -1,4 +1,4 @@
-/** An API server that reaches a task on a real node agent, so that what listens on this machine is behind its ports. */
+/** An API server and a real node agent with one task, whose ports forward to listeners on this machine. */
 import { tmpdir } from 'node:os';
 import { issueCertificate } from '../../../api/server/access/pki.ts';
 import { createAgentClient } from '../../../api/server/agents/agent-client.ts';
@@ -19,7 +19,10 @@ export interface ReachableTask {
   close(): Promise<void>;
 }
 
-/** Task `web` with these ports by name, and service `front` whose port `http`, 80, is the first of them. */
+/**
+ * Starts the servers with a task `web` that has the named ports. Port 80 of the Service `front` targets the
+ * first one.
+ */
 export async function startReachableTask(ports: Readonly<Record<string, number>>): Promise<ReachableTask> {
   const authority = await testAuthority();
   const own = await issueCertificate(authority.authority, {

@@ -7,10 +7,10 @@ const namespace = '/api/v1/namespaces/table';
 const root = `${namespace}/configmaps`;
 
 let server: TestServer;
-/** Versions: with `a` alone, and with all of `a`, `b` and `c`. */
+/** The resource versions at which only `a` existed (`past`), and at which `a`, `b` and `c` exist (`now`). */
 let past: string;
 let now: string;
-/** Continues a list of `now` after `a`. */
+/** The continue token for the list at version `now`, after item `a`. */
 let token: string;
 
 beforeAll(async () => {
@@ -49,7 +49,7 @@ describe('a list', () => {
     ['resourceVersionMatch=NotOlderThan&resourceVersion=0&limit=2', 'ab', 'now', 'what is at hand'],
     ['resourceVersionMatch=NotOlderThan&resourceVersion=PAST', 'abc', 'now', 'not older than that'],
     ['resourceVersionMatch=NotOlderThan&resourceVersion=PAST&limit=2', 'ab', 'now', 'not older than that'],
-  ])('with %j has %s at %s: %s', async (query, names, at) => {
+  ])('with %j returns %s at %s: %s', async (query, names, at) => {
     const answer = await list(query);
     expect([answer.status, namesOf(answer)]).toEqual([200, names]);
     expect(answer.body.metadata.resourceVersion).toBe(at === 'now' ? now : past);
@@ -91,13 +91,13 @@ describe('a list', () => {
     ['limit=1', '2'],
     ['limit=2&continue=TOKEN', undefined],
     ['limit=1&fieldSelector=metadata.name!%3Dz', undefined],
-  ])('with %s says how many follow, if it knows: %s', async (query, remaining) => {
+  ])('with %s has the remainingItemCount %s', async (query, remaining) => {
     const { body } = await list(query);
     expect(body.metadata.remainingItemCount?.toString()).toBe(remaining);
   });
 });
 
-describe('a version of the future', () => {
+describe('a future resourceVersion', () => {
   const queries = ['resourceVersion=1000', 'resourceVersionMatch=NotOlderThan&resourceVersion=1000&limit=1'];
   const paths = [
     ...queries.map((query) => `?${query}`),
@@ -105,7 +105,7 @@ describe('a version of the future', () => {
     '?resourceVersionMatch=Exact&resourceVersion=1000',
     '?watch=true&resourceVersion=1000',
   ];
-  it.each(paths)('%s is waited for, then refused with the cause clients know', async (path) => {
+  it.each(paths)('in %s is awaited, then rejected with ResourceVersionTooLarge', async (path) => {
     const clock = new VirtualClock();
     const other = await TestServer.start({ clock });
     const pending = other.get(`/api/v1/namespaces/default/configmaps${path}`);
@@ -144,7 +144,7 @@ describe('a compacted version', () => {
     expect([status, body.reason, body.metadata.continue]).toEqual([410, 'Expired', undefined]);
   });
 
-  it('of a page is expired, with a token for the rest of the current state, page by page', async () => {
+  it('in a continue token is expired, and the error has a token for the rest of the current state', async () => {
     const gone = await read(`limit=1&continue=${first.body.metadata.continue}`);
     expect([gone.status, gone.body.reason]).toEqual([410, 'Expired']);
     const second = await read(`limit=2&continue=${gone.body.metadata.continue}`);
@@ -156,7 +156,7 @@ describe('a compacted version', () => {
 
 describe('a get', () => {
   it.each(['', 'resourceVersion=0', 'resourceVersion=PAST', 'resourceVersion=NOW'])(
-    'with %j has the object',
+    'with %j returns the object',
     async (query) => {
       const { status, body } = await server.get(
         `${root}/a?${query.replace('PAST', past).replace('NOW', now)}`,
@@ -184,14 +184,14 @@ describe('a watch with initial events', () => {
   }
 
   it.each(['', 'resourceVersion=', 'resourceVersion=0', 'resourceVersion=PAST'])(
-    'and %j shows the present state, then a bookmark of its version',
+    'and %j sends the current state, then a bookmark with its version',
     async (query) => {
       const shown = await firstEvents(`sendInitialEvents=true&${query}`, 4);
       expect(shown).toEqual(['a', 'b', 'c', `BOOKMARK true ${now}`]);
     },
   );
 
-  it('switched off shows what is newer than its version alone', async () => {
+  it('disabled sends only events newer than its version', async () => {
     expect(await firstEvents('sendInitialEvents=false&resourceVersion=PAST', 2)).toEqual(['b', 'c']);
   });
 });

@@ -28,7 +28,7 @@ describe('a list', () => {
     ['labelSelector=!parity', []],
     ['fieldSelector=metadata.name%3Dm4', ['m4']],
     ['fieldSelector=metadata.name!%3Dm4&labelSelector=parity%3Deven', ['m0', 'm2', 'm6']],
-  ])('with %s has those', async (query, expected) => {
+  ])('with %s returns the matching objects', async (query, expected) => {
     expect(namesOf(await server.get(`${root}?${query}`))).toEqual(expected);
   });
 
@@ -47,7 +47,7 @@ describe('a list', () => {
     expect({ status, reason: body.reason }).toEqual({ status: 400, reason: 'BadRequest' });
   });
 
-  it('in pages is one snapshot, whatever is written between them', async () => {
+  it('returns all pages from one snapshot, despite writes in between', async () => {
     const first = await server.get(`${root}?limit=3`);
     expect(namesOf(first)).toEqual(['m0', 'm1', 'm2']);
     expect(first.body.metadata.remainingItemCount).toBe(4);
@@ -60,7 +60,7 @@ describe('a list', () => {
     expect(third.body.metadata.continue).toBeUndefined();
   });
 
-  it('whose snapshot is compacted says so, with a token to go on without it', async () => {
+  it('whose snapshot is compacted fails with a token to continue from the current state', async () => {
     const first = await server.get(`${root}?limit=2`);
     const { body } = await server.post(root, configMapDraft('later'));
     await server.store.compact(Number(body.metadata.resourceVersion));
@@ -81,7 +81,7 @@ describe('a list', () => {
     expect(body.items).toHaveLength(8);
   });
 
-  it('over all namespaces has them all', async () => {
+  it('across namespaces returns the objects of all of them', async () => {
     await server.post(configMaps, configMapDraft('elsewhere'));
     expect(namesOf(await server.get('/api/v1/configmaps'))).toEqual(
       expect.arrayContaining(['elsewhere', 'm0']),
@@ -89,7 +89,7 @@ describe('a list', () => {
   });
 });
 
-describe('a page of the past that a selector leaves nothing of', () => {
+describe('a page of an old revision with a selector', () => {
   const query = 'labelSelector=no%3Dmatch&limit=1';
   let url: string;
   beforeAll(async () => {
@@ -105,19 +105,19 @@ describe('a page of the past that a selector leaves nothing of', () => {
   });
   afterEach(() => void vi.restoreAllMocks());
 
-  it('costs one read of the store for many objects', async () => {
+  it('reads the store in large batches if nothing matches', async () => {
     const reads = vi.spyOn(server.store, 'list');
     expect(namesOf(await server.get(url))).toEqual([]);
     expect(reads).toHaveBeenCalledTimes(3);
   });
 
-  it('is not looked for any longer when nobody waits for it', async () => {
+  it('stops scanning when the client disconnects', async () => {
     const reads = vi.spyOn(server.store, 'list');
     await server.get(url, { signal: AbortSignal.abort() });
     expect(reads).toHaveBeenCalledTimes(1);
   });
 
-  it('is full when there are enough that match, and the next one goes on after it', async () => {
+  it('is filled with matching objects, and the next page continues after it', async () => {
     const matching = url.replace('no%3Dmatch', '!no').replace('limit=1', 'limit=2');
     const first = await server.get(matching);
     expect(namesOf(first)).toEqual(['m0', 'm1']);
@@ -128,8 +128,8 @@ describe('a page of the past that a selector leaves nothing of', () => {
   });
 });
 
-describe('a version', () => {
-  it('that is exact shows the past', async () => {
+describe('a resourceVersion', () => {
+  it('with Exact returns the state at that revision', async () => {
     const { body: old } = await server.post(configMaps, configMapDraft('past', { a: '1' }));
     const version = old.metadata.resourceVersion;
     await server.mergePatch(`${configMaps}/past`, { data: { a: '2' } });
@@ -141,7 +141,7 @@ describe('a version', () => {
     expect(list.body.metadata.resourceVersion).toBe(version);
   });
 
-  it('of the future is not served, and says when to ask again', async () => {
+  it('in the future is rejected with a Retry-After header', async () => {
     const { status, headers, body } = await server.get(`${configMaps}?resourceVersion=999999`);
     expect({ status, reason: body.reason, retry: headers['retry-after'] }).toEqual({
       status: 504,
@@ -159,17 +159,17 @@ describe('a version', () => {
   });
 });
 
-describe('the form of an answer', () => {
+describe('the response format', () => {
   const table = 'application/json;as=Table;v=v1;g=meta.k8s.io,application/json';
 
-  it('is a table for people', async () => {
+  it('is a Table on request', async () => {
     await server.post(jobs, jobDraft('shown'));
     const { body } = await server.get(jobs, { headers: { accept: table } });
     expect(body.kind).toBe('Table');
     expect(body.rows.map((row: { cells: unknown[] }) => row.cells[0])).toContain('shown');
   });
 
-  it('is metadata alone on request', async () => {
+  it('is metadata only on request', async () => {
     const accept = 'application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io';
     const { body } = await server.get(`${jobs}/shown`, { headers: { accept } });
     expect(body.kind).toBe('PartialObjectMetadata');
@@ -187,11 +187,11 @@ describe('a path', () => {
     '/api/v1/nodes;a=b',
     '/api/v1/nodes\\x',
     'http://other/api',
-  ])('such as %s is refused as it stands', async (url) => {
+  ])('such as %s is rejected without normalization', async (url) => {
     expect((await server.get(url)).status).toBe(400);
   });
 
-  it('may have in escapes what a name has without', async () => {
+  it('may percent-encode the characters of a name', async () => {
     const url = '/apis/rbac.authorization.k8s.io/v1/clusterroles/system%3Aauth-delegator';
     const { body } = await server.get(url);
     expect(body.details?.name ?? body.metadata.name).toBe('system:auth-delegator');
@@ -211,7 +211,7 @@ describe('a path', () => {
 });
 
 describe('health', () => {
-  it('needs no identity and names its checks', async () => {
+  it('checks need no credentials and are listed by name', async () => {
     const response = await server.server.handle({
       method: 'GET',
       url: '/readyz?verbose',
@@ -223,7 +223,7 @@ describe('health', () => {
     expect(String(response.body)).toContain('[+]watch-cache ok');
   });
 
-  it('counts requests by verb, resource and code', async () => {
+  it('metrics count requests by verb, resource and code', async () => {
     const { body } = await server.get('/metrics');
     expect(body).toMatch(
       /apiserver_request_total\{group="",version="v1",resource="configmaps",subresource="",scope="namespace",verb="LIST",component="apiserver",dry_run="",code="200"\} \d+/,

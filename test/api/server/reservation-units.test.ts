@@ -1,4 +1,7 @@
-/** Units of reservations: their room is one task's after the other, and nobody else's in between. */
+/**
+ * Reservation units: their capacity passes from one task of the reservation to the next, and other tasks
+ * never get it.
+ */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { readAllocation, sumOf } from '../../../api/server/writes/allocation.ts';
 import { addNode, TestServer, taskDraft, tasks } from './test-server.ts';
@@ -32,7 +35,7 @@ async function cpuUsed(): Promise<number> {
   return sumOf(readAllocation(kv))['cpu'] ?? 0;
 }
 
-it('gives the room of a unit to tasks with the label of its reservation, and to no other', async () => {
+it('only tasks with the label of a reservation can use the capacity of its unit', async () => {
   expect(await place('unit', '3', { unitOf: 'night' })).toMatchObject({ status: 201 });
   expect(await place('stranger', '2')).toMatchObject({
     status: 409,
@@ -43,7 +46,7 @@ it('gives the room of a unit to tasks with the label of its reservation, and to 
   expect(await cpuUsed()).toBe(3000);
 });
 
-it('places a task that does not fit into what is left of a unit as any other', async () => {
+it('a task that does not fit in the rest of a unit is bound like any other task', async () => {
   await place('unit', '2', { unitOf: 'night' });
   await place('first', '1500m', { uses: 'night' });
   expect(await place('second', '1', { uses: 'night' })).toMatchObject({ status: 201 });
@@ -51,7 +54,7 @@ it('places a task that does not fit into what is left of a unit as any other', a
   expect(await cpuUsed()).toBe(3000);
 });
 
-it('has the room back in the write that ends the task', async () => {
+it('a unit regains its capacity in the write that ends the task', async () => {
   await place('unit', '3', { unitOf: 'night' });
   await place('guest', '3', { uses: 'night' });
   await server.mergePatch(`${tasks}/guest/status`, { status: { phase: 'Succeeded' } });
@@ -60,7 +63,7 @@ it('has the room back in the write that ends the task', async () => {
   expect(await place('next', '3', { uses: 'night' })).toMatchObject({ status: 201 });
 });
 
-it('leaves tasks what they have when their unit goes, at once and without an agent', async () => {
+it('a unit is deleted at once without an agent, and its tasks keep their resources', async () => {
   await place('unit', '3', { unitOf: 'night' });
   await place('guest', '2', { uses: 'night' });
   await server.delete(`${tasks}/unit`);

@@ -49,7 +49,7 @@ function condition(body: { status: { conditions?: { type: string }[] } }, type: 
 }
 
 describe('resize', () => {
-  it('sets more aside in the same transaction, and is in progress until the agent says otherwise', async () => {
+  it('allocates the increase in the same transaction, and is in progress until the agent confirms it', async () => {
     const { status, body } = await resize({ cpu: '1500m', memory: '64Mi' });
     expect(status).toBe(200);
     expect(body.spec.containers[0].resources.requests.cpu).toBe('1500m');
@@ -58,7 +58,7 @@ describe('resize', () => {
     expect(await setAside()).toBe(1500);
   });
 
-  it('gives back what a shrunken task had only when the agent has applied it', async () => {
+  it('releases the resources of a shrunk task only after the agent has applied it', async () => {
     await resize({ cpu: '100m', memory: '64Mi' });
     expect(await setAside()).toBe(500);
     // An agent that has not seen the change yet cannot have applied it.
@@ -70,7 +70,7 @@ describe('resize', () => {
     expect(await setAside()).toBe(100);
   });
 
-  it('waits for room, and takes it when it is tried again', async () => {
+  it('is deferred while the node lacks capacity, and succeeds on a retry', async () => {
     await bind(`other-${serial}`, '1', `n${serial}`);
     const { body } = await resize({ cpu: '1500m', memory: '64Mi' });
     expect(condition(body, 'PodResizePending')).toMatchObject({
@@ -106,7 +106,7 @@ describe('resize', () => {
     expect(body.metadata.resourceVersion).toBe(before.metadata.resourceVersion);
   });
 
-  it('that is tried only sets nothing aside', async () => {
+  it('in a dry run allocates nothing', async () => {
     const url = `${tasks}/${name}/resize?dryRun=All`;
     const { body } = await server.mergePatch(url, wanting({ cpu: '1', memory: '64Mi' }));
     expect(body.spec.containers[0].resources.requests.cpu).toBe('1');
@@ -149,7 +149,7 @@ describe('resize', () => {
     expect(body.message).toMatch(message);
   });
 
-  it('is refused to a node that wants more for its task', async () => {
+  it('is denied to a node that tries to grow its own task', async () => {
     const body = wanting({ cpu: '1', memory: '64Mi' });
     const options = { user: nodeUser(`n${serial}`) };
     expect((await server.mergePatch(`${tasks}/${name}/resize`, body, options)).status).toBe(403);

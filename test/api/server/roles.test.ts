@@ -1,4 +1,4 @@
-/** Roles and bindings on the real server: what they open, and what they keep shut. */
+/** RBAC on the real server: what roles and bindings allow and deny. */
 import { afterAll, beforeAll, describe, expect, it, test } from 'vitest';
 import {
   ClusterRole,
@@ -48,7 +48,7 @@ async function bind(
 }
 
 describe('a role', () => {
-  it('is had by a user, a group or a service account, in the namespace it is bound in, until it is unbound', async () => {
+  it('applies to a group or service account only in the namespace of its binding, until the binding is deleted', async () => {
     await expect(dev.list(ConfigMap, { namespace: 'a' })).rejects.toMatchObject(forbidden);
     const name = await bind({ kind: 'Group', name: 'team-a' }, ['ClusterRole', 'view']);
     expect((await dev.list(ConfigMap, { namespace: 'a' })).items).toEqual([]);
@@ -74,7 +74,7 @@ describe('a role', () => {
     await expect(robot.list(Task, { namespace: 'b' })).rejects.toMatchObject(forbidden);
   });
 
-  it('opens paths only where it is bound everywhere', async () => {
+  it('grants non-resource URLs only through a ClusterRoleBinding', async () => {
     await bind({ kind: 'User', name: 'owner' }, ['ClusterRole', 'cluster-admin']);
     const owner = cluster.clientAs({ name: 'owner', groups: [authenticated] });
     expect((await owner.list(Secret, { namespace: 'a' })).items).toEqual([]);
@@ -93,7 +93,7 @@ describe('a role', () => {
     await owner.create(RoleBinding, { metadata: { namespace: 'a', name: 'heir' }, subjects, roleRef });
   });
 
-  it('has, as its bindings have, any name that can stand in a path', async () => {
+  it('and its bindings can have any name that is a valid path segment', async () => {
     const name = 'system:metrics-server';
     const roleRef = { kind: 'ClusterRole', name: 'view' } as const;
     await admin.create(ClusterRoleBinding, { metadata: { name }, subjects: [], roleRef });
@@ -129,7 +129,7 @@ describe('a role', () => {
     await expect(eve.get(Job, { namespace: 'a', name: 'made' })).rejects.toMatchObject(forbidden);
   });
 
-  it('takes in the rules of roles with its label, as custom kinds bring them', async () => {
+  it('aggregates the rules of roles that have its label', async () => {
     const labels = { 'rbac.authorization.k8s.io/aggregate-to-view': 'true' };
     const rules = [{ verbs: ['list'], apiGroups: [''], resources: ['nodes'] }];
     await admin.create(ClusterRole, { metadata: { name: 'more', labels }, rules });
@@ -142,7 +142,7 @@ describe('a role', () => {
     expect((await viewer.list(ConfigMap)).items.length).toBeGreaterThan(0);
   });
 
-  it('has, as edit and admin, also what is labelled for view alone', async () => {
+  it('with the aggregate-to-view label also extends edit and admin', async () => {
     const labels = { 'rbac.authorization.k8s.io/aggregate-to-view': 'true' };
     const rules = [{ verbs: ['list'], apiGroups: ['example.com'], resources: ['crontabs'] }];
     await admin.create(ClusterRole, { metadata: { name: 'crontabs-view', labels }, rules });
@@ -158,7 +158,7 @@ describe('a role', () => {
   });
 });
 
-test('a program with system:auth-delegator may ask what others may do, and nobody else', async () => {
+test('only a user with system:auth-delegator may review the access of other users', async () => {
   const reviews = '/apis/authorization.k8s.io/v1/subjectaccessreviews';
   const resourceAttributes = { verb: 'get', resource: 'configmaps', namespace: 'a' };
   const mayRead = (user: string, groups = [authenticated]) => ({
@@ -180,7 +180,7 @@ test('a program with system:auth-delegator may ask what others may do, and nobod
   );
 });
 
-test('a transaction takes no right of its own, and each of its writes the one it takes alone', async () => {
+test('a transaction needs no permission of its own, but each of its writes is authorized', async () => {
   await bind({ kind: 'User', name: 'writer' }, ['ClusterRole', 'edit']);
   const writer = cluster.clientAs({ name: 'writer', groups: [authenticated] });
   const create = (namespace: string, name: string) =>
@@ -192,13 +192,13 @@ test('a transaction takes no right of its own, and each of its writes the one it
   await expect(admin.get(ConfigMap, { namespace: 'a', name: 'three' })).rejects.toThrow(/not found/);
 });
 
-describe('who may give roles', () => {
+describe('a user who manages roles', () => {
   const roleOf = (name: string, resources: string[]) => ({
     metadata: { namespace: 'a', name },
     rules: [{ verbs: ['get'], apiGroups: [''], resources }],
   });
 
-  it('cannot give what they do not have, by a role or by a binding', async () => {
+  it('cannot grant permissions that they lack, through a role or a binding', async () => {
     await bind({ kind: 'User', name: 'lead' }, ['ClusterRole', 'admin']);
     const lead = cluster.clientAs({ name: 'lead', groups: [authenticated] });
     await lead.create(Role, roleOf('fine', ['configmaps']));
@@ -220,7 +220,7 @@ describe('who may give roles', () => {
     await expect(lead.list(RoleBinding, { namespace: 'b' })).rejects.toMatchObject(forbidden);
   });
 
-  it('can give the right to list single objects, when they have it, and are told that they do', async () => {
+  it('can grant list on named objects if they have it, and an access review confirms that they do', async () => {
     const own = { verbs: ['list'], apiGroups: [''], resources: ['secrets'], resourceNames: ['one'] };
     const rules = [own, { verbs: ['create'], apiGroups: [Role.group], resources: ['roles'] }];
     await admin.create(Role, { metadata: { namespace: 'a', name: 'lister' }, rules });
@@ -239,7 +239,7 @@ describe('who may give roles', () => {
     await expect(lister.create(Role, given([]))).rejects.toMatchObject(forbidden);
   });
 
-  it('cannot have a role taken in by one they have, and may still change what nobody is granted by', async () => {
+  it('cannot escalate through aggregation labels, but may make changes that grant nothing', async () => {
     const keeping = [{ verbs: ['get', 'patch'], apiGroups: [Role.group], resources: ['clusterroles'] }];
     await admin.create(ClusterRole, { metadata: { name: 'role-keeper' }, rules: keeping });
     for (const name of ['role-keeper', 'view'])
@@ -260,7 +260,7 @@ describe('who may give roles', () => {
     await patch('cluster-admin', { finalizers: null });
   });
 
-  it('cannot keep the server busy with a role that allows billions of things', async () => {
+  it('cannot overload the server with a role that expands to a billion permissions', async () => {
     await bind({ kind: 'User', name: 'busy' }, ['ClusterRole', 'admin']);
     const busy = cluster.clientAs({ name: 'busy', groups: [authenticated] });
     const thousand = Array.from({ length: 1000 }, (_, at) => `x${at}`);
@@ -270,7 +270,7 @@ describe('who may give roles', () => {
     );
   });
 
-  it('may leave the API group of the role and of its holders empty, as typed clients do', async () => {
+  it('may leave the API group of roleRef and subjects empty, as typed clients do', async () => {
     const binding = {
       metadata: { namespace: 'a', name: 'typed' },
       subjects: [{ kind: 'User' as const, apiGroup: '', name: 'x' }],
@@ -284,7 +284,7 @@ describe('who may give roles', () => {
     await admin.update(RoleBinding, { ...(await admin.get(RoleBinding, binding.metadata)), ...binding });
   });
 
-  it('a binding keeps its role; what makes no sense is refused with its place', async () => {
+  it('cannot change a roleRef, and gets the field path of an invalid rule', async () => {
     const name = await bind({ kind: 'User', name: 'x' }, ['ClusterRole', 'view']);
     const body = { roleRef: { name: 'edit' } };
     await expect(
@@ -297,7 +297,7 @@ describe('who may give roles', () => {
   });
 });
 
-test('a newer server renews the rules of the roles every cluster has, unless told not to', async () => {
+test('a starting server resets the rules of the default roles, unless autoupdate is false', async () => {
   const body = { rules: [] };
   const mine = {
     metadata: { annotations: { 'rbac.authorization.kubernetes.io/autoupdate': 'false' } },

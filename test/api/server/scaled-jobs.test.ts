@@ -1,4 +1,4 @@
-/** Jobs with `spec.scale` on the real API server: how many tasks they are to have, and who may say so. */
+/** Jobs with `spec.scale` on the real API server: their desired number of tasks, and who may change it. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { admin, jobDraft, jobs, nodeUser, TestServer } from './test-server.ts';
@@ -20,15 +20,15 @@ const sizeOf = async (name: string): Promise<number> =>
 const decide = (name: string, scale: object) =>
   server.mergePatch(`${jobs}/${name}/status`, { status: { scale } });
 
-describe('a job that scales', () => {
-  it('begins with its replicas, within its limits', async () => {
+describe('an autoscaled job', () => {
+  it('starts with spec.replicas, clamped to its limits', async () => {
     await server.post(jobs, draft('plain', { min: 2, max: 5 }));
     await server.post(jobs, draft('begun', { max: 5 }, { replicas: 4 }));
     await server.post(jobs, draft('many', { max: 5 }, { replicas: 9 }));
     expect(await Promise.all(['plain', 'begun', 'many'].map(sizeOf))).toEqual([2, 4, 5]);
   });
 
-  it('keeps the size that was decided, whatever manifest is applied again', async () => {
+  it('keeps the size that the autoscaler chose when its manifest is applied again', async () => {
     const manifest = draft('kept', { max: 5 }, { replicas: 1 });
     await server.post(jobs, manifest);
     await decide('kept', { replicas: 4 });
@@ -48,7 +48,7 @@ describe('a job that scales', () => {
     expect(await sizeOf('limited')).toBe(3);
   });
 
-  it('keeps its size when it scales no more, unless it says another', async () => {
+  it('keeps its size when spec.scale is removed, unless replicas is set', async () => {
     for (const name of ['freed', 'set']) {
       await server.post(jobs, draft(name, { max: 9 }));
       await decide(name, { replicas: 7 });
@@ -58,7 +58,7 @@ describe('a job that scales', () => {
     expect([await sizeOf('freed'), await sizeOf('set')]).toEqual([7, 3]);
   });
 
-  it('is scaled by nobody else', async () => {
+  it('rejects manual scaling', async () => {
     await server.post(jobs, draft('own', { min: 1, max: 5 }));
     const { status, body } = await server.mergePatch(`${jobs}/own/scale`, { spec: { replicas: 4 } });
     expect([status, body.message]).toEqual([
@@ -87,14 +87,14 @@ describe('a job that scales', () => {
       'spec.scale.behavior.scaleDown.stabilizationWindowSeconds',
       'must be between 0 and 3600',
     ],
-  ])('says what is wrong with %j', async (scale, field, message) => {
+  ])('reports the invalid field in %j', async (scale, field, message) => {
     const { status, body } = await server.post(jobs, draft('wrong', scale));
     expect(status).toBe(422);
     const cause = body.details.causes.find((each: { field: string }) => each.field === field);
     expect(cause?.message).toContain(message);
   });
 
-  it.each(['1d', '1h30m', '90', '0.5h'])('is idle after %s, as machines are', async (idleAfter) => {
+  it.each(['1d', '1h30m', '90', '0.5h'])('accepts the idleAfter duration %s', async (idleAfter) => {
     const { status } = await server.post(
       jobs,
       draft(`idle-${idleAfter.replace('.', '-')}`, { min: 0, max: 2, idleAfter }),
@@ -102,7 +102,7 @@ describe('a job that scales', () => {
     expect(status).toBe(201);
   });
 
-  it('need not say all of how it behaves', async () => {
+  it('gets defaults for a partial behavior', async () => {
     const scale = { max: 5, behavior: { scaleDown: { stabilizationWindowSeconds: 60 } } };
     const { body } = await server.post(jobs, draft('behaving', scale));
     expect(body.spec.scale.behavior.scaleDown).toEqual({
@@ -112,7 +112,7 @@ describe('a job that scales', () => {
     });
   });
 
-  it('is a service without saying so, also when it scales no more', async () => {
+  it('defaults to type Service, and stays one when spec.scale is removed', async () => {
     const scale = { min: 1, max: 20, cpu: '60%', perReplica: { requests_per_second: 50 } };
     const more = { type: undefined, resources: { mode: 'Auto', max: { memory: '2Gi' } } };
     const { body } = await server.post(jobs, draft('untyped', scale, more));
@@ -121,13 +121,13 @@ describe('a job that scales', () => {
     expect(fixed.body.spec).toMatchObject({ type: 'Service', replicas: 1 });
   });
 
-  it('is a service', async () => {
+  it('cannot be a Batch job', async () => {
     const batch = draft('batch', { max: 2 }, { type: 'Batch' });
     expect((await server.post(jobs, batch)).body.message).toContain('may not be set in a Batch job');
   });
 });
 
-it('replicas that the autoscaler has set conflict with those of a server-side apply, and stay without them', async () => {
+it('replicas that the autoscaler set conflict with a server-side apply, and stay if the apply omits them', async () => {
   const headers = { 'content-type': 'application/apply-patch+yaml' };
   const apply = (more: object) =>
     server.raw('PATCH', `${jobs}/outer?fieldManager=ann`, draft('outer', {}, { scale: undefined, ...more }), {
@@ -147,7 +147,7 @@ describe('demand for a job', () => {
   const lastDemand = async (name: string): Promise<unknown> =>
     (await server.get(`${jobs}/${name}`)).body.status.scale?.lastDemandTime;
 
-  it('is remembered as a time, of a job that may have no tasks', async () => {
+  it('is recorded as a timestamp, only for a job that can scale to zero', async () => {
     await server.post(jobs, draft('sleeper', { min: 0, max: 5, idleAfter: '100s' }));
     await server.post(jobs, draft('waking', { min: 1, max: 5 }));
     expect([(await demand('sleeper')).status, (await demand('waking')).status]).toEqual([201, 201]);
@@ -155,7 +155,7 @@ describe('demand for a job', () => {
     expect(await lastDemand('waking')).toBeUndefined();
   });
 
-  it('is written no more often than is useful, also when the clock goes back', async () => {
+  it('is written at a limited rate, even when the clock goes back', async () => {
     await server.post(jobs, draft('busy', { min: 0, max: 5, idleAfter: '100s' }));
     const times = [];
     for (const seconds of [0, 10, 10, 10, -3600, 5]) {
@@ -166,7 +166,7 @@ describe('demand for a job', () => {
     expect(new Set(times).size).toBe(3);
   });
 
-  it('is all that a node can say of it', async () => {
+  it('is the only thing that a node may write to a job', async () => {
     await server.post(jobs, draft('guarded', { min: 0, max: 5 }));
     const user = nodeUser('n1');
     for (const part of ['', '/scale', '/status'])

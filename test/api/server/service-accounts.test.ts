@@ -1,4 +1,4 @@
-/** Service accounts and their tokens: asked for, used, reviewed, and ended with the account, by hand and by kubectl. */
+/** Service account tokens: requesting, using, reviewing and invalidating them. */
 import { createHash, createPublicKey, generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { createAuthenticator, parseTokenTable } from '../../../api/server/access/authenticate.ts';
@@ -31,7 +31,7 @@ async function tokenOf(name: string, spec: object = {}): Promise<string> {
   return body.status.token;
 }
 
-/** A request with nothing but a bearer token, as it comes over a socket. */
+/** Sends a request that is authenticated only by a bearer token, like a network request. */
 async function withToken(
   token: string,
   url: string,
@@ -52,7 +52,7 @@ const whoAmI = (token: string, by = server) =>
   withToken(token, '/apis/authentication.k8s.io/v1/selfsubjectreviews', { body: {}, by });
 
 describe('a token', () => {
-  test('says who one is', async () => {
+  test('identifies its service account', async () => {
     const { status, body } = await whoAmI(await tokenOf('robot'));
     expect(status).toBe(201);
     expect(body.status.userInfo).toEqual({
@@ -61,7 +61,7 @@ describe('a token', () => {
     });
   });
 
-  test('opens what is open to every name, and nothing else', async () => {
+  test('grants only what every authenticated user may do', async () => {
     const token = await tokenOf('robot');
     expect((await withToken(token, '/apis')).status).toBe(200);
     expect((await withToken(token, '/api/v1/namespaces/default/secrets')).status).toBe(403);
@@ -69,12 +69,12 @@ describe('a token', () => {
     expect((await withToken(token, reviews, { body: { spec: { token } } })).status).toBe(403);
   });
 
-  test('is asked for with nulls where nothing is said, as kubectl does', async () => {
+  test('can be requested with null for unset fields, as kubectl does', async () => {
     const spec = { audiences: null, expirationSeconds: null, boundObjectRef: null };
     expect((await whoAmI(await tokenOf('robot', spec))).status).toBe(201);
   });
 
-  test('is good for as long as was asked for', async () => {
+  test('is valid for the requested duration', async () => {
     const token = await tokenOf('robot', { expirationSeconds: 600 });
     await clock.advance(599_000);
     expect((await whoAmI(token)).status).toBe(201);
@@ -82,12 +82,12 @@ describe('a token', () => {
     expect((await whoAmI(token)).status).toBe(401);
   });
 
-  test('for somebody else is none here', async () => {
+  test('for another audience is rejected', async () => {
     const token = await tokenOf('robot', { audiences: ['vault'] });
     expect((await whoAmI(token)).status).toBe(401);
   });
 
-  test('ends with its account, and does not come back with the next of that name', async () => {
+  test('is invalid after its account is deleted, even if the account is recreated', async () => {
     const token = await tokenOf('other');
     await server.delete(`${accounts}/other`);
     expect((await whoAmI(token)).status).toBe(401);
@@ -95,7 +95,7 @@ describe('a token', () => {
     expect((await whoAmI(token)).status).toBe(401);
   });
 
-  test('that somebody wrote on is none', async () => {
+  test('that was tampered with is rejected', async () => {
     const token = await tokenOf('robot');
     const [header = '', payload = '', signature = ''] = token.split('.');
     const claims = JSON.parse(Buffer.from(payload, 'base64url').toString());
@@ -117,7 +117,7 @@ describe('a token', () => {
     );
   });
 
-  test('of another server is none', async () => {
+  test('from another cluster is rejected', async () => {
     const other = await TestServer.start();
     await other.post(accounts, { metadata: { name: 'robot' } });
     const { body } = await other.post(`${accounts}/robot/token`, {});
@@ -125,7 +125,7 @@ describe('a token', () => {
     expect((await whoAmI(body.status.token)).status).toBe(401);
   });
 
-  test('outlives the key that signed it where the key is still accepted, and only there', async () => {
+  test('stays valid after a key rotation only on servers that still accept the old key', async () => {
     const store = openMemoryStore();
     const [oldKey, newKey] = [createTokenKey(), createTokenKey()];
     const former = createPublicKey(oldKey).export({ type: 'spki', format: 'pem' }).toString();
@@ -146,7 +146,7 @@ describe('a token', () => {
     await before.close();
   });
 
-  test('is signed by a P-256 key or not at all', () => {
+  test('can be signed only with a P-256 key', () => {
     const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-384' });
     const signing = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
     expect(() => new TestServer({ tokenKeys: { signing } })).toThrow('P-256');
@@ -164,7 +164,7 @@ describe('a token', () => {
     expect(body.message).toMatch(says);
   });
 
-  test('that is bound to a task is for its node to ask, and ends with the task', async () => {
+  test('that is bound to a task can be requested by its node, and is invalid once the task is deleted', async () => {
     await addNode(server, 'n1', { cpu: '1', pods: '10' });
     const draft = taskDraft('bound') as { spec: object };
     Object.assign(draft.spec, { serviceAccountName: 'robot' });
@@ -188,7 +188,7 @@ describe('a token', () => {
     expect((await whoAmI(body.status.token)).status).toBe(401);
   });
 
-  test('in a Secret of its own is good until that is deleted', async () => {
+  test('in a service account Secret is valid until the Secret is deleted', async () => {
     const secrets = '/api/v1/namespaces/default/secrets';
     const secretOf = (name: string, account: string) => ({
       metadata: { name, annotations: { 'kubernetes.io/service-account.name': account } },
@@ -212,13 +212,13 @@ describe('a token', () => {
     expect(again.body.data).toHaveProperty('token');
   });
 
-  test('of an account that is not there is not found', async () => {
+  test('cannot be requested for a missing account', async () => {
     expect((await server.post(`${accounts}/nobody/token`, {})).status).toBe(404);
     expect((await server.get(`${accounts}/robot/token`)).status).toBe(405);
     expect((await server.post('/api/v1/namespaces/default/configmaps/robot/token', {})).status).toBe(404);
   });
 
-  test("is nobody's to ask for but an admin's", async () => {
+  test('that is not bound to a task cannot be requested by nodes or controllers', async () => {
     for (const user of [
       nodeUser('n1'),
       { name: 'system:gantry-controllers', groups: ['system:authenticated'] },
@@ -250,12 +250,12 @@ describe('a token review', () => {
       ['db', 'vault'],
     ],
     [['vault'], undefined, undefined],
-  ])('of a token for %j that asks about %j names %j', async (audiences, asked, named) => {
+  ])('of a token for %j with the audiences %j returns %j', async (audiences, asked, named) => {
     const { body } = await review(await tokenOf('robot', { audiences }), asked);
     expect([body.status.authenticated, body.status.audiences]).toEqual([named !== undefined, named]);
   });
 
-  test('of a token of the token file is for the API alone', async () => {
+  test('of a static token is valid only for the API audience', async () => {
     const hash = createHash('sha256').update('secret').digest('hex');
     const authenticator = createAuthenticator({ tokens: parseTokenTable(`${hash} ann\n`) });
     const other = await TestServer.start({ authenticator });
@@ -272,11 +272,14 @@ describe('a token review', () => {
     },
   );
 
-  test.each([[''], ['x'], [null], [{}], ['a.b.c']])('of %j knows nobody', async (token) => {
-    const { status, body } = await review(token);
-    expect([status, body.status]).toEqual([
-      201,
-      { authenticated: false, user: {}, error: 'invalid bearer token' },
-    ]);
-  });
+  test.each([[''], ['x'], [null], [{}], ['a.b.c']])(
+    'of %j reports that it is not authenticated',
+    async (token) => {
+      const { status, body } = await review(token);
+      expect([status, body.status]).toEqual([
+        201,
+        { authenticated: false, user: {}, error: 'invalid bearer token' },
+      ]);
+    },
+  );
 });

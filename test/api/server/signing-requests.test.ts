@@ -1,4 +1,4 @@
-/** Requests for certificates: who asks, who approves, and what signers write. */
+/** CertificateSigningRequests: the requester, approval, and the status that signers write. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { TestServer } from './test-server.ts';
 
@@ -39,7 +39,7 @@ const ask = (name: string, spec: object = {}) =>
 
 const conditions = [{ type: 'Approved', status: 'True', reason: 'Fine' }];
 
-it('a request says who sent it, whatever is written in it', async () => {
+it('a signing request records its real requester, regardless of its spec', async () => {
   const { status, body } = await ask('mine', { username: 'root', groups: ['system:masters'] });
   expect(status).toBe(201);
   expect(body.spec).toMatchObject({ username: 'bob', groups: bob.groups });
@@ -47,7 +47,7 @@ it('a request says who sent it, whatever is written in it', async () => {
   expect(changed.status).toBe(422);
 });
 
-it('is approved by who may approve for its signer, which changes nothing else', async () => {
+it('approval requires permission for the signer, and changes only the conditions', async () => {
   await ask('approved');
   const body = { status: { conditions, certificate: request } };
   expect((await server.mergePatch(`${path}/approved/approval`, body, { user: bob })).status).toBe(403);
@@ -75,7 +75,7 @@ it.each([
   expect((await ask('wrong', spec)).body).toMatchObject({ code: 422, details: { causes: [{ field }] } });
 });
 
-it('is found by its signer', async () => {
+it('signing requests can be selected by signerName', async () => {
   await ask('of-web');
   await ask('of-mail', { signerName: 'example.com/mail' });
   const { body } = await server.get(`${path}?fieldSelector=spec.signerName%3Dexample.com/mail`);

@@ -27,7 +27,7 @@ const entry = (key: string, value: string): Buffer =>
 
 const number = (field: number, value: number): Buffer => Buffer.from([field << 3, value]);
 
-test('every type of a field of a message is a scalar or a message', () => {
+test('every field type in the schema is a scalar or a known message', () => {
   const scalars: readonly string[] = scalarTypes;
   const types = [...schema.values()].flatMap((fields) =>
     [...fields.values()].filter(({ form }) => form !== 'ignored').map(({ type }) => type),
@@ -35,7 +35,7 @@ test('every type of a field of a message is a scalar or a message', () => {
   expect(types.filter((type) => !scalars.includes(type) && !schema.has(type))).toEqual([]);
 });
 
-test('what a revision holds is JSON inside protobuf', () => {
+test('the data of a ControllerRevision is decoded as embedded JSON', () => {
   const revision = (data: string): Buffer =>
     body('apps/v1', 'ControllerRevision', [
       [1, message([[1, 'web-1']])],
@@ -45,7 +45,7 @@ test('what a revision holds is JSON inside protobuf', () => {
   expect(() => decodeProtobuf(revision('{'))).toThrow(/invalid JSON in an embedded field/);
 });
 
-test('a pod in protobuf is read whole; what Go writes for nothing said is absent', () => {
+test('a pod is decoded completely, without the zero values that Go writes for unset fields', () => {
   const limits = message([
     [1, 'cpu'],
     [2, message([[1, '10m']])],
@@ -103,7 +103,7 @@ test('a pod in protobuf is read whole; what Go writes for nothing said is absent
   });
 });
 
-test('the options of a delete are read, whichever group they are said to be of', () => {
+test('DeleteOptions are decoded in any API group', () => {
   const options = Buffer.concat([number(1, 0), message([[4, 'Orphan']])]);
   const envelope = message([
     [
@@ -121,7 +121,7 @@ test('the options of a delete are read, whichever group they are said to be of',
   });
 });
 
-test('a scheduler written in Go binds and tells of it', () => {
+test('the Bindings and Events of a Go scheduler are decoded', () => {
   const about = message([
     [1, 'Pod'],
     [3, 'web'],
@@ -137,19 +137,19 @@ test('a scheduler written in Go binds and tells of it', () => {
   expect(decodeProtobuf(event)).toMatchObject({ regarding: { kind: 'Pod', name: 'web' }, note: 'assigned' });
 });
 
-test('the time of a lease has its microseconds', () => {
+test('the renewTime of a Lease keeps its microseconds', () => {
   const renewTime = Buffer.concat([number(1, 60), Buffer.from([2 << 3, 0xc0, 0x84, 0x3d])]);
   const lease = body('coordination.k8s.io/v1', 'Lease', [[2, message([[4, renewTime]])]]);
   expect(decodeProtobuf(lease)).toMatchObject({ spec: { renewTime: '1970-01-01T00:01:00.001000Z' } });
 });
 
-test('a scale is read, also to none', () => {
+test('a Scale is decoded, including zero replicas', () => {
   const scale = (replicas: number): Buffer => body('autoscaling/v1', 'Scale', [[2, number(1, replicas)]]);
   for (const replicas of [0, 2])
     expect(decodeProtobuf(scale(replicas))).toMatchObject({ spec: { replicas } });
 });
 
-test('a time before 1970 is one, and that of the year 1 is none', () => {
+test('a time before 1970 is decoded, and the zero time of Go is treated as unset', () => {
   const seconds = (value: bigint): Buffer => {
     const bytes = [1 << 3];
     for (let rest = BigInt.asUintN(64, value); ; rest >>= 7n) {
@@ -167,7 +167,7 @@ test('a time before 1970 is one, and that of the year 1 is none', () => {
 });
 
 describe('a protobuf body', () => {
-  test('becomes the object it stands for; what is empty is absent', () => {
+  test('decodes to the equivalent object, without empty fields', () => {
     const metadata = message([
       [1, 'c'],
       [2, ''],
@@ -208,7 +208,7 @@ describe('a protobuf body', () => {
     expect(secret).toMatchObject({ data: { key: 'YQBi' }, type: 'Opaque' });
   });
 
-  test('has numbers, flags and times', () => {
+  test('decodes numbers, booleans and timestamps', () => {
     const numbers = Buffer.concat([
       Buffer.from([2 << 3, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1]),
       Buffer.from([3 << 3, 1]),
@@ -261,7 +261,7 @@ describe('a protobuf body', () => {
     expect(reasonOf(() => decodeProtobuf(bytes)).reason).toBe(reason);
   });
 
-  test('is decoded or refused, whatever the bytes', () => {
+  test('is decoded or rejected cleanly for arbitrary bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (noise) => {
         const bytes = body('v1', 'ConfigMap', []);
@@ -275,7 +275,7 @@ describe('a protobuf body', () => {
     );
   });
 
-  test('is read as it is written', () => {
+  test('round-trips through the writer and the reader', () => {
     const field = fc.tuple(
       fc.integer({ min: 1, max: 1000 }),
       fc.string().map((text) => Buffer.from(text)),

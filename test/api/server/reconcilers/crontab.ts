@@ -1,4 +1,4 @@
-/** The CronTab of the Kubernetes documentation, and short ways to have definitions and objects of it. */
+/** The CronTab example of the Kubernetes documentation, with helpers to create its definition and objects. */
 import { expect, vi } from 'vitest';
 import { patience } from '../../../kit/eventually.ts';
 import type { Answer, TestServer } from '../test-server.ts';
@@ -8,7 +8,10 @@ export const cronTabs = '/apis/stable.example.com/v1/namespaces/default/crontabs
 
 type Json = ReturnType<typeof JSON.parse>;
 
-/** Changes to the one version, and to the spec of the definition. */
+/**
+ * Returns the CronTab definition. `version` overrides fields of its only version, and `spec` fields of its
+ * spec.
+ */
 export function cronTabDefinition(version: object = {}, spec: object = {}): Json {
   return {
     apiVersion: 'apiextensions.k8s.io/v1',

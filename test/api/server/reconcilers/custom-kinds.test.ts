@@ -24,7 +24,7 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
-describe('a definition', () => {
+describe('a CustomResourceDefinition', () => {
   it('is established within a second, with its names and versions', async () => {
     const establish = async (): Promise<void> => {
       await server.delete(path);
@@ -41,7 +41,7 @@ describe('a definition', () => {
     });
   });
 
-  it('is shown in discovery and OpenAPI, and gone from them with its kind', async () => {
+  it('appears in discovery and OpenAPI until it is deleted', async () => {
     await define(server);
     const { body: list } = await server.get('/apis/stable.example.com/v1');
     expect(list.resources.map((resource: { name: string }) => resource.name)).toEqual([
@@ -54,7 +54,8 @@ describe('a definition', () => {
     const { body: openApi } = await server.get('/openapi/v3/apis/stable.example.com/v1');
     const published = openApi.components.schemas['com.example.stable.v1.CronTab'];
     expect(published.properties.spec.properties.cronSpec).toMatchObject({ description: 'When to run.' });
-    // Whoever waits for a definition compares it with its own words, which require nothing.
+    // Clients that wait for a definition compare the published schema with their own, which has no
+    // `required`.
     expect(published).not.toHaveProperty('required');
     await server.delete(path);
     await untilGone(server, name);
@@ -63,7 +64,7 @@ describe('a definition', () => {
     expect((await server.get('/openapi/v3/apis/stable.example.com/v1')).status).toBe(404);
   });
 
-  it('that keeps unknown fields names none in version 2 of OpenAPI: older kubectl would refuse all others', async () => {
+  it('that preserves unknown fields lists no properties in OpenAPI v2, so that older kubectl accepts any', async () => {
     const openAPIV3Schema = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true };
     await define(server, cronTabDefinition({ schema: { openAPIV3Schema } }));
     const { body } = await server.get('/openapi/v2', { headers: { accept: 'application/json' } });
@@ -73,7 +74,7 @@ describe('a definition', () => {
     });
   });
 
-  it('takes conditions that say less than they should, as in Kubernetes', async () => {
+  it('accepts incomplete conditions, as in Kubernetes', async () => {
     await define(server);
     const patch = { status: { conditions: [{ message: 'updated' }] } };
     const { status, body } = await server.mergePatch(`${path}/status`, patch);
@@ -90,7 +91,7 @@ describe('a definition', () => {
     await server.mergePatch(`${cronTabs}/held`, { metadata: { finalizers: null } });
   });
 
-  it('takes its objects with it, once their finalizers are through', async () => {
+  it('deletes its objects when it is deleted, and waits for their finalizers', async () => {
     await define(server);
     for (const each of ['a', 'b']) await server.post(cronTabs, cronTab(each));
     const held = cronTab('held');
@@ -107,7 +108,7 @@ describe('a definition', () => {
     expect((await server.get(cronTabs)).body.items).toEqual([]);
   });
 
-  it('waits for names that another one has, and gets them when that one goes', async () => {
+  it('waits for names that another definition uses, and gets them when that one is deleted', async () => {
     await define(server);
     const other = cronTabDefinition();
     other.metadata.name = 'crons.stable.example.com';
@@ -125,7 +126,7 @@ describe('a definition', () => {
     expect((await server.get('/apis/stable.example.com/v1/crons')).status).toBe(200);
   });
 
-  it('changes its kind when it changes, and ends the watches of the kind', async () => {
+  it('applies schema changes to its kind and ends the watches of the kind', async () => {
     await define(server);
     await server.post(cronTabs, cronTab('a', { color: 'red' }));
     const ended = take(server.watch(`${cronTabs}?watch=true`), 100);
@@ -140,7 +141,7 @@ describe('a definition', () => {
     expect(b.spec.size).toBe('small');
   });
 
-  it('that has changed shows stored objects as it is now, and lets them be changed', async () => {
+  it('that has changed serves stored objects with the new schema, and they remain writable', async () => {
     await define(server, cronTabDefinition({ selectableFields: [] }));
     await server.post(cronTabs, cronTab('a', { color: 'red' }));
     const { body } = await server.get(path);
@@ -175,7 +176,7 @@ describe('a definition', () => {
   });
 });
 
-it('a server that lags creates no object of a definition that is gone', async () => {
+it('a lagging server creates no object of a deleted definition', async () => {
   const { store, hold, release } = laggingStore(server.store);
   const behind = await TestServer.start({ store });
   await define(server);
@@ -197,7 +198,7 @@ describe('objects of a custom kind', () => {
     await define(server);
   });
 
-  it('are defaulted, pruned and counted like any others', async () => {
+  it('are defaulted and pruned, and have generations like built-in objects', async () => {
     const { body, headers } = await server.post(cronTabs, cronTab('a', { junk: 1 }));
     expect(body.spec).toEqual({ cronSpec: '5 0 * * *', replicas: 1 });
     expect(headers['warning']).toEqual(['299 - "unknown field \\"spec.junk\\""']);
@@ -304,7 +305,7 @@ describe('versions of a custom kind', () => {
     expect(body.preferredVersion.version).toBe('v2');
   });
 
-  it('cannot be taken out while objects may be stored in them', async () => {
+  it('cannot be removed while objects may be stored in them', async () => {
     const { body } = await server.get(path);
     body.spec.versions = [cronTabVersion('v1')];
     const { status, body: answer } = await server.put(path, body);

@@ -20,7 +20,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-/** Runs the newest kubectl; fails unless it ends well. */
+/** Runs the newest kubectl and returns its output. Throws if the exit code is not 0. */
 async function kubectl(...args: string[]): Promise<string> {
   const { exitCode, output } = await server.run(newest, ...args);
   if (exitCode !== 0) throw new Error(`kubectl ${args.join(' ')} ended with ${exitCode}: ${output}`);
@@ -34,7 +34,7 @@ async function refused(...args: string[]): Promise<string> {
 }
 
 describe('kubectl and the CronTab of the documentation', needs(supportedKubectl()), () => {
-  test('applies the definition, then an object, and sees no change when it does so again', async () => {
+  test('applies the definition and an object, and reports no change on a second apply', async () => {
     expect(await kubectl('apply', '-f', files.definition)).toContain('crontabs.stable.example.com created');
     await kubectl('wait', '--for=condition=Established', 'crd/crontabs.stable.example.com', '--timeout=5s');
     expect(await kubectl('get', 'crd')).toMatch(/^NAME +CREATED AT\ncrontabs\.stable\.example\.com +\d{4}-/);
@@ -49,7 +49,7 @@ describe('kubectl and the CronTab of the documentation', needs(supportedKubectl(
     expect(await kubectl('diff', '-f', files.object)).toBe('');
   });
 
-  test('shows it in columns, and explains its fields', async () => {
+  test('shows the object in columns and explains its fields', async () => {
     expect(await kubectl('get', 'ct')).toMatch(
       /^NAME +SPEC +REPLICAS +AGE\nmy-new-cron-object +\* \* \* \* \*\/5 +1 +\d+s\n$/,
     );
@@ -59,7 +59,7 @@ describe('kubectl and the CronTab of the documentation', needs(supportedKubectl(
     expect(await kubectl('describe', 'ct', 'my-new-cron-object')).toMatch(/Cron Spec: +\* \* \* \* \*\/5/);
   });
 
-  test('changes it: patch, scale, label, server-side apply', async () => {
+  test('changes the object with patch, scale, label and server-side apply', async () => {
     const ct = ['ct', 'my-new-cron-object'];
     await kubectl('patch', ...ct, '--type=merge', '-p', '{"spec":{"replicas":2}}');
     expect(await kubectl('scale', ...ct, '--replicas=5')).toContain('scaled');
@@ -74,7 +74,7 @@ describe('kubectl and the CronTab of the documentation', needs(supportedKubectl(
     await kubectl('wait', ct.join('/'), '--for=jsonpath={.spec.replicas}=5', '--timeout=5s');
   });
 
-  test('is told what is wrong with it', async () => {
+  test('prints validation errors', async () => {
     const patch = (spec: object) =>
       refused('patch', 'ct', 'my-new-cron-object', '--type=merge', '-p', JSON.stringify({ spec }));
     expect(await patch({ replicas: 11 })).toContain(
@@ -94,7 +94,7 @@ describe('kubectl and the CronTab of the documentation', needs(supportedKubectl(
     );
   });
 
-  test('watches it, deletes it, and takes the definition away with what is left', async () => {
+  test('watches and deletes the object, and deletes the definition with its remaining objects', async () => {
     const lines = server.lines(newest, 'get', 'ct', '--watch', '--output-watch-events');
     expect(await lines.next()).toMatch(/^EVENT +NAME +SPEC/);
     expect(await lines.next()).toMatch(/^ADDED +my-new-cron-object/);

@@ -52,7 +52,7 @@ const { schema } = fc.letrec((tie) => ({
   ),
 }));
 
-it('no schema makes the server fail: it is refused as bad input, or served', async () => {
+it('any schema is either rejected as bad input or served, without an internal error', async () => {
   await fc.assert(
     fc.asyncProperty(schema, fc.jsonValue({ maxDepth: 3 }), async (spec, value) => {
       const version = cronTabVersion();

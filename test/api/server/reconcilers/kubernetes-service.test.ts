@@ -41,7 +41,7 @@ async function endpoints(server: TestServer): Promise<string[]> {
 const at = (address: string, port = 6443) =>
   `${address} ${JSON.stringify([{ port, name: 'https', protocol: 'TCP' }])}`;
 
-test('it has the first address of the range, port 443, and leads to the server', async () => {
+test('the Service has the first address of the range and port 443, and routes to the server', async () => {
   const server = await serve('10.0.0.1');
   const { body } = await server.get(service);
   expect(body.spec).toMatchObject({
@@ -52,7 +52,7 @@ test('it has the first address of the range, port 443, and leads to the server',
   expect(await endpoints(server)).toEqual([at('10.0.0.1')]);
 });
 
-test('it and its slice come back when they are deleted or changed', async () => {
+test('the Service and its EndpointSlice are restored after a deletion or a change', async () => {
   const server = await serve('10.0.0.1');
   for (const url of [service, slice]) expect((await server.delete(url)).status).toBe(200);
   await clock.advance(turnMs);
@@ -64,7 +64,7 @@ test('it and its slice come back when they are deleted or changed', async () => 
   expect(await endpoints(server)).toEqual([at('10.0.0.1')]);
 });
 
-test('servers of one store share it, and write nothing while nothing changes', async () => {
+test('servers on one store share the Service, and write nothing while nothing changes', async () => {
   const first = await serve('10.0.0.2');
   await serve('10.0.0.1');
   await clock.advance(turnMs);
@@ -74,7 +74,7 @@ test('servers of one store share it, and write nothing while nothing changes', a
   expect((await store.status()).revision).toBe(revision);
 });
 
-test('a server that ended is left out when the others next look', async () => {
+test('a stopped server is removed from the endpoints at the next reconcile', async () => {
   const first = await serve('10.0.0.1');
   const second = await serve('10.0.0.2');
   await clock.advance(turnMs);
@@ -84,14 +84,14 @@ test('a server that ended is left out when the others next look', async () => {
   expect(await endpoints(first)).toEqual([at('10.0.0.1')]);
 });
 
-test('a server that comes back on another port is found there at once', async () => {
+test('a server that restarts on another port updates the endpoints at once', async () => {
   const before = await serve('10.0.0.1');
   servers.pop();
   await before.server.close();
   expect(await endpoints(await serve('10.0.0.1', 7443))).toEqual([at('10.0.0.1', 7443)]);
 });
 
-test('clients that know other servers than there are are told, and nobody else', async () => {
+test('only clients with an outdated server list get the gantry-servers header', async () => {
   const server = await serve('10.0.0.1');
   await serve('10.0.0.2', 7443);
   await clock.advance(turnMs);

@@ -1,4 +1,4 @@
-/** Servers with token keys of their own take each other's tokens. */
+/** API servers with different signing keys accept each other's service account tokens. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createTokenKey } from '../../../../api/server/access/pki.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
@@ -34,7 +34,7 @@ async function end(server: TestServer): Promise<void> {
   await server.server.close();
 }
 
-/** Without all that would happen meanwhile. */
+/** Jumps the clock forward, skipping the timers in between, and then runs 30 seconds normally. */
 async function pass(hours: number): Promise<void> {
   clock.jump(hours * 3_600_000);
   await clock.advance(30_000);
@@ -56,7 +56,7 @@ async function takes({ server }: TestServer, token: string): Promise<boolean> {
   return status === 201;
 }
 
-test('at once, and also when the one that signed is gone', async () => {
+test('a server accepts the tokens of another at once, and after that server has stopped', async () => {
   const [first, second] = [await serve('10.0.0.1'), await serve('10.0.0.2')];
   await first.post(accounts, { metadata: { name: 'robot' } });
   const [brief, long] = [await tokenOf(second), await tokenOf(second, 48 * 3600)];
@@ -71,7 +71,7 @@ test('at once, and also when the one that signed is gone', async () => {
   ]);
 });
 
-test('until its server has another key', async () => {
+test('the tokens of a server become invalid when it restarts with another key', async () => {
   const [first, second] = [await serve('10.0.0.1'), await serve('10.0.0.2')];
   await first.post(accounts, { metadata: { name: 'robot' } });
   const token = await tokenOf(second);

@@ -57,7 +57,7 @@ describe('negotiation', () => {
     expect(negotiate(kubectlTable, { includeObject })).toMatchObject({ includeObject });
   });
 
-  test('the answer repeats the profile of discovery in its type', () => {
+  test('the response repeats the discovery profile in its content type', () => {
     expect(contentTypeOf(negotiate(newDiscovery))).toBe(
       'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList',
     );

@@ -53,7 +53,7 @@ describe('tables', () => {
     });
   });
 
-  test('rows carry nothing, or the whole object, when asked', () => {
+  test('rows contain no object or the whole object on request', () => {
     const rows = (includeObject: 'None' | 'Object') =>
       (tableOf(nodes, [node], { includeObject, nowMs }) as Table).rows;
     expect(rows('None')[0]).not.toHaveProperty('object');
@@ -66,7 +66,7 @@ describe('tables', () => {
     expect(table.metadata).toEqual({ resourceVersion: '7' });
   });
 
-  test('every kind makes a row of an object that has nothing but defaults', () => {
+  test('every kind renders a row for a minimal object', () => {
     for (const served of new KindTable(builtinKinds).all()) {
       const bare = {
         metadata: { name: 'x', namespace: 'd' },

@@ -1,4 +1,4 @@
-/** Answers as text for people, and forms that there are not. */
+/** YAML and pretty-printed responses, and requests for unsupported formats. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { configMapDraft, configMaps, TestServer } from '../test-server.ts';
@@ -18,14 +18,14 @@ describe('YAML', () => {
     'application/yaml',
     'application/json;q=0.5,application/yaml',
     'application/yaml,application/json',
-  ])('comes when %s is accepted, and reads as the same', async (accept) => {
+  ])('is returned for Accept: %s, and has the same content as JSON', async (accept) => {
     const { headers, body } = await server.get(`${configMaps}/a`, { headers: { accept } });
     expect(headers['content-type']).toBe('application/yaml');
     const { body: json } = await server.get(`${configMaps}/a`);
     expect(parse(body, { version: '1.1' })).toEqual(json);
   });
 
-  it('comes of lists, tables, errors and discovery', async () => {
+  it('is available for lists, tables, errors and discovery', async () => {
     expect(parse((await server.get(configMaps, yaml)).body).kind).toBe('ConfigMapList');
     expect(parse((await server.get(`${configMaps}/none`, yaml)).body)).toMatchObject({ code: 404 });
     expect(parse((await server.get('/api/v1', yaml)).body).kind).toBe('APIResourceList');
@@ -33,19 +33,19 @@ describe('YAML', () => {
     expect(parse((await server.get(configMaps, { headers: { accept } })).body).kind).toBe('Table');
   });
 
-  it('is taken, too', async () => {
+  it('is accepted as a request body', async () => {
     const headers = { 'content-type': 'application/yaml' };
     const text = Buffer.from('apiVersion: v1\nkind: ConfigMap\nmetadata: {name: b}\ndata: {x: "1"}\n');
     expect((await server.raw('POST', configMaps, text, { headers })).status).toBe(201);
     expect((await server.get(`${configMaps}/b`)).body.data).toEqual({ x: '1' });
   });
 
-  it('does not come of a watch', async () => {
+  it('is not available for a watch', async () => {
     expect((await server.get(`${configMaps}?watch=1`, yaml)).status).toBe(406);
   });
 });
 
-it('JSON comes with line breaks on request', async () => {
+it('JSON is pretty-printed on request', async () => {
   const response = await server.server.handle({
     method: 'GET',
     url: `${configMaps}/a?pretty=True`,
@@ -57,7 +57,7 @@ it('JSON comes with line breaks on request', async () => {
   expect(String(response.body)).toMatch(/^\{\n {2}"apiVersion": "v1",\n/);
 });
 
-describe('what is asked for in a form alone that there is not', () => {
+describe('a request that accepts an unsupported format', () => {
   const review = { spec: { resourceAttributes: { verb: 'get', resource: 'pods' } } };
   const reviews = '/apis/authorization.k8s.io/v1/selfsubjectaccessreviews';
 
@@ -70,11 +70,11 @@ describe('what is asked for in a form alone that there is not', () => {
     expect((await server.raw(method, url, body, { headers: { accept } })).status).toBe(406);
   });
 
-  it('was not written either', async () => {
+  it('writes nothing when it is rejected', async () => {
     expect((await server.get(`${configMaps}/never`)).status).toBe(404);
   });
 
-  it('is answered when something else will do', async () => {
+  it('succeeds if it also accepts a supported format', async () => {
     const headers = { accept: `${table},application/json` };
     expect((await server.post(reviews, review, { headers })).body.status.allowed).toBe(true);
   });

@@ -23,14 +23,14 @@ const samples = readdirSync(directory)
     return served ? [{ object, schema: served.schema }] : [];
   });
 
-/** What ajv says of objects of a schema: the remark is one that the plain check does not know. */
+/** Returns a validator that always uses ajv: `readOnly` is a keyword that the fast check does not support. */
 function ajvOf(json: JsonSchema): (object: AnyObject) => boolean {
   const schema = compileSchema({ ...json, readOnly: false });
   return (object) => schema.validate(object).length === 0;
 }
 
-describe('the plain check', () => {
-  it('is sure of every object of the manifests, which no validator need be compiled for', () => {
+describe('the fast validity check', () => {
+  it('accepts every object in manifests/, so that no validator has to be compiled', () => {
     expect(samples.length).toBeGreaterThan(20);
     for (const { object, schema } of samples) {
       const draft = structuredClone(object);
@@ -42,7 +42,7 @@ describe('the plain check', () => {
     }
   });
 
-  it('is sure of nothing that ajv refuses', () => {
+  it('accepts nothing that ajv rejects', () => {
     const validators = new Map(
       [...new Set(samples.map(({ schema }) => schema.json))].map((json) => [json, ajvOf(json)]),
     );
@@ -66,14 +66,14 @@ describe('the plain check', () => {
     expect(refused).toBeGreaterThan(1000);
   });
 
-  it('leaves to ajv what it has not learned', () => {
+  it('defers to ajv for schemas that it does not support', () => {
     expect(isPlainlyValid({ type: 'integer', multipleOf: 2 }, 2)).toBe(false);
     expect(isPlainlyValid({ type: 'integer' }, 2)).toBe(true);
     expect(isPlainlyValid({ properties: { a: { type: 'string' } } }, { a: 'x' })).toBe(false);
   });
 });
 
-/** Puts the value in place of one of the values inside the object. */
+/** Replaces one nested value of the object, selected by `place`, with `value`. */
 function replaceAt(object: object, place: number, value: unknown): void {
   const places = placesIn(object);
   const [owner, name] = places[place % places.length]!;
