@@ -60,7 +60,7 @@ export class AgentServer {
     const tls = { ...options.tls, requestCert: true, rejectUnauthorized: true, minVersion };
     // No request timeout, because uploading an image archive can take arbitrarily long.
     this.#server = httpServer({ admit: (request) => this.#admit(request), tls, requestTimeoutMs: 0, logger });
-    this.#connections.track(this.#server.server as unknown as Server);
+    this.#connections.track(this.#server.server as Server);
     // Do not parse request bodies. Route handlers stream them.
     this.#server.removeAllContentTypeParsers();
     this.#server.addContentTypeParser('*', (_request, _payload, done) => done(null));
@@ -88,7 +88,7 @@ export class AgentServer {
    * key do not match.
    */
   renew(tls: AgentServerOptions['tls']): void {
-    (this.#server.server as unknown as Server).setSecureContext({ ...tls, minVersion });
+    (this.#server.server as Server).setSecureContext({ ...tls, minVersion });
     this.#connections.trust(tls.ca);
   }
 

@@ -16,7 +16,7 @@ export function closedObject<P extends Properties>(properties: P, options: { des
 
 /** A field the server fills in when it is absent: optional on the wire, present in the stored object's type. */
 export function withDefault<S extends TSchema>(schema: S, value: unknown): S {
-  return Type.Optional({ ...schema, default: value }) as unknown as S;
+  return Type.Optional({ ...schema, default: value }) as S;
 }
 
 /**
@@ -24,7 +24,7 @@ export function withDefault<S extends TSchema>(schema: S, value: unknown): S {
  * computes its default from other fields.
  */
 export function alwaysGiven<S extends TSchema>(schema: S): S {
-  return Type.Optional(schema) as unknown as S;
+  return Type.Optional(schema) as S;
 }
 
 /** Matches a positive percentage, such as `60%`. */

@@ -20,13 +20,13 @@ const newline = 0x0a;
 /** The maximum uncompressed size of a backup, far above the size limit of the store. */
 const maxTextBytes = 4 * 1024 ** 3 - 1;
 
-export interface BackupHead {
+export type BackupHead = {
   /** The uid of the namespace `kube-system`. */
   cluster: string;
   /** When the backup was taken, in RFC 3339 format. */
   time: string;
   revision: number;
-}
+};
 
 export interface BackupEntry {
   key: string;
@@ -84,7 +84,7 @@ export async function readBackup(file: Buffer): Promise<Backup> {
   if (last['sha256'] === undefined) throw notOne('it is truncated');
   if (last['sha256'] !== createHash('sha256').update(body).digest('hex'))
     throw notOne('its checksum does not match, so it was modified or corrupted');
-  const { cluster, time, revision } = head as unknown as BackupHead;
+  const { cluster, time, revision } = head as BackupHead;
   return { cluster, time, revision, entries: [...entriesIn(body, headEnd + 1)] };
 }
 

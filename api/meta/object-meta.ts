@@ -48,11 +48,12 @@ export interface ObjectMeta {
   managedFields?: ManagedFieldsEntry[];
 }
 
-export interface KubeObject {
+// A type alias, because an interface has no implicit index signature and is not assignable to AnyObject.
+export type KubeObject = {
   apiVersion: string;
   kind: string;
   metadata: ObjectMeta;
-}
+};
 
 /** An object of any kind, with untyped spec and status. */
 export interface AnyObject extends KubeObject {

@@ -95,21 +95,21 @@ async function bodyOf({ client }: Session, object: AnyObject, nowMs: number): Pr
   const { namespace, name } = metadata;
   switch (`${apiVersion}/${kind}`) {
     case 'gantry.dev/v1/Task':
-      return describeTask(object as unknown as Task, nowMs);
+      return describeTask(object as Task, nowMs);
     case 'gantry.dev/v1/Job': {
       const labelSelector = `${jobNameLabel}=${name}`;
       const { items } = await client.list(Task, {
         labelSelector,
         ...(namespace === undefined ? {} : { namespace }),
       });
-      return describeJob(object as unknown as Job, items, nowMs);
+      return describeJob(object as Job, items, nowMs);
     }
     case 'gantry.dev/v1/CronJob':
-      return describeCronJob(object as unknown as CronJob, nowMs);
+      return describeCronJob(object as CronJob, nowMs);
     case 'gantry.dev/v1/Probe':
-      return describeProbe(object as unknown as Probe, nowMs);
+      return describeProbe(object as Probe, nowMs);
     case 'gantry.dev/v1/NodePool':
-      return describeNodePool(object as unknown as NodePool, nowMs);
+      return describeNodePool(object as NodePool, nowMs);
     case 'gantry.dev/v1/Framework': {
       const place = namespace === undefined ? {} : { namespace };
       const [tasks, offers] = await Promise.all([
@@ -117,18 +117,18 @@ async function bodyOf({ client }: Session, object: AnyObject, nowMs: number): Pr
         client.list(Offer, place),
       ]);
       const own = offers.items.filter(({ spec }) => spec.framework === name);
-      return describeFramework(object as unknown as Framework, { tasks: tasks.items, offers: own, nowMs });
+      return describeFramework(object as Framework, { tasks: tasks.items, offers: own, nowMs });
     }
     case 'v1/Service': {
       const { items } = await client.list(EndpointSlice, {
         labelSelector: `${serviceNameLabel}=${name}`,
         ...(namespace === undefined ? {} : { namespace }),
       });
-      return describeService(object as unknown as Service, items, nowMs);
+      return describeService(object as Service, items, nowMs);
     }
     case 'v1/Node': {
       const { items } = await client.list(Task, { fieldSelector: `spec.nodeName=${name}` });
-      return describeNode(object as unknown as Node, items, nowMs);
+      return describeNode(object as Node, items, nowMs);
     }
     default:
       return describeAny(object, nowMs);

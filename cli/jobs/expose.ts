@@ -37,7 +37,7 @@ async function exposeOne(
   const done: string[] = [];
   const isService = resource.kind === Service.kind && resource.group === Service.group;
   let service = isService
-    ? (object as unknown as Service)
+    ? (object as Service)
     : serviceOf(object, (await client.list(Service, { namespace })).items);
   if (!service) {
     const spec = serviceFor(object, options);

@@ -34,7 +34,7 @@ export const rolloutStatus: CommandFunction<RolloutStatusOptions> = async (conte
   return eachReported(context, await rollingNamed(args, session), async (located) => {
     const { resource, key } = located;
     if (isJob(located)) return followJob(context, client, { key, timeoutMs });
-    const read = () => client.get(resource as unknown as Resource<Workload>, key);
+    const read = () => client.get(resource as Resource<Workload>, key);
     const { selector } = (await read()).spec;
     return follow(context, client, {
       name: shownName(resource, key.name),

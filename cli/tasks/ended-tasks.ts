@@ -37,7 +37,7 @@ export async function endedTasks(
       containerStatuses,
       ...(startTime === undefined ? {} : { startTime }),
     };
-    ended.push({ metadata: { namespace, name, uid }, spec, status } as unknown as Task);
+    ended.push({ metadata: { namespace, name, uid }, spec, status } as Task);
   }
   return ended;
 }

@@ -33,7 +33,7 @@ export async function authorityRecord(flags: Flags): Promise<Record | undefined>
     'agree-to-terms': String(agrees === true),
     ...(file === undefined ? {} : { 'ca.crt': await authorityFile(file) }),
   };
-  const settings = settingsIn({ data } as unknown as ConfigMap);
+  const settings = settingsIn({ data });
   if (settings && 'problem' in settings) throw new ApiError('BadRequest', `--acme-…: ${settings.problem}`);
   return data;
 }

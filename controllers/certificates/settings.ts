@@ -26,7 +26,9 @@ export interface AcmeSettings {
  * Returns the ACME settings, or a `problem` that names the invalid key. Returns undefined if the ConfigMap
  * does not exist, in which case the cluster's own CA is used.
  */
-export function settingsIn(record: ConfigMap | undefined): AcmeSettings | { problem: string } | undefined {
+export function settingsIn(
+  record: Pick<ConfigMap, 'data'> | undefined,
+): AcmeSettings | { problem: string } | undefined {
   if (!record) return undefined;
   const data = record.data ?? {};
   const text = (key: string): string | undefined => data[key]?.trim() || undefined;

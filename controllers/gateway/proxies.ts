@@ -59,7 +59,7 @@ export function jobFor(gateway: Gateway, queue?: string): Draft<Job> {
         lingerSeconds: 5,
       }),
     },
-  } as unknown as Draft<Job>;
+  };
 }
 
 /** Returns the Gateway's LoadBalancer Service. `ports` holds the listener ports, and must not be empty. */
@@ -77,7 +77,7 @@ export function serviceFor(gateway: Gateway, ports: readonly number[]): Draft<Se
       ...(address ? { loadBalancerIP: address } : {}),
       ports: ports.map((port) => ({ name: `port-${port}`, protocol: 'TCP', port, targetPort: port })),
     },
-  } as unknown as Draft<Service>;
+  };
 }
 
 export function wantedAddress({ spec }: Gateway): string | undefined {

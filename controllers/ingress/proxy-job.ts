@@ -48,7 +48,14 @@ interface ProxyTask {
   lingerSeconds?: number;
 }
 
-export const proxyTemplate = ({ ports, words = [], hostNetwork, lingerSeconds }: ProxyTask) => ({
+type TemplateDraft = NonNullable<Draft<Job>['spec']>['template'];
+
+export const proxyTemplate = ({
+  ports,
+  words = [],
+  hostNetwork,
+  lingerSeconds,
+}: ProxyTask): TemplateDraft => ({
   metadata: {
     annotations: { 'prometheus.io/scrape': 'true', 'prometheus.io/port': `${proxyPorts.metrics}` },
   },
@@ -94,11 +101,11 @@ export const proxyTemplate = ({ ports, words = [], hostNetwork, lingerSeconds }:
   },
 });
 
-export const proxyJob = {
+export const proxyJob: Draft<Job> = {
   metadata: { ...ingressProxy },
   spec: {
     type: 'PerNode',
     priorityClassName: 'system-cluster-critical',
     template: proxyTemplate({ ports: proxyPorts }),
   },
-} as unknown as Draft<Job>;
+};

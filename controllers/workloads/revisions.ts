@@ -87,11 +87,11 @@ export async function dropOldRevisions(
     await ignoringChanges(() => client.delete(ControllerRevision, metadata));
 }
 
-const dataIn = ({ data }: ControllerRevision): RevisionData => data as unknown as RevisionData;
+const dataIn = ({ data }: ControllerRevision): RevisionData => data as RevisionData;
 
-interface RevisionData {
+type RevisionData = {
   spec: { template: PodTemplate & { $patch: string } };
-}
+};
 
 /** Returns a revision's data: the strategic merge patch that restores the pod template. */
 function dataOf({ spec }: Versioned): RevisionData {
@@ -116,7 +116,7 @@ function asGoWrites({ spec: { template } }: RevisionData): RevisionData {
       ...(initContainers ? { initContainers: withResources(initContainers) } : {}),
     },
   };
-  return sorted({ spec: { template: written } }) as unknown as RevisionData;
+  return sorted({ spec: { template: written } }) as RevisionData;
 }
 
 function hashOf(owner: Versioned, collisionCount: number): string {

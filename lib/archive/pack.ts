@@ -30,7 +30,7 @@ async function addTree(archive: Pack, source: string, name: string, onSkip: OnSk
     await addHeader(archive, { ...header, type: 'symlink', linkname: await readlink(source) });
   } else if (stats.isFile()) {
     const entry = archive.entry({ ...header, type: 'file', size: stats.size });
-    await pipeline(bodyOf(source, stats.size), entry as unknown as NodeJS.WritableStream);
+    await pipeline(bodyOf(source, stats.size), entry as NodeJS.WritableStream);
   } else {
     onSkip(`left out ${source}: neither a file, a directory nor a symbolic link`);
   }

@@ -24,7 +24,7 @@ export async function* readTar(source: AsyncIterable<Buffer>): AsyncGenerator<Ar
     received += chunk.length;
   });
   input.on('error', (error) => parser.destroy(error));
-  input.pipe(parser as unknown as NodeJS.WritableStream);
+  input.pipe(parser as NodeJS.WritableStream);
 
   async function* bodyOf(stream: AsyncIterable<unknown>): AsyncGenerator<Buffer> {
     try {

@@ -15,7 +15,7 @@ export async function createTasks(
   if (drafts.length === 0) return [];
   if (drafts.length > 1) {
     try {
-      const resource = Task as unknown as Resource<KubeObject>;
+      const resource: Resource<KubeObject> = Task;
       return (await client.transact(
         drafts.map((draft) => ({ verb: 'create', resource, draft: draft as Draft<KubeObject> })),
       )) as Task[];

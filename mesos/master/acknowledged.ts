@@ -82,7 +82,7 @@ export class Acknowledgements {
     const { namespace, name, uid } = task.metadata;
     const annotations = { [acknowledgedAnnotation]: JSON.stringify([...this.#setOf(task)]) };
     const body = { metadata: { uid, annotations } };
-    const resource = Task as unknown as Resource<KubeObject>;
+    const resource: Resource<KubeObject> = Task;
     return { verb: 'patch', resource, key: { namespace, name }, patch: { type: 'merge', body } };
   }
 }

@@ -42,7 +42,7 @@ export class DocumentedTypes {
   #definedSchema({ group, kind, version }: ApiResource): OpenApiSchema | undefined {
     for (const { object } of this.#manifests) {
       if (object.kind !== 'CustomResourceDefinition') continue;
-      const { spec } = object as unknown as Partial<CustomResourceDefinition>;
+      const { spec } = object as Partial<CustomResourceDefinition>;
       if (spec?.group !== group || spec.names?.kind !== kind || !Array.isArray(spec.versions)) continue;
       return spec.versions.find(({ name }) => name === version)?.schema?.openAPIV3Schema as OpenApiSchema;
     }

@@ -106,7 +106,7 @@ async function writeBack(
   client: Client,
   { name, namespace, revision }: { name: string; namespace: string | undefined; revision: string },
 ): Promise<Write | undefined> {
-  const resource = (name.startsWith('secret/') ? Secret : ConfigMap) as unknown as Resource<AnyObject>;
+  const resource = (name.startsWith('secret/') ? Secret : ConfigMap) as Resource<AnyObject>;
   const key = { namespace, name: name.slice(name.indexOf('/') + 1) };
   const then = await client.get(resource, key, { asOf: revision }).catch(undefinedIfNotFound);
   if (!then)
@@ -117,7 +117,7 @@ async function writeBack(
   const now = await client.get(resource, key).catch(undefinedIfNotFound);
   const { metadata, ...content } = then;
   const { labels, annotations } = metadata;
-  const of = resource as unknown as Resource<KubeObject>;
+  const of: Resource<KubeObject> = resource;
   if (!now)
     return { verb: 'create', resource: of, draft: { ...content, metadata: { ...key, labels, annotations } } };
   const { metadata: current, ...present } = now;

@@ -205,7 +205,7 @@ class Planned {
     return this.#applied.flatMap(({ before, object }) => {
       const isPod = isKindOf(object)(Pod);
       if (!isPod && !isKindOf(object)(Task)) return [];
-      const task = (isPod ? podView.store(object) : object) as unknown as Task;
+      const task = (isPod ? podView.store(object) : object) as Task;
       const isNew = before === undefined;
       const kept = isNew || isTerminal(task.status.phase) ? 0 : 1;
       return { created: isNew ? [withOwnUid(task)] : [], ended: [], kept, queued: 0 };

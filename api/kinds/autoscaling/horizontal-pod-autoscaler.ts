@@ -21,7 +21,7 @@ import {
 import { behaviorCauses } from './scaling-behavior.ts';
 import { type ScalingBehavior, wholeBehavior } from './scaling-rules.ts';
 
-export interface HorizontalPodAutoscaler extends KubeObject {
+export type HorizontalPodAutoscaler = KubeObject & {
   spec: {
     scaleTargetRef: TargetReference;
     minReplicas: number;
@@ -37,7 +37,7 @@ export interface HorizontalPodAutoscaler extends KubeObject {
     currentMetrics?: MetricStatus[];
     conditions?: Condition[];
   };
-}
+};
 
 const description =
   'Automatically adjusts the number of replicas of a workload, based on metrics such as the resource usage of its pods.';

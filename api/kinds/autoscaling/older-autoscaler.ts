@@ -9,20 +9,20 @@ import { kindShape } from '../protobuf/message-shape.ts';
 import { autoscalerKind, type HorizontalPodAutoscaler } from './horizontal-pod-autoscaler.ts';
 import type { MetricSpec } from './metrics.ts';
 
-interface OlderAutoscaler extends KubeObject {
+type OlderAutoscaler = KubeObject & {
   spec: Omit<HorizontalPodAutoscaler['spec'], 'metrics' | 'behavior'> & {
     targetCPUUtilizationPercentage?: number;
   };
   status: Omit<HorizontalPodAutoscaler['status'], 'currentMetrics' | 'conditions'> & {
     currentCPUUtilizationPercentage?: number;
   };
-}
+};
 
 const isCpu = ({ resource }: MetricSpec): boolean =>
   resource?.name === 'cpu' && resource.target.averageUtilization !== undefined;
 
 function shown(stored: AnyObject): AnyObject {
-  const { spec, status, ...rest } = stored as unknown as HorizontalPodAutoscaler;
+  const { spec, status, ...rest } = stored as HorizontalPodAutoscaler;
   const { metrics = [], behavior: _behavior, ...common } = spec;
   const { currentMetrics = [], conditions: _conditions, ...counts } = status ?? { desiredReplicas: 0 };
   const target = metrics.find(isCpu)?.resource?.target.averageUtilization;
@@ -38,12 +38,12 @@ function shown(stored: AnyObject): AnyObject {
         : { currentCPUUtilizationPercentage: current.averageUtilization }),
     },
   };
-  return older as unknown as AnyObject;
+  return older;
 }
 
-function stored(object: AnyObject, before?: AnyObject): AnyObject {
-  const { spec, status, ...rest } = object as unknown as OlderAutoscaler;
-  const old = before as unknown as HorizontalPodAutoscaler | undefined;
+function stored(object: AnyObject, before?: AnyObject): HorizontalPodAutoscaler {
+  const { spec, status, ...rest } = object as OlderAutoscaler;
+  const old = before as HorizontalPodAutoscaler | undefined;
   const { targetCPUUtilizationPercentage: target, ...common } = spec;
   const { currentCPUUtilizationPercentage: _current, ...counts } = status ?? { desiredReplicas: 0 };
   const cpu: MetricSpec[] =
@@ -69,7 +69,7 @@ function stored(object: AnyObject, before?: AnyObject): AnyObject {
     status: { ...old?.status, ...counts },
   };
   autoscalerKind.strategy.applyDefaults?.(newer);
-  return newer as unknown as AnyObject;
+  return newer;
 }
 
 const newerColumns = autoscalerKind.columns.slice(1, -1) as readonly Column<HorizontalPodAutoscaler>[];
@@ -89,15 +89,11 @@ export const olderAutoscalerKind = defineKind<OlderAutoscaler>({
     nameColumn,
     ...newerColumns.map((column) => ({
       ...column,
-      cell: (object: OlderAutoscaler, nowMs: number) =>
-        column.cell(stored(object as unknown as AnyObject) as unknown as HorizontalPodAutoscaler, nowMs),
+      cell: (object: OlderAutoscaler, nowMs: number) => column.cell(stored(object), nowMs),
     })),
     ageColumn,
   ],
   strategy: {
-    validate: (object) =>
-      autoscalerKind.strategy.validate?.(
-        stored(object as unknown as AnyObject) as unknown as HorizontalPodAutoscaler,
-      ) ?? [],
+    validate: (object) => autoscalerKind.strategy.validate?.(stored(object)) ?? [],
   },
 });

@@ -9,7 +9,7 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
 import { messageKind, shown } from '../stored-only/message-kind.ts';
 
-export interface SigningRequest extends KubeObject {
+export type SigningRequest = KubeObject & {
   spec: {
     request: string;
     signerName: string;
@@ -20,7 +20,7 @@ export interface SigningRequest extends KubeObject {
     expirationSeconds?: number;
   };
   status: { conditions?: (Condition & { lastUpdateTime?: string })[]; certificate?: string };
-}
+};
 
 export const verdicts = ['Approved', 'Denied'];
 const leastSeconds = 600;

@@ -48,7 +48,7 @@ function customKind(
   return {
     ...names,
     description: schema.description ?? `${names.kind} of ${names.group}`,
-    schema: servedSchema(names, schema) as unknown as AnyKind['schema'],
+    schema: servedSchema(names, schema),
     columns: columnsOf(version),
     selectableFields: Object.fromEntries(
       (version.selectableFields ?? []).map(({ jsonPath }) => [jsonPath.slice(1), textReader(jsonPath)]),

@@ -3,7 +3,7 @@
  * an event written through either API is visible through both.
  */
 import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
-import { type Column, defineKind } from '../define-kind.ts';
+import { defineKind } from '../define-kind.ts';
 import { apiVersionOf, names, storedReference } from '../names.ts';
 import { objectShape } from '../shapes.ts';
 import { aboutStored, type Event, eventFields, eventKind, type ObjectReference } from './event.ts';
@@ -20,9 +20,9 @@ const newerWords: Readonly<Record<string, string>> = {
 };
 const olderWords = Object.fromEntries(Object.entries(newerWords).map(([older, newer]) => [newer, older]));
 
-interface NewerEvent extends KubeObject {
+type NewerEvent = KubeObject & {
   regarding: ObjectReference;
-}
+};
 
 function inWords<T extends object>(object: T, words: Readonly<Record<string, string>>): T {
   return Object.fromEntries(Object.entries(object).map(([name, value]) => [words[name] ?? name, value])) as T;
@@ -37,11 +37,11 @@ function shown(stored: AnyObject): AnyObject {
  * Returns eventTime, falling back to older timestamps: clients require it, and core/v1 events often lack it.
  */
 function timeOf(stored: AnyObject): unknown {
-  const { eventTime, firstTimestamp, metadata } = stored as unknown as Event;
+  const { eventTime, firstTimestamp, metadata } = stored as Event;
   return eventTime ?? (firstTimestamp ?? metadata.creationTimestamp)?.replace(/Z$/, '.000000Z') ?? null;
 }
 
-function stored(event: AnyObject, before?: AnyObject): AnyObject {
+function stored(event: AnyObject, before?: AnyObject): Event {
   const { eventTime, ...older } = inWords(event, olderWords) as AnyObject & { eventTime?: unknown };
   const own = before as { eventTime?: unknown } | undefined;
   const time = own && own.eventTime === undefined && eventTime === timeOf(before!) ? undefined : eventTime;
@@ -49,10 +49,8 @@ function stored(event: AnyObject, before?: AnyObject): AnyObject {
     ...older,
     apiVersion: apiVersionOf(names.Event),
     ...(time === undefined ? {} : { eventTime: time }),
-  } as AnyObject;
+  } as Event;
 }
-
-const older = eventKind as unknown as { columns: readonly Column<AnyObject>[] };
 
 export const newerEventKind = defineKind<NewerEvent>({
   ...names.NewerEvent,
@@ -70,9 +68,9 @@ export const newerEventKind = defineKind<NewerEvent>({
       return [[newerWords[first] ?? first, ...rest].join('.'), read as never];
     }),
   ),
-  columns: older.columns.map((column) => ({
+  columns: eventKind.columns.map((column) => ({
     ...column,
-    cell: (event, nowMs) => column.cell(stored(event as unknown as AnyObject), nowMs),
+    cell: (event, nowMs) => column.cell(stored(event), nowMs),
   })),
   readSelector: (requirements) => aboutStored(requirements, 'regarding'),
   strategy: {

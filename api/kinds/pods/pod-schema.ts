@@ -333,5 +333,5 @@ function without(schema: Schema, fields: readonly string[]): Schema {
 }
 
 function asShape(schema: Schema): TSchema {
-  return schema as unknown as TSchema;
+  return schema;
 }

@@ -21,7 +21,7 @@ import { type Pod, podSchema } from './pod-schema.ts';
 import { asSaid, asShown, asTaskSpec, podView } from './pod-view.ts';
 
 /** The cast is safe because the Task strategy reads only fields that are the same in a Task and a Pod. */
-const { strategy } = taskKind as unknown as KindDefinition<Pod>;
+const { strategy } = taskKind as KindDefinition<Pod>;
 
 export const podKind = defineKind<Pod>({
   ...names.Pod,
@@ -37,8 +37,8 @@ export const podKind = defineKind<Pod>({
     'spec.serviceAccountName': ({ spec }) => spec.serviceAccountName,
     'status.nominatedNodeName': ({ status }) => status.nominatedNodeName,
     'status.phase': ({ status }) => status.phase,
-    'status.podIP': (task) => taskAddress(task as unknown as Task),
-    'status.podIPs': (task) => taskAddress(task as unknown as Task),
+    'status.podIP': (task) => taskAddress(task as Task),
+    'status.podIPs': (task) => taskAddress(task as Task),
   },
   columns: podColumns,
   strategy: {
@@ -72,7 +72,7 @@ function fixedPodSpec(spec: Pod['spec']): unknown {
  * nodes support it.
  */
 function asNetworkedSpec(spec: Pod['spec']): TaskSpec {
-  return { hostNetwork: false, ...asTaskSpec(spec) } as unknown as TaskSpec;
+  return { hostNetwork: false, ...asTaskSpec(spec) } as TaskSpec;
 }
 
 function validatePod({ spec }: Pod, old?: Pod): Cause[] {

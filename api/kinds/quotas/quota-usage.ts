@@ -46,12 +46,12 @@ export function countNames({ group, plural }: Kind): string[] {
 export function usageOf(kind: Kind, object: AnyObject): ResourceAmounts {
   const counted = Object.fromEntries(countNames(kind).map((name) => [name, 1]));
   if (isTaskKind(kind)) {
-    const task = object as unknown as Task;
+    const task = object as Task;
     return isTerminal(task.status?.phase) ? {} : { ...counted, 'count/pods': 1, ...podUsage(task.spec) };
   }
   if (is(kind, names.PersistentVolumeClaim))
-    return { ...counted, ...claimUsage(object as unknown as PersistentVolumeClaim) };
-  if (is(kind, names.Service)) return { ...counted, ...serviceUsage(object as unknown as Service) };
+    return { ...counted, ...claimUsage(object as PersistentVolumeClaim) };
+  if (is(kind, names.Service)) return { ...counted, ...serviceUsage(object as Service) };
   return counted;
 }
 
@@ -128,7 +128,7 @@ export function isInScope({ spec }: ResourceQuota, kind: Kind, object: AnyObject
     ...(spec?.scopeSelector?.matchExpressions ?? []),
   ];
   if (scopes.length === 0) return true;
-  return isTaskKind(kind) && scopes.every((scope) => matchesScope(scope, object as unknown as Task));
+  return isTaskKind(kind) && scopes.every((scope) => matchesScope(scope, object as Task));
 }
 
 function matchesScope({ scopeName, operator, values = [] }: QuotaScope, { spec }: Task): boolean {

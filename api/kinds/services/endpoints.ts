@@ -26,9 +26,9 @@ export interface EndpointSubset {
   ports?: { name?: string; port: number; protocol: 'TCP' | 'UDP' | 'SCTP'; appProtocol?: string }[];
 }
 
-export interface Endpoints extends KubeObject {
+export type Endpoints = KubeObject & {
   subsets?: EndpointSubset[];
-}
+};
 
 export const endpointsKind = defineKind<Endpoints>({
   ...names.Endpoints,

@@ -30,7 +30,7 @@ export function messageKind<T extends KubeObject>(
     ...names,
     description,
     schema,
-    statusSubresource: 'status' in (schema as unknown as { properties: object }).properties,
+    statusSubresource: 'status' in (schema as { properties: object }).properties,
     columns: [
       nameColumn,
       ...columns.map(([name, about, cell]) => ({

@@ -32,7 +32,7 @@ export function defaultPodTemplate({ metadata, spec }: PodTemplate): void {
   delete metadata.creationTimestamp;
   spec.restartPolicy ??= 'Always';
   defaultPodSpec(spec);
-  defaultTemplateSpec(spec as unknown as TemplateSpec);
+  defaultTemplateSpec(spec as TemplateSpec);
 }
 
 interface Selecting {

@@ -14,14 +14,13 @@ export function isNamedByGateway(cache: WatchCache, namespace: string | undefine
   const classes = cache.kind(names.GatewayClass);
   const grants = [...cache.kind(names.ReferenceGrant).list({ namespace })].map((each) => each.fact(itself));
   return [...cache.kind(names.Gateway).list()].some((each) => {
-    const gateway = each.fact(itself) as unknown as Gateway;
+    const gateway = each.fact(itself) as Gateway;
     const isOwn = classes.get(gateway.spec.gatewayClassName)?.fact(controllerOf) === gatewayController;
     return (
-      isOwn &&
-      certificatesNamedBy(gateway, grants as unknown as ReferenceGrant[]).includes(`${namespace}/${secret}`)
+      isOwn && certificatesNamedBy(gateway, grants as ReferenceGrant[]).includes(`${namespace}/${secret}`)
     );
   });
 }
 
 const itself = (object: AnyObject): AnyObject => object;
-const controllerOf = (object: AnyObject): string => (object as unknown as GatewayClass).spec.controllerName;
+const controllerOf = (object: AnyObject): string => (object as GatewayClass).spec.controllerName;

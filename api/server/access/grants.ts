@@ -59,7 +59,7 @@ export class Grants {
 function bindingsBySubject(objects: Iterable<CachedObject>): Map<string, Binding[]> {
   const bySubject = new Map<string, Binding[]>();
   for (const object of objects) {
-    const { metadata, subjects, roleRef } = object.parse() as unknown as RoleBinding | ClusterRoleBinding;
+    const { metadata, subjects, roleRef } = object.parse<RoleBinding | ClusterRoleBinding>();
     const binding = { role: roleRef, namespace: metadata.namespace };
     for (const subject of subjects) {
       const key = within(subjectKey(subject, metadata.namespace), metadata.namespace);
@@ -91,7 +91,7 @@ function subjectKey({ kind, name, namespace }: Subject, own = ''): string {
  * Returns the rules of each ClusterRole by role name, including the rules of the roles that it aggregates.
  */
 function clusterRules(objects: Iterable<CachedObject>): Map<string, readonly PolicyRule[]> {
-  const roles = [...objects].map((object) => object.parse() as unknown as ClusterRole);
+  const roles = [...objects].map((object) => object.parse<ClusterRole>());
   return new Map(
     roles.map(({ metadata, rules, aggregationRule }) => {
       const selectors = aggregationRule?.clusterRoleSelectors ?? [];
@@ -103,5 +103,5 @@ function clusterRules(objects: Iterable<CachedObject>): Map<string, readonly Pol
 }
 
 function ownRules(role: AnyObject): readonly PolicyRule[] {
-  return (role as unknown as ClusterRole).rules;
+  return (role as ClusterRole).rules;
 }

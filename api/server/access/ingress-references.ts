@@ -35,7 +35,7 @@ export function isProxyMetricsSecret(namespace: string | undefined, name: string
 }
 
 function whatItNames(object: AnyObject): { className: string; secrets: (string | undefined)[] } {
-  const { metadata, spec } = object as unknown as Ingress;
+  const { metadata, spec } = object as Ingress;
   return {
     className: spec?.ingressClassName ?? metadata.annotations?.[ingressClassAnnotation] ?? '',
     secrets: (spec?.tls ?? []).map(({ secretName }) => secretName),
@@ -43,5 +43,5 @@ function whatItNames(object: AnyObject): { className: string; secrets: (string |
 }
 
 function controllerOf(object: AnyObject): string | undefined {
-  return (object as unknown as IngressClass).spec?.controller;
+  return (object as IngressClass).spec?.controller;
 }

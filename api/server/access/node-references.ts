@@ -41,7 +41,7 @@ export function isReferencedFrom(
     if (cached.field(tasks.kind, 'spec.nodeName') !== node) continue;
     if (isTerminal(cached.field(tasks.kind, 'status.phase') as TaskPhase | undefined)) continue;
     if (isNamespace) return true;
-    const { metadata, spec } = cached.parse() as unknown as Task;
+    const { metadata, spec } = cached.parse<Task>();
     const { configMaps, secrets } = taskReferences(spec);
     if (!(plural === 'secrets' ? secrets : configMaps).has(name)) continue;
     const pin = asOf === undefined ? undefined : pinsOf(metadata).get(`${plural.slice(0, -1)}/${name}`);

@@ -97,7 +97,7 @@ export function nodeRefusal(user: User, kind: AnyKind, change: Change): string |
 /** Restricts a node to its own Events. Its event recorder reads and updates them to increment their count. */
 function eventRefusal(node: string, { verb, old }: Change): string | undefined {
   if (!eventVerbs.includes(verb)) return 'a node may only record events';
-  return !old || (old as unknown as Event).source?.host === node
+  return !old || (old as Event).source?.host === node
     ? undefined
     : 'a node may only read and change events whose source.host is its own name';
 }
@@ -132,7 +132,7 @@ function signingRefusal(node: string, { verb, object, old }: Change): string | u
 
 function volumeRefusal(node: string, { verb, object, old, subresource }: Change): string | undefined {
   const touched = [old, object].filter((volume) => volume !== undefined);
-  const own = touched.every((volume) => nodeOfVolume(volume as unknown as PersistentVolume) === node);
+  const own = touched.every((volume) => nodeOfVolume(volume as PersistentVolume) === node);
   if (!own || touched.length === 0) return 'the volume is not on this node';
   const [next, previous] = [object, old].map(withoutDataNote);
   if (verb !== 'patch' || (subresource === undefined && onlyFinalizersDiffer(next, previous)))

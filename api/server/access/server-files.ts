@@ -6,29 +6,23 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ApiError } from '../../meta/api-error.ts';
 
-/** The PEM contents of the API server's TLS files, keyed by file name. */
-export interface ServerFiles {
-  'ca.crt': string;
-  'apiserver.crt': string;
-  'apiserver.key': string;
-  'apiserver-client.crt': string;
-  'apiserver-client.key': string;
-}
-
 const fileNames = [
   'ca.crt',
   'apiserver.crt',
   'apiserver.key',
   'apiserver-client.crt',
   'apiserver-client.key',
-];
+] as const;
+
+/** The PEM contents of the API server's TLS files, keyed by file name. */
+export type ServerFiles = Record<(typeof fileNames)[number], string>;
 
 /** Reads the TLS files. Throws ApiError BadRequest with the path of any file that cannot be read. */
 export async function readServerFiles(directory: string): Promise<ServerFiles> {
   const entries = await Promise.all(
     fileNames.map(async (name) => [name, await readPki(directory, name)] as const),
   );
-  return Object.fromEntries(entries) as unknown as ServerFiles;
+  return Object.fromEntries(entries) as ServerFiles;
 }
 
 export async function readPki(directory: string, name: string): Promise<string> {

@@ -18,7 +18,7 @@ const seconds = 100 * 365 * 24 * 3600;
 
 /** Adds a service account token to the Secret in place. The Secret must already have its UID. */
 export function fillAccountSecret(call: Call, object: AnyObject): void {
-  const secret = object as unknown as Secret;
+  const secret = object as Secret;
   const { namespace = '', uid = '', name: secretName, annotations = {} } = secret.metadata;
   const name = annotations[accountName];
   if (secret.type !== tokenType || secret.data?.['token'] || name === undefined) return;
@@ -55,7 +55,7 @@ function certificateOf({ backend }: Call, namespace: string): Record<string, str
   const live = [namespace, defaultNamespace]
     .map((each) => maps.get(`${each}/${rootCertificates}`))
     .find(Boolean);
-  const certificate = (live?.parse() as unknown as ConfigMap | undefined)?.data?.['ca.crt'];
+  const certificate = live?.parse<ConfigMap>()?.data?.['ca.crt'];
   return certificate === undefined ? {} : { 'ca.crt': certificate };
 }
 

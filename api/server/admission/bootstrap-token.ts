@@ -16,7 +16,7 @@ import { maySign } from './signing-requests.ts';
  * that it grants. Other Secrets are ignored.
  */
 export function admitBootstrapToken(call: Call, object: AnyObject): void {
-  const { groups = [] } = storedToken(object as unknown as Secret) ?? {};
+  const { groups = [] } = storedToken(object as Secret) ?? {};
   const signers = [
     ...(groups.length > 0 ? [kubernetesSigners.nodeClient] : []),
     ...(groups.includes(serversGroup) ? Object.values(gantrySigners) : []),

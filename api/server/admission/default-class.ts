@@ -17,7 +17,7 @@ import type { Call } from '../call.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
 export function admitClaim({ backend: { cache } }: Call, claim: AnyObject): void {
-  const { spec } = claim as unknown as PersistentVolumeClaim;
+  const { spec } = claim as PersistentVolumeClaim;
   if (spec.storageClassName !== undefined) return;
   const name = newestDefault(cache, names.StorageClass, defaultClassAnnotation)[0];
   if (name !== undefined) spec.storageClassName = name;
@@ -28,7 +28,7 @@ export function admitClaim({ backend: { cache } }: Call, claim: AnyObject): void
  * precedence over Gantry's built-in class, which is also marked as the default.
  */
 export function admitIngress({ backend: { cache } }: Call, object: AnyObject): void {
-  const { metadata, spec } = object as unknown as Ingress;
+  const { metadata, spec } = object as Ingress;
   if (!spec || spec.ingressClassName !== undefined || metadata.annotations?.[ingressClassAnnotation]) return;
   const classes = newestDefault(cache, names.IngressClass, defaultIngressClassAnnotation);
   const name = classes.find((each) => each !== ownIngressClass) ?? classes[0];

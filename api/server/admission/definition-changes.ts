@@ -18,7 +18,7 @@ import { unknownFields } from '../schema/unknown-fields.ts';
 const namedAtMost = 3;
 
 export function warnOfDataLoss({ backend, warnings }: Call, object: AnyObject, before: AnyObject): void {
-  const [next, old] = [object, before] as unknown as [CustomResourceDefinition, CustomResourceDefinition];
+  const [next, old] = [object, before] as [CustomResourceDefinition, CustomResourceDefinition];
   if (isBuiltIn(next)) return;
   const dropped = (old.status?.storedVersions ?? []).filter(
     (version) => !next.status?.storedVersions?.includes(version),

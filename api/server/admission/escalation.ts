@@ -27,8 +27,8 @@ const maxParts = 10_000;
 export function admitGrants(call: Call, object: AnyObject, old?: AnyObject): void {
   const { kind } = call.served.kind;
   if (old && sameJson(withoutUpkeep(old), withoutUpkeep(object))) return;
-  if (roles.includes(kind)) admitRole(call, object as unknown as ClusterRole, old as unknown as ClusterRole);
-  if (bindings.includes(kind)) admitBinding(call, object as unknown as RoleBinding);
+  if (roles.includes(kind)) admitRole(call, object as ClusterRole, old as ClusterRole);
+  if (bindings.includes(kind)) admitBinding(call, object as RoleBinding);
 }
 
 /**

@@ -19,8 +19,8 @@ import type { Call } from '../call.ts';
  * records whether the external IPs are authorized, and therefore routed to the Service.
  */
 export function admitExternalAddresses(call: Call, object: AnyObject, old?: AnyObject): void {
-  const { spec, status } = object as unknown as Service;
-  const before = old as unknown as Service | undefined;
+  const { spec, status } = object as Service;
+  const before = old as Service | undefined;
   const [wanted, known] = [writtenIn(spec), writtenIn(before?.spec)];
   const admitted = before ? externalAddresses(before) : [];
   const lacking = wanted.filter((address) => !admitted.includes(address) && !mayUse(call, object, address));

@@ -40,7 +40,7 @@ function ingressTimes({ backend: { cache, clock } }: Call, object: AnyObject, ol
   // An Ingress served by another controller claims no hosts, so its claims start only when it changes to a
   // Gantry class.
   const claimsOf = (ingress?: AnyObject): string[] =>
-    ingress && isOwnIngress(cache, ingress) ? ingressClaims(ingress as unknown as Ingress) : [];
+    ingress && isOwnIngress(cache, ingress) ? ingressClaims(ingress as Ingress) : [];
   const { times, added } = compare(claimsOf(object), claimsOf(old), old);
   if (added.length === 0) return times;
   const { namespace = '', name } = object.metadata;
@@ -63,7 +63,7 @@ function ingressTimes({ backend: { cache, clock } }: Call, object: AnyObject, ol
  */
 function allTimes(ingress: AnyObject): Times {
   const recorded = recordedClaims(ingress);
-  const claims = ingressClaims(ingress as unknown as Ingress);
+  const claims = ingressClaims(ingress as Ingress);
   return new Map(claims.map((claim) => [claim, recorded.get(claim) ?? creationMs(ingress)]));
 }
 
@@ -72,7 +72,7 @@ function allTimes(ingress: AnyObject): Times {
  * creation time, so only claims added by an update are recorded.
  */
 function routeTimes({ backend: { clock } }: Call, object: AnyObject, old: AnyObject): Times {
-  const claimsOf = (route: AnyObject): string[] => routeClaims(route as unknown as ClaimingRoute);
+  const claimsOf = (route: AnyObject): string[] => routeClaims(route as ClaimingRoute);
   const { times, added } = compare(claimsOf(object), claimsOf(old), old);
   for (const claim of added) times.set(claim, clock.now());
   return times;

@@ -21,11 +21,11 @@ export interface JobSpec {
 export function jobSpecsOf(kind: string, { spec = {} }: AnyObject): JobSpec[] {
   switch (kind) {
     case kindId(names.Job):
-      return [{ spec: spec as unknown as Job['spec'], path: 'spec' }];
+      return [{ spec: spec as Job['spec'], path: 'spec' }];
     case kindId(names.CronJob):
-      return [{ spec: (spec as unknown as CronJob['spec']).jobTemplate.spec, path: 'spec.jobTemplate.spec' }];
+      return [{ spec: (spec as CronJob['spec']).jobTemplate.spec, path: 'spec.jobTemplate.spec' }];
     case kindId(names.Workflow):
-      return (spec as unknown as Workflow['spec']).steps.map(({ job }, index) => ({
+      return (spec as Workflow['spec']).steps.map(({ job }, index) => ({
         spec: job,
         path: `spec.steps[${index}].job`,
       }));
@@ -45,7 +45,7 @@ export interface TaskPlace {
  * by `kindId`.
  */
 export function taskSpecsOf(kind: string, object: AnyObject): TaskPlace[] {
-  if (kind === kindId(names.Task)) return [{ spec: object.spec as unknown as TaskSpec, path: 'spec' }];
+  if (kind === kindId(names.Task)) return [{ spec: object.spec as TaskSpec, path: 'spec' }];
   return jobSpecsOf(kind, object).map(({ spec, path }) => ({
     spec: spec.template.spec as TaskSpec,
     path: `${path}.template.spec`,
@@ -70,6 +70,6 @@ export function workloadSpecsOf(kind: string, { spec }: AnyObject): TaskPlace[] 
     { spec: (holder as { template: { spec: TaskSpec } }).template.spec, path: `${path}.template.spec` },
   ];
   if (kind === kindId(names.BatchCronJob))
-    return placeIn((spec as unknown as BatchCronJob['spec']).jobTemplate.spec, 'spec.jobTemplate.spec');
+    return placeIn((spec as BatchCronJob['spec']).jobTemplate.spec, 'spec.jobTemplate.spec');
   return templatedKinds.includes(kind) ? placeIn(spec, 'spec') : [];
 }

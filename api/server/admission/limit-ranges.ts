@@ -39,7 +39,7 @@ export function admitLimits({ backend, served: { kind } }: Call, object: AnyObje
   const { namespace, name } = object.metadata;
   if (ranges.size === 0 || namespace === undefined) return;
   const items = [...ranges.list({ namespace })].flatMap(
-    (range) => (range.parse() as unknown as LimitRange).spec?.limits ?? [],
+    (range) => range.parse<LimitRange>().spec?.limits ?? [],
   );
   const problems =
     kindId(kind) === kindId(names.Task) ? podProblems(object, items) : claimProblems(object, items);
@@ -53,7 +53,7 @@ export function admitLimits({ backend, served: { kind } }: Call, object: AnyObje
 }
 
 function podProblems(object: AnyObject, items: readonly LimitRangeItem[]): string[] {
-  const { containers, initContainers = [] } = object.spec as unknown as Task['spec'];
+  const { containers, initContainers = [] } = object.spec as Task['spec'];
   const usual = items.filter(({ type }) => type === 'Container');
   const set = [
     ...containers.flatMap((container) => fill(container, 'container', usual)),

@@ -100,7 +100,7 @@ function* freePorts(
   const kind = kinds.byPlural('', 'v1', names.Service.plural)?.kind;
   const services = kind ? [...cache.kind(names.Service).list()] : [];
   const external = services.filter((each) => kind && each.field(kind, 'spec.type') !== 'ClusterIP');
-  const specs = external.map((each) => each.parse().spec as unknown as Spec);
+  const specs = external.map((each) => each.parse().spec as Spec);
   const taken = new Set(
     [
       ...specs.flatMap(({ ports = [], healthCheckNodePort }) => [

@@ -47,5 +47,5 @@ function allGiveNetworks(nodes: Iterable<CachedObject>): boolean {
 }
 
 function givesNetworks(node: AnyObject): boolean {
-  return isConditionTrue((node as unknown as Node).status.conditions, taskNetworksCondition);
+  return isConditionTrue((node as Node).status.conditions, taskNetworksCondition);
 }

@@ -63,7 +63,7 @@ export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): v
  * which nodes never start.
  */
 function taskPlaces(task: AnyObject, isStored: boolean): TaskPlace[] {
-  const spec = task.spec as unknown as TaskSpec;
+  const spec = task.spec as TaskSpec;
   if (spec.reservation !== undefined) return [];
   if (!isStored) return [{ spec, path: 'spec' }];
   // Ignore fields that grant no new privileges, so that they can still be updated on a task that violates a
@@ -128,7 +128,7 @@ function existingTaskWarnings({ backend }: Call, namespace: AnyObject, old: AnyO
   if (added.length === 0) return [];
   const violating = [...backend.cache.kind(names.Task).list({ namespace: namespace.metadata.name })]
     .map((task) => task.parse())
-    .filter((task) => !isTerminal((task as unknown as Task).status.phase))
+    .filter((task) => !isTerminal((task as Task).status.phase))
     .filter((task) => brokenRules(added, taskPlaces(task, true)).length > 0)
     .map(({ metadata }) => metadata.name);
   if (violating.length === 0) return [];

@@ -54,7 +54,7 @@ export function admitPriority(call: Call, object: AnyObject, old?: AnyObject): v
 }
 
 function isGuardedClass(object: AnyObject): boolean {
-  return needsPermission(object as unknown as PriorityClass);
+  return needsPermission(object as PriorityClass);
 }
 
 function mayUse({ user, backend, path: { namespace = '' } }: Call, name: string): boolean {
@@ -67,7 +67,7 @@ function usesOf(kind: string, object: AnyObject): ClassUse[] {
     case kindId(names.Task):
       return [useIn(object.spec ?? {}, 'spec')];
     case kindId(names.Reservation): {
-      const { count: _count, ...unit } = (object as unknown as Reservation).spec;
+      const { count: _count, ...unit } = (object as Reservation).spec;
       return [useIn(unit, 'spec')];
     }
     case kindId(names.ControllerRevision): {

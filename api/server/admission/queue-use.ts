@@ -63,11 +63,11 @@ function warnIfMissing({ backend, warnings }: Call, queue: string, field: string
 }
 
 function admitTask(call: Call, object: AnyObject, old?: AnyObject): void {
-  const task = object as unknown as Task;
+  const task = object as Task;
   const isController = call.user.name === componentNames.controllers;
   if (old) {
     refuseLabel(call, object, old);
-    if (!isController && isStandalone(task) && waitsForQueue(old as unknown as Task) && !waitsForQueue(task))
+    if (!isController && isStandalone(task) && waitsForQueue(old as Task) && !waitsForQueue(task))
       throw invalidError(call.served.kind, object.metadata.name, [
         forbidden(
           'spec.schedulingGates',
@@ -149,7 +149,7 @@ export function admitGrowth({ backend, served }: Call, next: Task, before: Task)
  * amounts in `status.admission.requests`.
  */
 function countedOf(object: AnyObject): ResourceAmounts {
-  const { spec, status } = object as unknown as Job;
+  const { spec, status } = object as Job;
   const heard = resourceAmounts(status.admission?.requests);
   const asked = Object.entries(taskRequests(spec.template.spec));
   return Object.fromEntries(asked.map(([name, amount]) => [name, Math.min(amount, heard[name] ?? 0)]));

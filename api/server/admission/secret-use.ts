@@ -67,13 +67,13 @@ function receivers(rules: readonly NotifyRule[] | undefined, path: string): Secr
   );
 }
 
-const ofSpec: Finder = (object) => receivers((object as unknown as Probe).spec.notify, 'spec');
+const ofSpec: Finder = (object) => receivers((object as Probe).spec.notify, 'spec');
 
 const ofJobs: Finder = (object, { kind }) =>
   jobSpecsOf(kind, object).flatMap(({ spec, path }) => receivers(spec.notify, path));
 
 const ofIngress: Finder = (object, { cache }) =>
-  (isOwnIngress(cache, object) ? ((object as unknown as Ingress).spec?.tls ?? []) : []).flatMap(
+  (isOwnIngress(cache, object) ? ((object as Ingress).spec?.tls ?? []) : []).flatMap(
     ({ secretName: name }, index) => (name ? [{ name, field: `spec.tls[${index}].secretName` }] : []),
   );
 
@@ -82,7 +82,7 @@ const ofIngress: Finder = (object, { cache }) =>
  * authorized by ReferenceGrants instead.
  */
 const ofGateway: Finder = (object, { cache }) => {
-  const { metadata, spec } = object as unknown as Gateway;
+  const { metadata, spec } = object as Gateway;
   const gatewayClass = cache.kind(names.GatewayClass).get(spec.gatewayClassName)?.parse();
   if (gatewayClass?.spec?.['controllerName'] !== gatewayController) return [];
   return spec.listeners.flatMap(({ tls }, index) =>
@@ -97,7 +97,7 @@ const ofGateway: Finder = (object, { cache }) => {
 
 const ofNodePool: Finder = (object) =>
   (['provision', 'release'] as const).flatMap((step) => {
-    const { secret: name, url } = (object as unknown as NodePool).spec[step]?.webhook ?? {};
+    const { secret: name, url } = (object as NodePool).spec[step]?.webhook ?? {};
     return name === undefined ? [] : [{ name, url, field: `spec.${step}.webhook.secret` }];
   });
 

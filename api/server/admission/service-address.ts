@@ -29,7 +29,7 @@ import { wantsNodePort, withNodePorts } from './node-ports.ts';
  */
 export function wantsAllotment(kind: AnyKind, draft: AnyObject): boolean {
   if (kindId(kind) !== kindId(names.Service)) return false;
-  const { spec = {} } = draft as unknown as { spec?: Partial<Service['spec']> };
+  const { spec = {} } = draft as { spec?: Partial<Service['spec']> };
   const { type = 'ClusterIP', clusterIP = '', clusterIPs = [], ipFamilyPolicy = 'SingleStack' } = spec;
   const wantsSecond = ipFamilyPolicy !== 'SingleStack' && clusterIPs.length < 2;
   return (type !== 'ExternalName' && (clusterIP === '' || wantsSecond)) || wantsNodePort(spec);
@@ -43,8 +43,8 @@ export function wantsAllotment(kind: AnyKind, draft: AnyObject): boolean {
 export function admitService(call: Call, object: AnyObject, old?: AnyObject): void {
   admitExternalAddresses(call, object, old);
   const { backend, served } = call;
-  const { spec } = object as unknown as Service;
-  const before = old && (old as unknown as Service).spec;
+  const { spec } = object as Service;
+  const before = old && (old as Service).spec;
   if (spec.type === 'ExternalName') {
     object.spec = withNodePorts(backend, spec, before);
     return;

@@ -75,7 +75,7 @@ export function admitRequestChange(call: Call, object: AnyObject, old: AnyObject
  * signer.
  */
 function requireSigner(call: Call, object: AnyObject, verb: 'approve' | 'sign'): void {
-  const { signerName } = (object as unknown as SigningRequest).spec;
+  const { signerName } = (object as SigningRequest).spec;
   if (maySign(call, signerName, verb)) return;
   const { path } = call;
   const { group } = names.CertificateSigningRequest;

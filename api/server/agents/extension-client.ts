@@ -95,7 +95,7 @@ export class ExtensionClient {
   ): Promise<Duplex> {
     const service = this.#reach.cache.kind(names.Service).get(`${namespace}/${name}`);
     if (!service) throw notFound(names.Service, name);
-    const target = behindService(this.#reach, service.parse() as unknown as Service, String(port));
+    const target = behindService(this.#reach, service.parse<Service>(), String(port));
     return new PortSocket(new WebSocketStream(await openPort(this.#reach, target, { signal })));
   }
 }

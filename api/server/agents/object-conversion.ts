@@ -76,7 +76,7 @@ async function convertSome(
   if (given.length !== objects.length)
     throw fail(`returned ${given.length} objects, expected ${objects.length}`);
   return given.map((each: unknown, index) => {
-    const object = (isJsonObject(each) ? each : {}) as unknown as AnyObject;
+    const object = (isJsonObject(each) ? each : {}) as AnyObject;
     const wrong = mismatch(object, objects[index]!, { desiredAPIVersion, index });
     if (wrong !== undefined) throw fail(`returned invalid object${wrong}`);
     const { labels, annotations } = object.metadata;

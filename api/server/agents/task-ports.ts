@@ -71,7 +71,7 @@ export function agentUrl(
     );
   const node = cache.kind(names.Node).get(nodeName);
   if (!node) throw notFound(names.Node, nodeName);
-  return taskUrlOn(node.parse() as unknown as Node, task, route);
+  return taskUrlOn(node.parse<Node>(), task, route);
 }
 
 export function portUrl(reach: Pick<Reach, 'cache'>, { task, port }: TaskPort): URL {
@@ -134,7 +134,7 @@ export function behindService({ cache, random }: Reach, service: Service, port: 
 /** Returns the tasks that are ready endpoints of the Service. */
 function tasksBehind(cache: WatchCache, { namespace, name }: { namespace: string; name: string }): Task[] {
   const slices = [...cache.kind(names.EndpointSlice).list({ namespace })]
-    .map((slice) => slice.parse() as unknown as EndpointSlice)
+    .map((slice) => slice.parse<EndpointSlice>())
     .filter(({ metadata }) => metadata.labels?.[serviceNameLabel] === name);
   return slices
     .flatMap(({ endpoints }) => endpoints)
@@ -144,6 +144,6 @@ function tasksBehind(cache: WatchCache, { namespace, name }: { namespace: string
       // namespace's tasks.
       if ((targetRef?.namespace ?? namespace) !== namespace) return [];
       const task = cache.kind(names.Task).get(`${namespace}/${targetRef?.name}`);
-      return task ? [task.parse() as unknown as Task] : [];
+      return task ? [task.parse<Task>()] : [];
     });
 }

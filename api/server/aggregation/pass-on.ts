@@ -34,7 +34,7 @@ export function remoteServiceOf(
 const documentPath = /^(?:\/openapi\/v3)?\/apis\/([^/]+)\/([^/]+)$/;
 
 export function readService(object: AnyObject): APIService {
-  return object as unknown as APIService;
+  return object as APIService;
 }
 
 /**

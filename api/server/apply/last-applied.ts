@@ -30,9 +30,7 @@ export function fieldsOfLastApplied(schema: JsonSchema, live: AnyObject): FieldS
 function lastApplied({ metadata }: AnyObject): AnyObject | undefined {
   try {
     const value: unknown = JSON.parse(metadata.annotations?.[annotation] ?? '');
-    return isJsonObject(value) && isJsonObject(value['metadata'])
-      ? (value as unknown as AnyObject)
-      : undefined;
+    return isJsonObject(value) && isJsonObject(value['metadata']) ? (value as AnyObject) : undefined;
   } catch {
     return undefined;
   }

@@ -14,7 +14,6 @@ import type { StorageClass } from '../../kinds/storage/storage-class.ts';
 import { localProvisioner, nodeOfVolume, wantsMore } from '../../kinds/storage/volume-names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { claimKeysOf } from '../../kinds/tasks/task-references.ts';
-import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Compare, KeyValue, Operation } from '../../store/store.ts';
 import type { Backend } from '../call.ts';
 import { CachedObject } from '../objects/cached-object.ts';
@@ -53,7 +52,7 @@ export class ClaimSights {
 
   /** Reloads the PersistentVolumeClaims of these tasks from the store. */
   async fetch(tasks: Iterable<CachedObject | undefined>): Promise<void> {
-    const keys = new Set([...tasks].flatMap((task) => (task ? claimKeysOf(parsed<Task>(task)) : [])));
+    const keys = new Set([...tasks].flatMap((task) => (task ? claimKeysOf(task.parse<Task>()) : [])));
     await Promise.all(
       [...keys].map(async (key) => this.learn(key, await this.#read(names.PersistentVolumeClaim, key))),
     );
@@ -81,10 +80,14 @@ function sightOf(
   volumeOf: (name: string) => CachedObject | undefined,
 ): ClaimSight {
   if (!claim) return { revision: 0 };
-  const seen = parsed<PersistentVolumeClaim>(claim);
+  const seen = claim.parse<PersistentVolumeClaim>();
   const { volumeName } = seen.spec;
   const volume = volumeName === undefined ? undefined : volumeOf(volumeName);
-  return { claim: seen, revision: claim.revision, ...(volume ? { volume: parsed(volume) } : {}) };
+  return {
+    claim: seen,
+    revision: claim.revision,
+    ...(volume ? { volume: volume.parse<PersistentVolume>() } : {}),
+  };
 }
 
 /** The volumes that a task gets when it is bound to a node. */
@@ -184,7 +187,7 @@ export class ClaimPlan {
     const more = wantsMore(claim);
     if (more !== undefined) return more;
     const found = cache.kind(names.StorageClass).get(storageClassName);
-    const storageClass = found && parsed<StorageClass>(found);
+    const storageClass = found?.parse<StorageClass>();
     if (storageClass?.provisioner !== localProvisioner)
       return `has no volume, and StorageClass ${JSON.stringify(storageClassName)} does not provision one`;
     if (accessModes.some((mode) => mode === 'ReadWriteMany' || mode === 'ReadOnlyMany'))
@@ -192,7 +195,7 @@ export class ClaimPlan {
     if (space.volumeDirectory === undefined)
       return `cannot be provisioned on node ${node}, which has no volume directory`;
     const volume = localVolume(claim, storageClass, { node, directory: space.volumeDirectory });
-    stampObject(volume as unknown as AnyObject, { nowMs: clock.now(), random });
+    stampObject(volume, { nowMs: clock.now(), random });
     return volume;
   }
 }
@@ -216,14 +219,10 @@ function claimProblem(
   return holder && `is ReadWriteOncePod and already in use by task ${holder[0]}`;
 }
 
-function parsed<T>(object: CachedObject): T {
-  return object.parse() as unknown as T;
-}
-
 function putOf(
   kind: Parameters<typeof encodeObject>[0] & Parameters<typeof storeKey>[0],
   key: string,
   object: PersistentVolume | PersistentVolumeClaim,
 ): Operation {
-  return { type: 'put', key: storeKey(kind, key), value: encodeObject(kind, object as unknown as AnyObject) };
+  return { type: 'put', key: storeKey(kind, key), value: encodeObject(kind, object) };
 }

@@ -182,7 +182,7 @@ export class BindTransaction {
     const { accepted, refused, allocations } = verdict;
     const key = keyOf(request);
     const object = this.#tasks.get(key);
-    const task = object && (object.parse() as unknown as Task);
+    const task = object?.parse<Task>();
     const refusal = taskRefusal(request, task, space.allocation);
     if (refusal || !object || !task) {
       refused.set(request, refusal ?? notFound(names.Task, request.name));
@@ -307,7 +307,7 @@ function thrownAway({ name }: BindRequest, refused: ReadonlyMap<BindRequest, Api
 
 /** Returns the resources that a node offers to tasks. Meant to be memoized with `CachedObject.fact`. */
 export function supplyOf(node: AnyObject): Omit<NodeSpace, 'allocation' | 'used'> {
-  const { status } = node as unknown as Node;
+  const { status } = node as Node;
   const devices = (status.devices ?? []).map((device) => device.name);
   const { volumeDirectory, conditions } = status;
   const sharesPorts = conditionOf(conditions, 'Unconfined')?.status === 'True';
@@ -417,5 +417,5 @@ function boundTask(task: Task, { node, wanted, claimPaths, nowMs }: Place): AnyO
       ...(wanted.unit === undefined ? {} : { unit: splitKey(wanted.unit).name }),
     },
     status: { ...status, conditions },
-  } as unknown as AnyObject;
+  } as AnyObject;
 }

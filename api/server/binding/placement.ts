@@ -25,7 +25,7 @@ export function placementOf(
   object: AnyObject,
 ): Placement | undefined {
   if (kindId(served.kind) !== kindId(names.Task)) return undefined;
-  const task = object as unknown as Task;
+  const task = object as Task;
   const { nodeName: node } = task.spec;
   if (node === undefined) return undefined;
   const { name } = task.metadata;

@@ -10,7 +10,6 @@ import { names } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal } from '../../kinds/tasks/task-phase.ts';
 import { withCondition } from '../../meta/conditions.ts';
-import type { AnyObject } from '../../meta/object-meta.ts';
 import { timestamp } from '../../meta/object-meta.ts';
 import type { Operation } from '../../store/store.ts';
 import { CachedObject } from '../objects/cached-object.ts';
@@ -110,11 +109,11 @@ function writesOf({ binds, evictions }: Requests, read: TaskReader, nowMs: numbe
   const nominations = binds.map((bind): Write => {
     const object = read(keyOf(bind));
     if (!object) throw notFound(names.Task, bind.name);
-    return { object, next: nominated(object.parse() as unknown as Task, bind) };
+    return { object, next: nominated(object.parse<Task>(), bind) };
   });
   const endings = evictions.flatMap((eviction): Write[] => {
     const object = read(keyOf(eviction));
-    const next = object && evicted(object.parse() as unknown as Task, eviction, nowMs);
+    const next = object && evicted(object.parse<Task>(), eviction, nowMs);
     return next ? [{ object, next }] : [];
   });
   return [...nominations, ...endings];
@@ -131,7 +130,7 @@ async function commit(
     (write): Operation => ({
       type: 'put',
       key: key(write),
-      value: encodeObject(names.Task, write.next as unknown as AnyObject),
+      value: encodeObject(names.Task, write.next),
     }),
   );
   const result = await store.transact({
@@ -154,7 +153,7 @@ async function fetched({ writes: store }: BindBackend, keys: readonly string[]):
 
 /** Returns the task with `status.nominatedNodeName` set to the node that it is waiting for. */
 function nominated(task: Task, { name, uid, node }: BindRequest): Task {
-  checkPreconditions(names.Task, task as unknown as AnyObject, { uid });
+  checkPreconditions(names.Task, task, { uid });
   const { metadata, spec, status } = task;
   if (metadata.deletionTimestamp !== undefined) throw conflict(names.Task, name, 'it is being deleted');
   if (spec.nodeName !== undefined)

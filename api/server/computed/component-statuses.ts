@@ -48,9 +48,7 @@ function component(name: string, problem: string | undefined): ComponentStatus {
 }
 
 function leaseProblem({ cache, clock }: Backend, name: string): string | undefined {
-  const lease = cache.kind(names.Lease).get(`${systemNamespace}/${name}`)?.parse() as unknown as
-    | Lease
-    | undefined;
+  const lease = cache.kind(names.Lease).get(`${systemNamespace}/${name}`)?.parse<Lease>();
   if (!lease?.spec.holderIdentity) return 'no leader is elected';
   const { holderIdentity, renewTime = '', leaseDurationSeconds = 0 } = lease.spec;
   const isFresh = clock.now() - Date.parse(renewTime) <= leaseDurationSeconds * 1000;

@@ -56,7 +56,7 @@ export async function answerMetrics(call: MetricsCall): Promise<ApiResponse> {
 }
 
 async function metricsOfNodes(call: MetricsCall): Promise<AnyObject[]> {
-  const nodes = selected(call, names.Node).map((object) => object.parse() as unknown as Node);
+  const nodes = selected(call, names.Node).map((object) => object.parse<Node>());
   const summaries = await summariesOf(call, nodes);
   return nodes.flatMap(({ metadata }) => {
     const summary = summaries.get(metadata.name);
@@ -66,12 +66,12 @@ async function metricsOfNodes(call: MetricsCall): Promise<AnyObject[]> {
 
 async function metricsOfTasks(call: MetricsCall, kind: string): Promise<AnyObject[]> {
   const { cache } = call.backend;
-  const tasks = selected(call, names.Task).map((object) => object.parse() as unknown as Task);
+  const tasks = selected(call, names.Task).map((object) => object.parse<Task>());
   const nodeNames = new Set(tasks.flatMap(({ spec }) => spec.nodeName ?? []));
   const nodes = [...nodeNames].flatMap((name) => cache.kind(names.Node).get(name) ?? []);
   const summaries = await summariesOf(
     call,
-    nodes.map((node) => node.parse() as unknown as Node),
+    nodes.map((node) => node.parse<Node>()),
   );
   return tasks.flatMap(({ metadata, spec }) => {
     const summary = summaries.get(spec.nodeName ?? '');

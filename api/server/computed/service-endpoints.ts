@@ -124,7 +124,7 @@ function endpointsOf(
   if (slices.length === 0 && Object.keys((spec?.['selector'] as object | undefined) ?? {}).length === 0)
     return undefined;
   const { managedFields: _ofService, ownerReferences: _owners, annotations: _notes, ...shown } = metadata;
-  const all = slices.map((slice) => slice.parse() as unknown as EndpointSlice);
+  const all = slices.map((slice) => slice.parse<EndpointSlice>());
   const subsets = slicesOfFirstFamily(spec ?? {}, all).map(subsetOf);
   const labels = { ...shown.labels, ...computedLabels };
   const endpoints: Endpoints = {
@@ -136,7 +136,7 @@ function endpointsOf(
   return new CachedObject(
     service.key,
     revision,
-    withRevision(encodeObject(endpointsKind, endpoints as unknown as AnyObject), revision),
+    withRevision(encodeObject(endpointsKind, endpoints), revision),
   );
 }
 

@@ -44,7 +44,7 @@ export function journalEntry(
 /** Converts an events.k8s.io Event to the field names of a core/v1 Event. */
 function inCoreWords(event: AnyObject): Event {
   const { regarding, note, ...rest } = event as AnyObject & { regarding?: object; note?: string };
-  return { involvedObject: regarding ?? {}, message: note, ...rest } as unknown as Event;
+  return { involvedObject: regarding ?? {}, message: note, ...rest } as Event;
 }
 
 function ofEvent(
@@ -80,7 +80,7 @@ function ofTask(
   const isOver = phase === undefined || isTerminal(phase as Task['status']['phase']);
   if (!isOver || isTerminal(current.field(kind, 'status.phase') as Task['status']['phase'])) return undefined;
   // Use the stored Task, because the Pod view has no field for the job.
-  const task = (kind.view || !next ? current.parse() : next) as unknown as Task;
+  const task = (kind.view || !next ? current.parse() : next) as Task;
   const { namespace = '', name, uid, labels } = task.metadata;
   const queue = labels?.[queueLabel];
   const { nodeName, job } = task.spec;

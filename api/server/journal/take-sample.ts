@@ -96,11 +96,11 @@ class Sums {
 }
 
 function readNode(object: AnyObject): Node {
-  return object as unknown as Node;
+  return object as Node;
 }
 
 function readTask(object: AnyObject): TaskFacts {
-  const { metadata, spec, status } = object as unknown as Task;
+  const { metadata, spec, status } = object as Task;
   const { namespace = '', uid = '', labels = {} } = metadata;
   const queue = labels[queueLabel];
   const holdsRoom = spec.nodeName !== undefined && !isTerminal(status.phase);

@@ -4,7 +4,7 @@
  */
 import type { AnyKind, View } from '../../kinds/define-kind.ts';
 import { apiVersionOf } from '../../kinds/names.ts';
-import { type AnyObject, splitKey } from '../../meta/object-meta.ts';
+import { type AnyObject, type KubeObject, splitKey } from '../../meta/object-meta.ts';
 import type { KeyValue, Revision } from '../../store/store.ts';
 import type { JsonSchema } from '../schema/json-schema.ts';
 import { withDefaults } from '../schema/schema-defaults.ts';
@@ -83,9 +83,9 @@ export class CachedObject {
     return kind.storageVersion === undefined || this.#fits === kind ? this : this.#definedBy(kind);
   }
 
-  /** A fresh copy; the caller may change it. */
-  parse(): AnyObject {
-    return JSON.parse(this.bytes.toString()) as AnyObject;
+  /** Returns a new copy, which the caller may modify. `T` is the type of the stored kind; it is not checked. */
+  parse<T extends KubeObject = AnyObject>(): NoInfer<T> {
+    return JSON.parse(this.bytes.toString()) as T;
   }
 
   /** The kinds for which selector labels and fields are cached. */

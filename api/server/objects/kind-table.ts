@@ -63,12 +63,12 @@ export class KindTable {
 
 function allVersions(kind: AnyKind): AnyKind[] {
   const { earlierVersions = [], group } = kind;
-  const { properties, ...schema } = kind.schema as unknown as { properties: { apiVersion: object } };
+  const { properties, ...schema } = kind.schema as { properties: { apiVersion: object } };
   return [
     kind,
     ...earlierVersions.map((version) => {
       const apiVersion = { ...properties.apiVersion, enum: [apiVersionOf({ group, version })] };
-      const own = { ...schema, properties: { ...properties, apiVersion } } as unknown as AnyKind['schema'];
+      const own = { ...schema, properties: { ...properties, apiVersion } };
       return { ...kind, version, schema: own };
     }),
   ];

@@ -34,7 +34,7 @@ export function objectOf({ kind }: Pick<ServedKind, 'kind'>, body: unknown): Any
     );
   }
   if (!isJsonObject(body['metadata'])) throw new ApiError('BadRequest', 'metadata must be an object');
-  return body as unknown as AnyObject;
+  return body as AnyObject;
 }
 
 /**

@@ -93,5 +93,5 @@ function failureOf(
 
 function applyStrategicPatch(patch: JsonObject, object: AnyObject, kind: AnyKind): AnyObject {
   if (!takesStrategicPatch(kind)) throw unsupported(patchTypes.strategic, kind);
-  return strategicPatch(object as unknown as JsonObject, patch, mergeKeysOf(kind)) as unknown as AnyObject;
+  return strategicPatch(object as JsonObject, patch, mergeKeysOf(kind)) as AnyObject;
 }

@@ -180,7 +180,7 @@ export class CustomKinds {
 }
 
 function definitionOf(object: CachedObject): CustomResourceDefinition {
-  return object.parse() as unknown as CustomResourceDefinition;
+  return object.parse<CustomResourceDefinition>();
 }
 
 /** Returns a fingerprint of all CRD fields that affect the served kinds. */

@@ -9,7 +9,6 @@ import { names } from '../../kinds/names.ts';
 import { shownAmount } from '../../kinds/quotas/quota-usage.ts';
 import type { ResourceQuota } from '../../kinds/quotas/resource-quota.ts';
 import { hasReason } from '../../meta/api-error.ts';
-import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Backend } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { sameJson } from '../objects/object-bytes.ts';
@@ -76,12 +75,12 @@ export class QuotaStatus {
   }
 
   #withStatus(quota: CachedObject): Extract<Change, { type: 'put' }> {
-    const object = quota.parse() as unknown as ResourceQuota;
+    const object = quota.parse<ResourceQuota>();
     const { hard = {} } = object.spec ?? {};
     const amounts = this.#backend.quotaUsage.of(quota);
     const used = Object.fromEntries(
       Object.keys(hard).map((name) => [name, shownAmount(name, amounts[name] ?? 0)]),
     );
-    return { type: 'put', object: { ...object, status: { hard, used } } as unknown as AnyObject };
+    return { type: 'put', object: { ...object, status: { hard, used } } };
   }
 }

@@ -126,7 +126,7 @@ async function markLeaving(
   const decide = (current: CachedObject): Change => {
     const object = current.parse();
     checkDeletion(call, object, parameters);
-    const task = object as unknown as Task;
+    const task = object as Task;
     isMarked = isServing(task);
     const nowMs = clock.now();
     return {
@@ -143,5 +143,5 @@ function marked(task: Task, message: string, nowMs: number): AnyObject {
   const others = (task.status.conditions ?? []).filter(({ type }) => type !== leavingCondition);
   const leaving = { type: leavingCondition, status: 'True', reason: 'Evicted', message } as const;
   const status = { ...task.status, conditions: withCondition(others, leaving, nowMs) };
-  return { ...task, status } as unknown as AnyObject;
+  return { ...task, status };
 }

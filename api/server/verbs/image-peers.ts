@@ -41,7 +41,7 @@ interface PeerFacts {
 }
 
 function peerFacts(object: AnyObject): PeerFacts {
-  const { apiVersion, kind, metadata, status } = object as unknown as Node;
+  const { apiVersion, kind, metadata, status } = object as Node;
   const imageNames = (status.images ?? []).flatMap((image) => image.names ?? []);
   const digests = new Set(imageNames.flatMap((name) => name.split('@')[1] ?? []));
   if (!isConditionTrue(status.conditions, 'Ready')) return { digests };

@@ -59,7 +59,7 @@ function goneTask({ backend, query, path, served }: Call): Task | undefined {
   const present = backend.cache.kind(served.kind).get(`${namespace}/${name}`);
   if (present?.parse().metadata.uid === uid) return undefined;
   const containers = [{ name: validParameter(query, 'container', dnsLabelError) ?? 'main' }];
-  return { metadata: { namespace, name, uid }, spec: { nodeName, containers } } as unknown as Task;
+  return { metadata: { namespace, name, uid }, spec: { nodeName, containers } } as Task;
 }
 
 /** Undefined when the parameter is absent or empty. Throws ApiError BadRequest. */
@@ -115,7 +115,7 @@ async function copiedLog(
 function someReadyNodes(cache: WatchCache): Node[] {
   const found: Node[] = [];
   for (const object of cache.kind(names.Node).list()) {
-    const node = object.parse() as unknown as Node;
+    const node = object.parse<Node>();
     const isReal = node.metadata.labels?.[simulatedLabel] === undefined;
     if (isReal && isConditionTrue(node.status.conditions, 'Ready')) found.push(node);
     if (found.length === maxAsked) break;

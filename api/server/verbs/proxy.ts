@@ -49,7 +49,7 @@ export async function proxyToTask(call: Call): Promise<ApiResponse> {
 
 export async function proxyToService(call: Call): Promise<ApiResponse> {
   const { name, port, isSecure } = addressed(call);
-  const service = (await readObject(named(call, name))).parse() as unknown as Service;
+  const service = (await readObject(named(call, name))).parse<Service>();
   return toPort(call, { ...behindService(call.backend, service, port), isSecure });
 }
 
@@ -88,7 +88,7 @@ const shownOfNodes = /^\/(healthz|metrics|stats)(\/|$)/;
 export async function proxyToNode(call: Call): Promise<ApiResponse> {
   const { backend, request } = call;
   const { name } = addressed(call);
-  const node = backend.cache.kind(names.Node).get(name)?.parse() as unknown as Node | undefined;
+  const node = backend.cache.kind(names.Node).get(name)?.parse<Node>();
   if (!node) throw notFound(names.Node, name);
   const client = agentClient(backend);
   const url = new URL(`${agentAddress(node)}${placeOf(call).path}`);

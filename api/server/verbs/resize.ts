@@ -102,15 +102,15 @@ function decideResize(
   const isUnit = before.spec.reservation !== undefined;
   const causes = isUnit ? [] : resizeCauses(next.spec, before.spec);
   if (causes.length > 0) throw invalidError(kind, before.metadata.name, causes);
-  validateObject(call.served, asAny(next));
-  admit(call, asAny(next), old);
+  validateObject(call.served, next);
+  admit(call, next, old);
   admitGrowth(call, next, before);
-  countGeneration(kind, asAny(next), old);
+  countGeneration(kind, next, old);
   const decided = isUnit
     ? unitOfSize(next, space, current.key)
     : reserve(call, next, { before, space, key: current.key });
-  trackUpdate(call, { old, next: asAny(next), given: proposed.metadata.managedFields });
-  return { object: asAny(next), allocation: decided };
+  trackUpdate(call, { old, next, given: proposed.metadata.managedFields });
+  return { object: next, allocation: decided };
 }
 
 /**
@@ -122,7 +122,7 @@ function unitOfSize(unit: Task, { allocation, node }: AllocatedSpace, key: strin
   if (!held || !node) return allocation;
   const requests = taskRequests(unit.spec);
   const next = { ...allocation, tasks: { ...allocation.tasks, [key]: { ...held, requests } } };
-  const room = roomOf((node.parse() as unknown as Node).status);
+  const room = roomOf(node.parse<Node>().status);
   const [before, after] = [sumOf(allocation), sumOf(next)];
   const short = Object.keys(requests).find(
     (name) => after[name]! > Math.max(before[name] ?? 0, room[name] ?? 0),
@@ -149,7 +149,7 @@ function reserve(
   const held = allocation.tasks[key];
   if (!held || !node) return allocation;
   const wanted = taskRequests(next.spec);
-  const room = roomOf((node.parse() as unknown as Node).status);
+  const room = roomOf(node.parse<Node>().status);
   const nowMs = backend.clock.now();
   const beside = withoutTask(allocation, key) ?? allocation;
   const unit = held.unit === undefined ? undefined : unitRoom(beside.tasks, held.unit);
@@ -196,5 +196,4 @@ function shortage(
 }
 
 /** This cast is safe because the object has passed schema validation. */
-const asTask = (object: AnyObject): Task => object as unknown as Task;
-const asAny = (task: Task): AnyObject => task as unknown as AnyObject;
+const asTask = (object: AnyObject): Task => object as Task;

@@ -91,13 +91,11 @@ export function readScale(
  */
 export async function noteDemand(call: Call): Promise<ApiResponse> {
   const nowMs = call.backend.clock.now();
-  const known = call.backend.cache.kind(names.Job).get(keyOfCall(call))?.parse() as unknown as
-    | Job
-    | undefined;
+  const known = call.backend.cache.kind(names.Job).get(keyOfCall(call))?.parse<Job>();
   if (!known || isNews(known, nowMs))
     await changeObject(call, (stored) => {
-      const job = stored as unknown as Job;
-      return (isNews(job, nowMs) ? withDemand(job, nowMs) : job) as unknown as AnyObject;
+      const job = stored as Job;
+      return isNews(job, nowMs) ? withDemand(job, nowMs) : job;
     });
   return jsonResponse(201, { kind: 'Status', apiVersion: 'v1', metadata: {}, status: 'Success', code: 201 });
 }

@@ -6,8 +6,7 @@ import { readObject } from './get.ts';
 
 /** Returns the task named in the request. Throws ApiError NotFound. */
 export async function taskOf(call: Call): Promise<Task> {
-  // This cast is safe because the object has passed schema validation.
-  return (await readObject(call)).parse() as unknown as Task;
+  return (await readObject(call)).parse<Task>();
 }
 
 /**

@@ -67,7 +67,7 @@ function accountOf(call: Call): Account {
  */
 function boundTask({ backend }: Call, { namespace, name }: Account, bound: BoundTask): Task {
   const found = backend.cache.kind(names.Task).get(`${namespace}/${bound.name}`);
-  const task = found && (found.parse() as unknown as Task);
+  const task = found?.parse<Task>();
   if (!task || task.metadata.uid !== bound.uid) throw notFound(names.Task, bound.name);
   if (task.spec.serviceAccountName === name && !isTerminal(task.status.phase)) return task;
   throw conflict(

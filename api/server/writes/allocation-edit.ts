@@ -42,7 +42,7 @@ export function allocationEdit(
     return { node, edit: (allocation) => withoutTask(allocation, key) ?? allocation };
   // Fast path: for most status writes, a byte search shows that no resize is in progress.
   if (!current.bytes.includes(resizeInProgress)) return undefined;
-  const [before, after] = [current.parse(), next] as unknown as [Task, Task];
+  const [before, after] = [current.parse(), next] as [Task, Task];
   const isDone =
     isConditionTrue(before.status.conditions, resizeInProgress) &&
     !isConditionTrue(after.status.conditions, resizeInProgress) &&
@@ -51,7 +51,7 @@ export function allocationEdit(
 }
 
 function volumeEdit(current: CachedObject): AllocationEdit | undefined {
-  const volume = current.parse() as unknown as PersistentVolume;
+  const volume = current.parse<PersistentVolume>();
   const node = nodeThatHolds(volume);
   return node === undefined
     ? undefined

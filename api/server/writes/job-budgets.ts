@@ -53,7 +53,7 @@ function jobRefusal(
   const { namespace = '', name } = splitKey(jobKey);
   const tasks = [...cache.kind(names.Task).list({ namespace })]
     .filter((object) => object.field(selectableTask, 'spec.job') === name)
-    .map((object) => object.parse() as unknown as Task)
+    .map((object) => object.parse<Task>())
     .filter(isServing);
   const relieved = relievedTasks(tasks, isServing);
   const serving = new Set(tasks.filter((task) => !relieved.has(task)).map(keyOf));

@@ -22,7 +22,7 @@ export function podBudgetsOver(cache: WatchCache, disruptions: readonly Disrupti
   const namespaces = new Set(disruptions.map(({ key }) => splitKey(key).namespace ?? ''));
   return [...namespaces].flatMap((namespace) =>
     [...cache.kind(names.PodDisruptionBudget).list({ namespace })].flatMap((object): DisruptionBudget[] => {
-      const budget = object.parse() as unknown as PodDisruptionBudget;
+      const budget = object.parse<PodDisruptionBudget>();
       const covered = disruptions.filter(
         ({ key }) =>
           splitKey(key).namespace === namespace &&
@@ -47,7 +47,7 @@ function podRefusal(
   const { namespace = '' } = splitKey(budgetKey);
   const tasks = [...cache.kind(names.Task).list({ namespace })]
     .filter((object) => coversLabels(budget, object.labels(selectableTask)))
-    .map((object) => ({ key: object.key, task: object.parse() as unknown as Task }));
+    .map((object) => ({ key: object.key, task: object.parse<Task>() }));
   const counts = podBudgetCounts(
     budget,
     tasks.map(({ task }) => task),

@@ -128,11 +128,10 @@ export class QuotaGuard {
 
   /** Throws ApiError Forbidden if the object would exceed the quota. */
   #check(counted: CachedObject, addition: Addition, old?: AnyObject): void {
-    const quota = counted.parse() as unknown as ResourceQuota;
+    const quota = counted.parse<ResourceQuota>();
     const { of, stored } = storedForm(addition);
     if (isTaskKind(of) && !isInScope(quota, of, stored)) return;
-    const missing =
-      isTaskKind(of) && !old ? missingAmounts(quota, (stored as unknown as Task).spec) : undefined;
+    const missing = isTaskKind(of) && !old ? missingAmounts(quota, (stored as Task).spec) : undefined;
     if (missing !== undefined) throw refused(addition, `failed quota: ${quota.metadata.name}: ${missing}`);
     const [hard, used] = [hardAmounts(quota), this.#usedOf(counted, quota, addition)];
     const before = old ? usageIn(quota, of, storedForm({ ...addition, object: old }).stored) : {};

@@ -49,7 +49,7 @@ export class QuotaUsage {
 
   #count(quota: CachedObject): Counted {
     const { namespace } = splitKey(quota.key);
-    const parsed = quota.parse() as unknown as ResourceQuota;
+    const parsed = quota.parse<ResourceQuota>();
     const used: ResourceAmounts = {};
     const ends = this.#kindsOf(parsed).map((kind) => {
       // Create this function once per quota, because each object caches its result by function identity.

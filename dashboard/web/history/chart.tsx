@@ -57,7 +57,7 @@ export function Chart(props: ChartProps) {
           ],
         },
       },
-      columns as unknown as uPlot.AlignedData,
+      columns as uPlot.AlignedData,
       element,
     );
     plot.current = made;

@@ -70,7 +70,7 @@ export function policiesFor(cache: WatchCache, subject: Subject): BoundPolicy[] 
 }
 
 function bindingsIn(objects: Iterable<CachedObject>): ValidatingAdmissionPolicyBinding[] {
-  return [...objects].map((object) => object.parse() as unknown as ValidatingAdmissionPolicyBinding);
+  return [...objects].map((object) => object.parse<ValidatingAdmissionPolicyBinding>());
 }
 
 const everything: NonNullable<MatchResources['resourceRules']>[number] = {
@@ -92,7 +92,7 @@ function matcherOf(match: MatchResources | undefined): Matcher {
 }
 
 function compilePolicy(object: AnyObject): Policy {
-  const { metadata, spec } = object as unknown as ValidatingAdmissionPolicy;
+  const { metadata, spec } = object as ValidatingAdmissionPolicy;
   const terms = policyTerms(spec);
   const { result: _bool, ...free } = terms;
   const text = { ...free, result: 'string' } as const;

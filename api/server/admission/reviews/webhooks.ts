@@ -36,7 +36,7 @@ export function hooksIn(configurations: Iterable<CachedObject>): Hook[] {
 }
 
 function hooksOf(object: AnyObject): Hook[] {
-  const { metadata, webhooks } = object as unknown as MutatingWebhookConfiguration;
+  const { metadata, webhooks } = object as MutatingWebhookConfiguration;
   return webhooks.map((webhook) => ({
     configuration: metadata.name,
     webhook,
