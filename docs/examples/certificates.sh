@@ -1,12 +1,12 @@
 #!/bin/sh
-# Makes the certificates of a cluster on several machines, and a kubeconfig for everybody who talks to it (with OpenSSL 3):
+# Creates the certificates of a multi-machine cluster, and a kubeconfig for each of its clients. Requires OpenSSL 3.
 #
 #   certificates.sh CLUSTER SERVER NODE=ADDRESS…       certificates.sh prod 10.0.0.10 n1=10.0.0.11 n2=10.0.0.12
 #
-# SERVER is where the API server is: its address, or a name, and after commas all others that it or its stand-ins have
-# (api.example.com,10.0.0.10,10.0.0.20); the kubeconfigs have the first. A node may have several addresses, too. The API
-# server's files are in server/, those of the nodes in nodes/NODE/, yours in admin/. Run it again for more nodes, for
-# another SERVER, or to renew what ends within 30 days: everything else is kept. No machine of the cluster needs ca.key.
+# SERVER is a comma-separated list of all names and addresses of the API server and its replicas
+# (api.example.com,10.0.0.10,10.0.0.20); the kubeconfigs use the first. A node may also have several addresses. The API
+# server's files go to server/, each node's to nodes/NODE/, and yours to admin/. Run it again to add nodes, change SERVER,
+# or renew certificates that expire within 30 days; other files are unchanged. No machine of the cluster needs ca.key.
 set -eu
 umask 077
 
@@ -15,7 +15,7 @@ fail() {
   exit 1
 }
 
-# names LIST: as a certificate has them
+# names LIST: formats the list as subject alternative names
 names() {
   list=
   case $1 in *[!0-9A-Za-z.:,-]*) fail "'$1' is neither a name nor an address" ;; esac
@@ -42,7 +42,7 @@ key() { # key FILE
   [ -e "$1" ] || openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out "$1"
 }
 
-# isGood FILE [NAMES AND ADDRESSES]: it is there, for all of them, and for more than 30 days
+# isGood FILE [NAMES AND ADDRESSES]: the certificate exists, covers all of them, and is valid for more than 30 days
 isGood() {
   [ -e "$1" ] && openssl x509 -in "$1" -noout -checkend 2592000 >/dev/null || return 1
   for each in $(echo "${2-}" | tr , ' '); do

@@ -1,9 +1,9 @@
-# How a scheduler chooses among nodes: gantry up --scheduler default-scheduler=docs/examples/scheduler-profile.yaml
-# pack, spread, hybrid, segregate or best-fit; what follows changes it.
+# A scheduler profile. To use it: gantry up --scheduler default-scheduler=docs/examples/scheduler-profile.yaml
+# The built-in profile to start from: pack, spread, hybrid, segregate or best-fit. The fields below override it.
 extends: pack
-# What the score of a plugin counts beside the others'; 0: not at all.
+# The relative weight of each plugin's score. 0 disables the score.
 weights:
   ImageLocality: 3
   JobSpreading: 1
-# Filters and scores of one's own, in a file beside this one.
+# A file of custom filter and score plugins, relative to this file.
 plugins: scheduler-plugins.ts

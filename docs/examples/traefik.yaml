@@ -1,4 +1,4 @@
-# What Traefik needs to serve Ingresses of its class, as it does on Kubernetes. Then, wherever tasks and nodes are reached from:
+# The objects that Traefik needs to serve Ingresses of its class, as on Kubernetes. Then, on a host that can reach tasks and nodes, run:
 #   traefik --providers.kubernetesingress=true --providers.kubernetesingress.ingressclass=traefik --entrypoints.web.address=:8000
 # with a kubeconfig of this account, or in a Pod with serviceAccountName: traefik.
 apiVersion: networking.k8s.io/v1

@@ -32,7 +32,7 @@ async function addTree(archive: Pack, source: string, name: string, onSkip: OnSk
     const entry = archive.entry({ ...header, type: 'file', size: stats.size });
     await pipeline(bodyOf(source, stats.size), entry as NodeJS.WritableStream);
   } else {
-    onSkip(`left out ${source}: neither a file, a directory nor a symbolic link`);
+    onSkip(`skipped ${source}: not a regular file, directory or symbolic link`);
   }
 }
 
@@ -50,5 +50,5 @@ async function* bodyOf(source: string, size: number): AsyncGenerator<Buffer> {
     sent += chunk.length;
     yield chunk;
   }
-  if (sent < size) throw new ArchiveError(`${source} became shorter while it was read`);
+  if (sent < size) throw new ArchiveError(`${source} was truncated while it was being read`);
 }

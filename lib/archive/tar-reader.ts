@@ -15,7 +15,8 @@ const typesWithoutBody: readonly string[] = ['link', 'symlink', 'character-devic
 
 /** Throws ArchiveError for a malformed or truncated archive. Errors of `source` are passed on unchanged. */
 export async function* readTar(source: AsyncIterable<Buffer>): AsyncGenerator<ArchiveEntry> {
-  // The option is missing from the typings. It admits the V7 format, whose headers have no magic.
+  // `allowUnknownFormat` is missing from the typings. It accepts the V7 tar format, whose headers have no
+  // magic number.
   const parser = extract({ allowUnknownFormat: true } as object);
   const input = Readable.from(source);
   let received = 0;

@@ -1,9 +1,9 @@
-# What kustomize has to know of Gantry's kinds beside their schema. In kustomization.yaml:
+# Kustomize configuration for Gantry's kinds, to use along with their OpenAPI schema. In kustomization.yaml:
 #
 #   configurations: [gantry.yaml]
 #   openapi: {path: openapi.json}     # kubectl get --raw /openapi/v2 > openapi.json
 
-# Labels with includeSelectors: a Service then selects them, so the tasks must have them.
+# Labels with includeSelectors are added to Service selectors, so they must also be added to task templates.
 commonLabels:
   - {group: gantry.dev, kind: Job, path: spec/template/metadata/labels, create: true}
   - {group: gantry.dev, kind: CronJob, path: spec/jobTemplate/spec/template/metadata/labels, create: true}
@@ -12,7 +12,7 @@ commonLabels:
 replicas:
   - {group: gantry.dev, kind: Job, path: spec/replicas, create: true}
 
-# Names that kustomize changes (namePrefix, generators) are changed where they are used, too.
+# Update references to objects that kustomize renames (namePrefix, generators).
 nameReference:
   - kind: Queue
     group: gantry.dev

@@ -1,5 +1,5 @@
-# Batch: counts words as MapReduce does. Four workers each take every fourth file and send what they counted to the one that
-# gathers it. A worker that is tried again sends the same again, so nothing counts twice.
+# Batch: a MapReduce-style word count. Each of four workers counts every fourth file and sends its result to a collector.
+# A retried worker sends the same result again, so nothing is counted twice.
 #   gantry apply --wait -f docs/examples/sharing-nodes/batch.yaml && gantry logs job/words
 apiVersion: v1
 kind: ConfigMap

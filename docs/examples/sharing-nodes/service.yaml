@@ -1,6 +1,6 @@
-# Service: a shop beside work that takes every core it can get. The shop is of a higher priority band, so there is always room
-# for it: batch tasks make way, and go on when there is room again. It is answered as before, since a task gets the
-# processor time that it requests, whoever else is busy.
+# Service: a shop that runs alongside CPU-hungry batch work. The shop is in a higher priority band, so it preempts batch
+# tasks, which resume when capacity is free again. The shop stays responsive, because a task is guaranteed the CPU time
+# that it requests, regardless of other load.
 #   gantry apply -f docs/examples/sharing-nodes/service.yaml && gantry logs -f job/visitor
 #   gantry scale job shop --replicas 4
 apiVersion: gantry.dev/v1

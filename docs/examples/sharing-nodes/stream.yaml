@@ -1,6 +1,6 @@
-# Stream: events come in eight partitions, and each partition has one reader. Readers find each other by name; when one comes
-# or goes, those that are there share the partitions out anew. Who asks for a partition's events takes them, so two
-# readers that are of different minds for a moment never read the same event.
+# Stream: events arrive in eight partitions, each with one reader. Readers discover each other by name, and rebalance the
+# partitions when a reader joins or leaves. Reading an event consumes it, so two readers that briefly disagree about
+# the assignment never read the same event.
 #   gantry apply --wait -f docs/examples/sharing-nodes/stream.yaml && gantry logs -f job/readers
 #   gantry scale job readers --replicas 4
 apiVersion: v1
@@ -83,7 +83,7 @@ spec:
     metadata: {labels: {app: readers}}
     spec:
       terminationGracePeriodSeconds: 1
-      hostNetwork: false             # an address of its own, by which the others know it
+      hostNetwork: false             # each reader is identified by its own IP address
       containers:
         - name: main
           image: busybox

@@ -1,4 +1,4 @@
-# What a driver of Spark needs: it makes its executors itself, with what they mount and are found by.
+# The permissions that a Spark driver needs to create its executor Pods and their supporting objects.
 #   gantry apply -f docs/examples/spark/access.yaml
 apiVersion: v1
 kind: ServiceAccount

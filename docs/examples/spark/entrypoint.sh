@@ -1,5 +1,5 @@
 #!/bin/bash
-# What a Pod of Spark runs: spark-submit asks the image for `driver` or `executor`, and says the rest in variables.
+# The entrypoint of Spark Pods. spark-submit passes `driver` or `executor` as the argument, and the rest in environment variables.
 set -eu
 case "${1:-}" in
   driver)

@@ -1,4 +1,4 @@
-# Executors are batch work: they run on what services leave, and make way for them.
+# Executors are batch work: they use the capacity that services leave free, and services can preempt them.
 apiVersion: v1
 kind: Pod
 spec:

@@ -1,7 +1,7 @@
 #!/bin/bash
-# Makes an image of Apache Spark with Python and a JDK from conda-forge's packages, where there is no Docker:
+# Builds an Apache Spark image with Python and a JDK from conda-forge packages, without Docker:
 #   docs/examples/spark/image.sh spark.tar && gantry image load spark.tar
-# Needs micromamba and 3 GB of disk for a while.
+# Requires micromamba and 3 GB of temporary disk space.
 set -eu
 archive=$(realpath "${1:?usage: image.sh ARCHIVE}")
 here=$(realpath "$(dirname "$0")")
@@ -9,7 +9,7 @@ scratch=$(mktemp -d "$(dirname "$archive")/spark-image.XXXXXX")
 trap 'rm -rf "$scratch"' EXIT
 root=$scratch/root conda=$scratch/root/opt/conda
 
-# The C library too: the image takes nothing from this machine.
+# Include the C library, so that the image does not depend on this machine.
 install=(micromamba --yes --prefix "$conda" --relocate-prefix /opt/conda --channel conda-forge)
 "${install[0]}" create "${install[@]:1}" python=3.12 openjdk=17 py4j bash coreutils grep sysroot_linux-64=2.34
 "${install[0]}" install "${install[@]:1}" --no-deps pyspark=4.1
