@@ -1,4 +1,4 @@
-/** Names, addresses and networks of tasks on a real cluster of two nodes. */
+/** Tests DNS names, addresses and task networks on a real two-node cluster. */
 import { readdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent, request } from 'node:http';
 import { join } from 'node:path';
@@ -26,7 +26,7 @@ afterAll(async () => {
 
 const inVisitor = (...command: string[]) => inTask('visitor-0-0', ...command);
 
-/** What the command printed; a failing one is no error. */
+/** Runs a command in the task and returns its standard output, ignoring the exit code. */
 async function inTask(task: string, ...command: string[]): Promise<string> {
   return (await cluster.gantry(['exec', task, '--', ...command])).stdout;
 }
@@ -35,7 +35,7 @@ async function tasksOf(job: string): Promise<Task[]> {
   return (await cluster.json<{ items: Task[] }>('get', 'tasks', '-l', `gantry.dev/job=${job}`)).items;
 }
 
-/** Runs in the network of a node. */
+/** Runs a command in the network namespace of a node. */
 function onNode(index: number, command: string, ...args: string[]) {
   const namespace = cluster.record.nodes[index]?.networkNamespace ?? '';
   return execa('nsenter', [`--net=${namespacePath(namespace)}`, command, ...args], { reject: false });
@@ -47,11 +47,11 @@ async function apply(...objects: object[]): Promise<void> {
   await cluster.succeed('apply', '-f', file);
 }
 
-it('a node gets its network again while the kernel still has the one before', async () => {
+it("a node's network namespace can be recreated while the kernel still holds the old one", async () => {
   const { bridge } = cluster.record;
   const [namespace, address] = [`gantry-test-again-${process.pid}`, `${bridge?.subnet}.250`];
   await ensureNamespace(namespace, [address], bridge!);
-  // Whoever is in a namespace keeps it after its removal.
+  // A process inside a network namespace keeps it alive after its name is removed.
   const inside = execa('nsenter', [`--net=${namespacePath(namespace)}`, 'sleep', '60'], { reject: false });
   try {
     await vi.waitFor(() => {
@@ -68,7 +68,7 @@ it('a node gets its network again while the kernel still has the one before', as
 });
 
 describe('a service', () => {
-  it('is reached by its name from a task with a network of its own, on whichever node its tasks are', async () => {
+  it('is reachable by name from a task with its own network, on any node', async () => {
     const seen = new Set<string>();
     await vi.waitFor(async () => {
       seen.add((await inVisitor('wget', '-q', '-O', '-', 'http://shop/')).trim());
@@ -78,9 +78,9 @@ describe('a service', () => {
       expect(await inVisitor('wget', '-q', '-O', '-', `http://${name}/`)).toMatch(/^shop-\d-0/);
   });
 
-  it('is reached at its address from this machine, where an address that no service has is refused', async () => {
+  it('is reachable at its cluster IP from the host, and an unassigned cluster IP refuses connections', async () => {
     const { spec } = await cluster.json<Service>('get', 'service', 'shop');
-    // Without a route of its own the address would lead out of this machine.
+    // Check the local route first: without it, the request would leave this machine.
     expect((await execa('ip', ['route', 'get', spec.clusterIP ?? ''])).stdout).toContain('dev gtry-');
     expect(await (await fetch(`http://${spec.clusterIP}/`)).text()).toMatch(/^shop-\d-0/);
     const { items } = await cluster.json<{ items: Service[] }>('get', 'services', '-A');
@@ -90,7 +90,7 @@ describe('a service', () => {
     await expect(fetch(`http://${nobody}/`)).rejects.toMatchObject({ cause: { code: 'ECONNREFUSED' } });
   });
 
-  it('is reached from this machine at the address of its load balancer, where nothing else of the node is', async () => {
+  it('is reachable from the host at its load balancer address, which exposes no other node ports', async () => {
     const address = await vi.waitFor(async () => {
       const { status } = await cluster.json<Service>('get', 'service', 'shop');
       expect(status.loadBalancer?.ingress).toMatchObject([{ ipMode: 'VIP' }]);
@@ -98,11 +98,11 @@ describe('a service', () => {
     }, patience);
     const ask = (port: number) => fetch(`http://${address}:${port}/`, { signal: AbortSignal.timeout(3_000) });
     await vi.waitFor(async () => expect(await (await ask(80)).text()).toMatch(/^shop-\d-0/), patience);
-    // Where the agent listens on the node's own address.
+    // The agent listens on this port at the node's own address.
     await expect(ask(10_250)).rejects.toMatchObject({ cause: { code: 'ECONNREFUSED' } });
   });
 
-  it('is reached at an address that others lead to any node, as get services shows it', async () => {
+  it('is reachable at an external IP routed to any node, and get services shows that IP', async () => {
     const address = '192.0.2.10';
     const { spec } = await cluster.json<Service>('get', 'service', 'shop');
     const front = {
@@ -131,7 +131,7 @@ describe('a service', () => {
     await cluster.succeed('delete', 'service', 'front');
   });
 
-  it('has tasks on ports that were chosen for them, which SRV records and the environment tell', async () => {
+  it('publishes the allocated ports of its tasks in SRV records and environment variables', async () => {
     const tasks = await tasksOf('shop');
     const ports = tasks.map(({ spec }) => spec.containers[0]?.ports?.[0]?.hostPort ?? 0);
     expect(ports.every(isAllottedPort)).toBe(true);
@@ -143,7 +143,7 @@ describe('a service', () => {
     expect(await inVisitor('env')).toContain(`SHOP_SERVICE_HOST=${spec.clusterIP}`);
   });
 
-  it('is described with its endpoints, and its port is led to this machine', async () => {
+  it('is described with its endpoints, and supports port-forward', async () => {
     expect((await cluster.succeed('describe', 'service', 'shop')).stdout).toMatch(
       /Ports: +http 80\/TCP -> http[\s\S]*Endpoints:[\s\S]*shop-0-0 +10\.\S+:2\d{4} +n\d +ready/,
     );
@@ -162,7 +162,7 @@ describe('a service', () => {
     }
   });
 
-  it('loses a task that is killed within seconds, and refuses at once when it has none left', async () => {
+  it('drops terminated tasks within seconds, and refuses connections when it has none', async () => {
     await cluster.succeed('scale', 'job/shop', '--replicas=0');
     await vi.waitFor(async () => {
       const { items } = await cluster.json<{ items: EndpointSlice[] }>('get', 'endpointslices');
@@ -185,8 +185,8 @@ describe('a service', () => {
   });
 });
 
-describe('the service kubernetes', () => {
-  it('leads tasks on either network to the API, whose certificate has its names and its address', async () => {
+describe('the kubernetes Service', () => {
+  it('routes tasks on either network to the API server, whose certificate covers its names and address', async () => {
     const { spec } = await cluster.json<Service>('get', 'service', 'kubernetes');
     const hosts = [
       'kubernetes',
@@ -218,7 +218,7 @@ describe('the service kubernetes', () => {
   });
 });
 
-describe('the names inside a task', () => {
+describe('name resolution inside a task', () => {
   const spec = (hostNetwork: boolean, image: object) => ({
     hostNetwork,
     hostname: 'me',
@@ -236,7 +236,7 @@ describe('the names inside a task', () => {
     spec: spec(hostNetwork, image),
   });
 
-  it('are its own, its aliases and those of its domain, on either network, with and without an image', async () => {
+  it('covers its host name, aliases and subdomain, on either network, with and without an image', async () => {
     const headless = { clusterIP: 'None', selector: { app: 'us' }, ports: [{ port: 80 }] };
     await apply(
       { apiVersion: 'v1', kind: 'Service', metadata: { name: 'us' }, spec: headless },
@@ -267,7 +267,7 @@ describe('the names inside a task', () => {
   });
 });
 
-it('a task whose port somebody else holds is replaced by one with another port', async () => {
+it('a task whose allocated port is in use is replaced by one with another port', async () => {
   const ports = [{ name: 'http', containerPort: 80, hostPort: 0 }];
   const command = ['sh', '-c', 'exec httpd -f -p "$PORT"'];
   const template = {
@@ -286,7 +286,7 @@ it('a task whose port somebody else holds is replaced by one with another port',
   await cluster.succeed('wait', 'job/evicted', '--for=condition=Available', '--timeout=60s');
   const portOf = async () => (await tasksOf('evicted')).at(-1)?.spec.containers[0]?.ports?.[0]?.hostPort ?? 0;
   const first = await portOf();
-  // Its task too must have let go of the port.
+  // Foreground deletion also waits for the task, which releases the port.
   await cluster.succeed('delete', 'job/evicted', '--cascade=foreground', '--timeout=60s');
   const squatters = [0, 1].map((node) => onNode(node, 'busybox', 'nc', '-l', '-p', String(first)));
   try {
@@ -301,14 +301,14 @@ it('a task whose port somebody else holds is replaced by one with another port',
 });
 
 describe('network policies', () => {
-  /** Each listens on two ports. The last is in a namespace of its own. */
+  /** Each pod listens on two ports. The last pod is in another namespace. */
   const pods: [name: string, node: string, namespace: string][] = [
     ['db', 'n1', 'default'],
     ['frontend', 'n1', 'default'],
     ['client', 'n2', 'default'],
     ['guest', 'n2', 'mine'],
   ];
-  /** Of each IP family. */
+  /** The addresses of each pod, one per IP family. */
   const addresses = new Map<string, readonly string[]>();
   const role = (name: string) => ({ podSelector: { matchLabels: { role: name } } });
   const mine = { namespaceSelector: { matchLabels: { project: 'myproject' } } };
@@ -350,7 +350,7 @@ describe('network policies', () => {
     await cluster.succeed('delete', 'namespace', 'mine', '--timeout=60s');
   });
 
-  /** Whom the pod reaches at both addresses, on which ports: `db:80`. */
+  /** Returns the targets, such as `db:80`, that the pod can reach over both IP families. */
   async function reachedBy([name, , namespace]: (typeof pods)[number]): Promise<string[]> {
     const others = pods.filter(([other]) => other !== name);
     const tries = others.flatMap(([other]) =>
@@ -361,12 +361,12 @@ describe('network policies', () => {
     const script = `${tries.join(' ')} wait`;
     const { stdout } = await cluster.gantry(['exec', '-n', namespace, name, '--', 'sh', '-c', script]);
     const reached = stdout.split('\n').filter(Boolean).sort();
-    // What is open to one family alone shows as what nobody expects.
+    // Mark a target that only one IP family reaches, so that it matches no expectation.
     const isBoth = (each: string): boolean => reached.filter((other) => other === each).length === 2;
     return [...new Set(reached.map((each) => (isBoth(each) ? each : `half ${each}`)))];
   }
 
-  /** Who reaches db, and whom db reaches: `frontend:80`. */
+  /** Returns the pods that can reach db and those that db can reach, in the form `frontend:80`. */
   async function aroundDb(): Promise<{ into: string[]; out: string[] }> {
     const [out = [], ...others] = await Promise.all(pods.map(reachedBy));
     const into = others.flatMap((reached, index) =>
@@ -380,7 +380,7 @@ describe('network policies', () => {
 
   it.each<[string, object[], { into: string[]; out: string[] }]>([
     [
-      'let in and out whom they name, on the ports they name',
+      'allow ingress and egress only for the named peers and ports',
       [
         {
           ...role('db'),
@@ -393,7 +393,7 @@ describe('network policies', () => {
     ],
     ['deny all', [{ podSelector: {}, policyTypes: ['Ingress', 'Egress'] }], { into: [], out: [] }],
     [
-      'add up, as to who is in the same namespace, and to a range of ports',
+      'are additive, and support same-namespace peers and port ranges',
       [
         { podSelector: {} },
         { podSelector: {}, ingress: [from({ podSelector: {} })] },
@@ -413,7 +413,7 @@ describe('network policies', () => {
     await cluster.succeed('delete', 'networkpolicies', '--all');
   });
 
-  it('hold while the agent is away, and when it is back; probes pass', async () => {
+  it('stay enforced across an agent restart, and do not block probes', async () => {
     const spec = { podSelector: {}, policyTypes: ['Ingress'] };
     await apply({
       apiVersion: 'networking.k8s.io/v1',
@@ -438,7 +438,7 @@ describe('network policies', () => {
   });
 });
 
-it('a policy is not passed by a task with NET_RAW that sends as somebody whom it lets in', async () => {
+it('a task with NET_RAW cannot bypass a policy by spoofing an allowed source address', async () => {
   const task = (name: string, node: string, command: string[]) => ({
     apiVersion: 'gantry.dev/v1',
     kind: 'Task',
@@ -503,7 +503,7 @@ it('a policy is not passed by a task with NET_RAW that sends as somebody whom it
   await cluster.succeed('delete', 'tasks', ...names, '--timeout=60s');
 });
 
-describe('a service of both IP families', () => {
+describe('a dual-stack service', () => {
   const who = 'mkdir /tmp/www && cd /tmp/www && echo $GANTRY_TASK_NAME >index.html && exec httpd -f -p 8080';
   const spec = {
     type: 'NodePort',
@@ -533,7 +533,7 @@ describe('a service of both IP families', () => {
     await cluster.succeed('delete', 'service/dual', 'job/dual', '--timeout=60s');
   });
 
-  /** All who answer there, asked from a task, or from this machine. */
+  /** Requests the URL from a task, or from the host, until both backends respond, and returns their names. */
   async function answers(url: string, task?: string): Promise<string[]> {
     const seen = new Set<string>();
     await vi.waitFor(async () => {
@@ -546,7 +546,7 @@ describe('a service of both IP families', () => {
     return [...seen].sort();
   }
 
-  it('is reached at both addresses, at the ports of nodes, and by its name', async () => {
+  it('is reachable at both cluster IPs, at its node ports and by name', async () => {
     const everybody = ['dual-0-0', 'dual-1-0'];
     const service = await cluster.json<Service>('get', 'service', 'dual');
     const { clusterIPs = [], ports: [port] = [] } = service.spec;
@@ -576,7 +576,7 @@ describe('a service of both IP families', () => {
     expect(await inTask('asks', 'getent', 'hosts', clusterIPs[1] ?? '')).toContain(
       'dual.default.svc.network',
     );
-    // It has the address that it was given, and none that the kernel makes up.
+    // The task has only its assigned address, and none that the kernel autoconfigures.
     const { status } = await cluster.json<Task>('get', 'task', 'asks');
     const own = await inTask('asks', 'ip', '-6', '-o', 'address', 'show', 'dev', 'eth0');
     expect(own.match(/inet6 \S+/g)).toEqual([`inet6 ${status.addresses?.[1]}/64`]);
@@ -584,7 +584,7 @@ describe('a service of both IP families', () => {
   });
 });
 
-describe('a task with a network of its own', () => {
+describe('a task with its own network', () => {
   const web = (name: string, node: string, port: object) => ({
     apiVersion: 'gantry.dev/v1',
     kind: 'Job',
@@ -602,7 +602,7 @@ describe('a task with a network of its own', () => {
             {
               name: 'main',
               image: 'busybox',
-              // Not root, on port 80: in a network of its own that is anybody's.
+              // A non-root user can bind port 80 in the task's own network namespace.
               securityContext: { runAsUser: 1000 },
               command: [
                 'sh',
@@ -624,7 +624,7 @@ describe('a task with a network of its own', () => {
     spec: { selector: { app: 'own' }, ports: [{ port: 80, targetPort: 'http' }] },
   };
 
-  it('has an address others reach, on its node and from another, and reaches itself through its service', async () => {
+  it('is reachable from the same and other nodes, and reaches itself through its service', async () => {
     await apply(own, web('near', 'n1', { hostPort: 9090 }), web('far', 'n2', {}));
     for (const job of ['near', 'far'])
       await cluster.succeed('wait', `job/${job}`, '--for=condition=Available', '--timeout=60s');
@@ -634,7 +634,7 @@ describe('a task with a network of its own', () => {
     expect([...ranges].sort()).toEqual(['10.88.0.0/24', '10.88.1.0/24']);
     const { spec } = await cluster.json<Node>('get', 'node', 'n1');
     expect(spec.podCIDR).toBe(ranges[0]);
-    // A name follows its task within moments, not at once.
+    // DNS records are updated shortly after a task changes, not immediately.
     for (const from of ['near-0-0', 'far-0-0'])
       for (const to of ['near', 'far'])
         await vi.waitFor(async () => {
@@ -648,7 +648,7 @@ describe('a task with a network of its own', () => {
     }, patience);
   });
 
-  it('is reached again when the link of its node was down for a moment', async () => {
+  it("is reachable again after its node's link was briefly down", async () => {
     for (const state of ['down', 'up']) await onNode(1, 'ip', 'link', 'set', 'eth0', state);
     await vi.waitFor(async () => {
       const address = 'http://0.far.default.task.network/';
@@ -656,7 +656,7 @@ describe('a task with a network of its own', () => {
     }, patience);
   });
 
-  it('has only a loopback in it when it is offline', async () => {
+  it('has only a loopback interface when it is offline', async () => {
     const containers = [{ name: 'main', image: 'busybox', command: ['sleep', 'infinity'] }];
     await apply({
       apiVersion: 'gantry.dev/v1',
@@ -671,7 +671,7 @@ describe('a task with a network of its own', () => {
     await cluster.succeed('delete', 'task/hermit', '--timeout=60s');
   });
 
-  it('has its hostPort on the node', async () => {
+  it('is reachable at its hostPort on the node', async () => {
     const { stdout } = await onNode(
       1,
       'busybox',
@@ -684,7 +684,7 @@ describe('a task with a network of its own', () => {
     expect(stdout).toBe('near-0-0');
   });
 
-  it('is reached on a port of every node, or on its own nodes alone under the address of the client', async () => {
+  it('is reachable at a node port on every node, or only on its own node with externalTrafficPolicy Local', async () => {
     const port = { name: 'http', port: 80, targetPort: 'http', nodePort: 30_080 };
     const outside = {
       apiVersion: 'v1',
@@ -709,10 +709,11 @@ describe('a task with a network of its own', () => {
     await cluster.succeed('delete', 'service/outside');
   });
 
-  it('starts anew in a new network when its own broke while no agent looked', async () => {
+  it('restarts in a new network if its network broke while the agent was down', async () => {
     const agent = cluster.parts.parts['node-n2'];
     if (!agent) throw new Error('n2 has no agent');
-    // Frozen first: the next agent starts at once, and must not look before the links are gone.
+    // Freeze the agent first: its successor starts immediately after the kill, and must find the links
+    // already deleted.
     signal(agent, 'SIGSTOP');
     const { stdout } = await onNode(1, 'ip', '-brief', 'link');
     for (const [link] of stdout.matchAll(/veth\w+/g)) await onNode(1, 'ip', 'link', 'delete', link);
@@ -730,7 +731,7 @@ describe('a task with a network of its own', () => {
     );
   });
 
-  it('keeps its network and finds names when its agent is killed, and leaves nothing behind', async () => {
+  it('keeps its network and DNS when its agent is killed, and leaves nothing behind', async () => {
     const command = [
       'sh',
       '-c',
@@ -751,7 +752,8 @@ describe('a task with a network of its own', () => {
     });
     const answers = async () => (await cluster.gantry(['logs', 'asker'])).stdout.split('\n');
     await vi.waitFor(async () => expect(await answers()).toContain('ok'), patience);
-    // As if it had died between the rules of the hostPort and the result: they were once left behind.
+    // Simulate a crash after the hostPort rules were added but before the CNI result was saved. The rules
+    // must not leak.
     const [near] = await tasksOf('near');
     const run = `${cluster.runDirectory}/${cluster.record.nodes[0]?.name}`;
     rmSync(`${run}/netns/${near?.metadata.uid}.json`);
@@ -786,7 +788,10 @@ describe('a task with a network of its own', () => {
 
 describe('an Ingress', () => {
   const host = 'fast.example';
-  /** Quick on a busy machine, and rude: at SIGTERM it ends at once. */
+  /**
+   * A backend that stays fast on a busy machine, and exits immediately on SIGTERM without draining
+   * connections.
+   */
   const server = `printf 'defaults\\n mode http\\n timeout client 60s\\nfrontend web\\n bind :8080\\n http-request return status 200 content-type text/plain string "%s"\\n' "$GANTRY_TASK_NAME" > /tmp/cfg
 exec haproxy -db -f /tmp/cfg`;
   const container = {
@@ -803,7 +808,7 @@ exec haproxy -db -f /tmp/cfg`;
     return { apiVersion: 'gantry.dev/v1', kind: 'Job', metadata: { name: 'fast' }, spec };
   };
 
-  /** Status and text of the answer; status 0 when there is none. */
+  /** Returns the status and body of the response. The status is 0 if the request fails. */
   const ask = (address: string): Promise<[number, string]> =>
     new Promise((resolve) => {
       const asked = request({ host: address, headers: { host }, agent }, (response) => {
@@ -815,7 +820,7 @@ exec haproxy -db -f /tmp/cfg`;
       asked.on('error', ({ message }) => resolve([0, message])).end();
     });
 
-  it('is served at the address it says, and loses no request while its tasks are replaced', async () => {
+  it('is served at its reported address, and loses no request while its tasks are replaced', async () => {
     await apply(job({}));
     await cluster.succeed('expose', 'job/fast', '--host', host);
     const address = await eventually('an address', async () => {
@@ -835,7 +840,7 @@ exec haproxy -db -f /tmp/cfg`;
       });
     while (!isOver) {
       answers.push(ask(address));
-      // Two hundred a second.
+      // About 200 requests per second.
       await sleep(systemClock, 5);
     }
     await update;
@@ -845,7 +850,7 @@ exec haproxy -db -f /tmp/cfg`;
     expect(answered.map(([, task]) => task)).toContain('fast-0-1');
   });
 
-  it('is served by IPv6 too, and shows that its backend is ready', async () => {
+  it('is also served over IPv6, and shows that its backend is ready', async () => {
     const { status } = await cluster.json<Ingress>('get', 'ingress', 'fast');
     const address = status.loadBalancer?.ingress?.at(-1)?.ip ?? '';
     expect(address).toContain(`${cluster.record.bridge?.prefix}::`);
@@ -854,7 +859,7 @@ exec haproxy -db -f /tmp/cfg`;
     agent.destroy();
   });
 
-  it('gives the canaries of an update their share of the requests, until it is promoted', async () => {
+  it('sends canaries their share of the requests until the update is promoted', async () => {
     const { status } = await cluster.json<Ingress>('get', 'ingress', 'fast');
     const address = status.loadBalancer?.ingress?.[0]?.ip ?? '';
     await apply(job({ canary: 1, canaryTraffic: '5%' }, { version: 'next' }));

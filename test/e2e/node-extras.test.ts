@@ -1,4 +1,6 @@
-/** What nodes give to who asks: parts of GPUs from CDI files, cores of one's own, files of the machine, and a way to the API. */
+/**
+ * Tests optional node features: shared GPUs from CDI files, exclusive cores, host directories and API access.
+ */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -66,7 +68,7 @@ describe('a node', () => {
   const exec = async (name: string, script: string): Promise<string> =>
     (await cluster.succeed('exec', name, '--', 'sh', '-c', script)).stdout.trim();
 
-  it('gives parts of its GPUs: each task the device it has a part of, and no more of one than there is', async () => {
+  it('shares GPUs: each task sees only its device, and no device is overcommitted', async () => {
     const node = await cluster.json<Node>('get', 'node/n1');
     expect(node.status.devices?.map(({ name }) => name)).toEqual([
       'example.com/gpu=g0',
@@ -88,7 +90,7 @@ describe('a node', () => {
     expect((await run('fourth', milli('400'))).spec.devices).toBeDefined();
   });
 
-  it('lets the programs of a task talk to the API as its service account, and those of others not', async () => {
+  it('mounts API credentials only into tasks that name a service account', async () => {
     const directory = '/var/run/secrets/kubernetes.io/serviceaccount';
     const ask = `cd ${directory} && curl -s --cacert ca.crt -H "Authorization: Bearer $(cat token)" \
       -H 'content-type: application/json' -d '{"apiVersion":"authentication.k8s.io/v1","kind":"SelfSubjectReview"}' \
@@ -105,7 +107,7 @@ describe('a node', () => {
     expect(exitCode).not.toBe(0);
   });
 
-  it('shows a project of its machine to a container without an image, which leaves its results there', async () => {
+  it('mounts a host directory, writable, into a container without an image', async () => {
     writeFileSync(join(project, 'input'), 'words');
     const main = { name: 'main', command: ['sh', '-c', 'cat input > result'], workingDir: project };
     const spec = { type: 'Batch', template: { spec: { containers: [main] } } };
@@ -115,7 +117,7 @@ describe('a node', () => {
     expect(readFileSync(join(project, 'result'), 'utf8')).toBe('words');
   });
 
-  it('gives a core of its own to a task that wants one whole, and says so', async () => {
+  it('gives an exclusive core to a task that requests a whole one, and reports it', async () => {
     const { metadata } = await cluster.json<Node>('get', 'node/n1');
     expect(metadata.labels?.['gantry.dev/cpu-policy']).toBe('static');
     const owner = await run('owner', { cpu: '1', memory: '16Mi' });

@@ -1,4 +1,7 @@
-/** Machines that come and go on a real local cluster: a job that waits fetches a node, and its end returns it. */
+/**
+ * Tests cluster autoscaling on a real local cluster: a pending job provisions a node, which is removed when
+ * the job finishes.
+ */
 import { existsSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
@@ -14,7 +17,7 @@ const nodes = async (): Promise<string[]> =>
 const wait = (what: string, condition: string) =>
   cluster.succeed('wait', what, `--for=${condition}`, '--timeout=90s');
 
-it('a job that waits fetches a node, and its end returns it', async () => {
+it('a pending job provisions a node, which is deprovisioned when the job finishes', async () => {
   await cluster.succeed('apply', '-f', 'manifests/28-node-pool.yaml');
   await wait('job/guest', 'condition=Complete');
   const log = (await cluster.succeed('logs', 'job/guest')).stdout;
@@ -22,11 +25,11 @@ it('a job that waits fetches a node, and its end returns it', async () => {
   expect(await nodes()).toContain(`node/${name}`);
   await wait('nodepool/extra', 'jsonpath={.status.nodes}=0');
   expect(await nodes()).toEqual(['node/n1']);
-  // The machine is returned after its node.
+  // The machine is deprovisioned after its Node is deleted.
   await eventually(`nothing is left of ${name}`, () => !existsSync(`${cluster.directory}/nodes/${name}`));
 });
 
-it('its nodes outlive a cluster that rests, and go with one that is removed', async () => {
+it('the nodes of a pool survive a cluster restart', async () => {
   await cluster.succeed('patch', 'nodepool/extra', '-p', '{"spec":{"min":1}}');
   await wait('nodepool/extra', 'jsonpath={.status.ready}=1');
   const before = await nodes();

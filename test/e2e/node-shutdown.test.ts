@@ -1,4 +1,4 @@
-/** A node whose machine shuts down, or that is drained: its tasks end in the order of their bands and run elsewhere. */
+/** Tests node shutdown and drain: tasks terminate in order of priority band and are rescheduled elsewhere. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Event, Node, Task } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
@@ -9,7 +9,7 @@ import { LocalCluster } from './local-cluster.ts';
 const cluster = new LocalCluster('shutdown');
 const bands = { spare: 'best-effort', sums: 'batch', web: 'production' };
 
-/** Takes a second to end, so that one can see who ended first. */
+/** Each task takes about a second to terminate, so that the order is observable. */
 const jobs = Object.entries(bands).map(([name, priorityClassName]) => ({
   apiVersion: 'gantry.dev/v1',
   kind: 'Job',
@@ -62,7 +62,7 @@ async function readiness(node: string): Promise<string | undefined> {
   return `${ready?.status} ${ready?.reason}`;
 }
 
-it('ends its tasks band after band when the machine shuts down, is not ready, and they run elsewhere', async () => {
+it('a node that shuts down becomes not ready and terminates its tasks band by band, which then run elsewhere', async () => {
   const agent = cluster.parts.parts['node-n1'];
   if (!agent) throw new Error('n1 has no agent');
   signal(agent, 'SIGPWR');
@@ -77,13 +77,14 @@ it('ends its tasks band after band when the machine shuts down, is not ready, an
     ({ lastTimestamp = '', involvedObject }) => `${lastTimestamp} ${involvedObject.name}`,
   );
   expect(told.sort().map((line) => line.split(' ')[1])).toEqual(['spare-0-0', 'sums-0-0', 'web-0-0']);
-  // The agent stays to say so; one that starts anew, as with the machine, is ready again.
+  // The agent keeps running to report the shutdown. A restarted agent, as after a reboot, reports ready
+  // again.
   expect(cluster.parts.parts['node-n1']?.pid).toBe(agent.pid);
   signal(agent, 'SIGTERM');
   await eventually('n1 is back', async () => (await readiness('n1')) === 'True AgentReady');
 });
 
-it('is drained band after band, too', async () => {
+it('a drain also evicts tasks band by band', async () => {
   const { stdout } = await cluster.succeed('drain', 'n2', '--timeout', '60s');
   expect(stdout.split('\n').filter((line) => line.includes('evicted'))).toEqual(
     Object.entries(bands).map(([job, band]) =>

@@ -1,9 +1,13 @@
-/** What the tasks of one node of a local cluster have on the machine, in every place where something could be left. */
+/**
+ * Finds the host resources that belong to the tasks of one node of a local cluster, in order to detect leaks.
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import type { LocalCluster } from './local-cluster.ts';
 
-/** One line per mount, control group, process, network namespace, address, and file. Empty when no task has anything. */
+/**
+ * Returns one line per mount, cgroup, process, network namespace, address and file that belongs to a task.
+ */
 export function nodeTraces(cluster: LocalCluster, node: string): string[] {
   const directory = join(cluster.directory, 'nodes', node);
   const run = join(cluster.runDirectory, node);
@@ -13,7 +17,8 @@ export function nodeTraces(cluster: LocalCluster, node: string): string[] {
     ...groupsBelow(group),
     ...processesOf(group, run),
     ...['tasks', 'volumes', 'c'].flatMap((name) => filesIn(join(directory, name))),
-    // Those of tasks that are gone are kept, with a copy of their record.
+    // The logs of deleted tasks are retained on purpose, with a copy of the task record, so they are not
+    // leaks.
     ...subdirectories(join(directory, 'logs'))
       .filter((uid) => !existsSync(join(directory, 'logs', uid, 'task.json')))
       .map((uid) => `file logs/${uid}`),
@@ -31,7 +36,7 @@ function mountsBelow(...directories: string[]): string[] {
     .map((target) => `mount ${target}`);
 }
 
-/** Of every hierarchy: those of tasks, and of their containers. */
+/** Lists the cgroups of tasks and their containers, in every hierarchy. */
 function groupsBelow(group: string): string[] {
   const root = '/sys/fs/cgroup';
   const hierarchies = [root, ...subdirectories(root).map((name) => join(root, name))];
@@ -42,7 +47,10 @@ function groupsBelow(group: string): string[] {
   );
 }
 
-/** In the groups of tasks, or started with files of the node: supervisors, plugins, commands; not the agent itself. */
+/**
+ * Lists the processes in task cgroups, and helpers (supervisors, plugins, commands) that refer to the node's
+ * run directory. Excludes the agent.
+ */
 function processesOf(group: string, run: string): string[] {
   return subdirectories('/proc').flatMap((pid) => {
     if (!/^\d+$/.test(pid)) return [];

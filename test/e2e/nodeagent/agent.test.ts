@@ -1,4 +1,4 @@
-/** The whole agent on real containers, with an API server reduced to what a client can tell. */
+/** Tests the whole agent with real containers and a fake API server. */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -68,7 +68,7 @@ describe('the node agent', () => {
     expect(tracesOf(marker)).toEqual([]);
   });
 
-  it('killed while it tried what the machine can do, leaves no mount behind its node', async () => {
+  it('leaves no mount behind if it was killed during its preflight checks', async () => {
     const home = join(rootDirectory, 'killed');
     const [source, target] = [join(home, 'preflight-users/lower'), join(home, 'preflight-users/mapped')];
     for (const directory of [source, target]) mkdirSync(directory, { recursive: true });
@@ -99,7 +99,7 @@ describe('the node agent', () => {
     });
   const running = (name: string): Promise<Task> => until(name, ({ status }) => status.phase === 'Running');
 
-  /** As the API server does: marks the task, and lets the agent do the rest. */
+  /** Sets the task's deletion timestamp, as the API server does, and waits for the agent to delete it. */
   async function remove(name: string): Promise<void> {
     const body = { metadata: { deletionTimestamp: '2030-01-01T00:00:00Z', deletionGracePeriodSeconds: 1 } };
     await client.patch(Task, { namespace: 'default', name }, { type: 'merge', body });
@@ -111,7 +111,7 @@ describe('the node agent', () => {
     );
   }
 
-  it('runs a task, reports it, and leaves nothing of it after its deletion', async () => {
+  it('runs a task, reports its status, and cleans up after its deletion', async () => {
     await create('plain', { command: ['sleep', '1000'] });
     const { metadata, status } = await running('plain');
     expect(status).toMatchObject({
@@ -138,7 +138,7 @@ describe('the node agent', () => {
     await remove(name);
   });
 
-  it('restarts what ends, at once first, then with back-off', async () => {
+  it('restarts an exited container immediately at first, then with back-off', async () => {
     await create('crashes', { command: ['false'] });
     await eventually('it backs off', async () => {
       const container = await containerOf('crashes');
@@ -166,7 +166,7 @@ describe('the node agent', () => {
     },
   );
 
-  it('names the port that is taken, and starts when it is free', async () => {
+  it('reports a port that is in use, and starts the task when it is free', async () => {
     const server = createServer();
     const port = await new Promise<number>((resolve) => {
       server.listen(0, () => resolve((server.address() as { port: number }).port));
@@ -192,7 +192,7 @@ describe('the node agent', () => {
     await remove('nocommand');
   });
 
-  it('adopts running tasks, same pid, no restart, and finds the end of one that ended meanwhile', async () => {
+  it('adopts running tasks without a restart, and detects one that exited while it was down', async () => {
     await create('lives', { command: ['sleep', '1000'] });
     const script = 'until [ -e /tmp/go ]; do sleep 0.1; done; exit 9';
     await create('ends', { command: ['sh', '-c', script] }, { restartPolicy: 'Never' });
@@ -209,7 +209,7 @@ describe('the node agent', () => {
     await remove('ends');
   });
 
-  it('stops a task whose object vanished while it was away, and reports Unknown ones again', async () => {
+  it('stops a task that was deleted while it was down, and reports Unknown tasks as running again', async () => {
     await create('vanishes', { command: ['sleep', '1000'] });
     await create('returns', { command: ['sleep', '1000'] });
     const pid = (await running('vanishes')).status.containerStatuses?.[0]?.pid as number;
@@ -231,7 +231,7 @@ describe('the node agent', () => {
     await remove('returns');
   });
 
-  it('removes a container that no record names', async () => {
+  it('removes a container that has no task record', async () => {
     const runtime = new OciRuntime({ rootDirectory, runDirectory, logger: silentLogger });
     const stray = `stray-${randomUUID().slice(0, 8)}`;
     const limits = { cpuShares: 2, pids: 10, oomScoreAdj: 0 };

@@ -1,4 +1,4 @@
-/** Limits of tasks' traffic and of their disk, on a real kernel. */
+/** Tests the bandwidth limits of tasks on a real kernel. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { execa } from 'execa';
 import { beforeAll, describe, expect, it } from 'vitest';
 
 interface Seen {
-  /** Bytes a second. */
+  /** The rates configured in the kernel, in bytes per second. */
   told: Record<string, number>;
   out: number;
   in: number;
@@ -23,20 +23,20 @@ describe('the traffic of a task', () => {
     rmSync(directory, { recursive: true });
   });
 
-  it('is limited by the kernel, in each direction by itself', () => {
+  it('is limited by the kernel, separately in each direction', () => {
     expect(seen.first.told).toEqual({ veth: 10_000_000, bwp: 2_000_000 });
     expect(seen.first.in).toBeLessThan(15_000_000);
     expect(seen.first.out).toBeLessThan(3_500_000);
     expect(seen.first.out).toBeGreaterThan(100_000);
   });
 
-  it('gets other limits while the task runs, and loses them', () => {
+  it('can have its limits changed and removed while the task runs', () => {
     expect(seen.second.told).toEqual({ bwp: 5_000_000 });
     expect(seen.second.out).toBeLessThan(8_000_000);
     expect(seen.third).toEqual({});
   });
 
-  it('leaves nothing on the node when the task is gone', () => {
+  it('leaves nothing on the node when the task is deleted', () => {
     expect(seen.problem).toBeUndefined();
     expect(seen.left).toEqual([]);
   });

@@ -1,6 +1,6 @@
 /**
- * What runs inside the user-mode Linux of cgroup-v2.test.ts: the production driver and groups on a unified
- * hierarchy. Writes what it saw to `<scratch>/seen.json`.
+ * Runs inside the user-mode Linux guest of cgroup-v2.test.ts, and exercises the real driver and cgroup code
+ * on cgroup v2. Writes its observations to `<scratch>/seen.json`.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -15,22 +15,22 @@ import { eventually } from '../../kit/eventually.ts';
 
 export interface Seen {
   version?: number;
-  /** Measured with a limit of 0.3. */
+  /** The CPU usage in cores, measured with a limit of 0.3. */
   cores?: number;
   rssBytes?: number;
-  /** After a resize to 0.7 and 48 MiB. */
+  /** The CPU usage after a resize to 0.7 cores and 48 MiB. */
   resizedCores?: number;
   resizedMemory?: string;
   resizeProblem?: string;
-  /** Why cores cannot be given away: this kernel has but one, and no controller for them. */
+  /** The error from enabling exclusive cores. The guest kernel has one core and no cpuset controller. */
   cpuPolicy?: string;
   eater?: ContainerState;
   eaterOomKills?: number;
-  /** Of a container that wants twelve more processes than its limit of six allows. */
+  /** The final state of a container that forks twelve processes with a limit of six. */
   forks?: ContainerState;
-  /** What a container reads of control groups, and what Node takes its limit of memory for. */
+  /** The cgroup information visible inside a container, and the memory limit that Node.js detects. */
   inside?: string;
-  /** Groups that are still there at the end. */
+  /** The cgroups that remain at the end. */
   left?: string[];
   problem?: string;
 }
@@ -80,7 +80,10 @@ async function ended(cid: string): Promise<ContainerState> {
   });
 }
 
-/** The most of some measurements: a busy machine may give it less than its limit for a while. */
+/**
+ * Returns the highest of several measurements, because a busy host may keep the container below its limit for
+ * a while.
+ */
 async function measureCores(cgroups: Cgroups, path: string, limit: number): Promise<number> {
   let most = 0;
   for (let tries = 0; tries < 15 && most < limit * 0.9; tries++) {

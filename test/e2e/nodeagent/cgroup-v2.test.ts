@@ -13,7 +13,10 @@ interface Report {
   testResults: { assertionResults: { title: string; failureMessages: string[] }[] }[];
 }
 
-/** What drivers and agents promise that has to do with control groups: files of tests, and the names of theirs that are meant. */
+/**
+ * The cgroup-related tests of the drivers and the agent: a test file, and a pattern that must match their
+ * titles.
+ */
 const promises = [
   ['drivers', "driver 'oci"],
   ['eviction', 'a node that runs out of'],
@@ -22,10 +25,13 @@ const promises = [
   ['fence', 'may run at most once'],
 ] as const;
 
-/** All of it takes minutes in there: on demand, `GANTRY_CONTRACT_ON_V2=1`. What always runs is a cut of it. */
+/**
+ * These tests take minutes in the guest, so they run only with `GANTRY_CONTRACT_ON_V2=1`. The suite below is
+ * a subset that always runs.
+ */
 describe('the tests of', needs(onRequest('GANTRY_CONTRACT_ON_V2')), () => {
   it.each(promises)(
-    '%s hold on cgroup v2',
+    '%s pass on cgroup v2',
     async (file, names) => {
       const scratch = mkdtempSync(join(tmpdir(), 'gantry-uml-'));
       const report = join(scratch, 'report.json');
@@ -68,17 +74,17 @@ describe('containers on cgroup v2', () => {
   });
   afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
-  it('are made and measured without a problem', () => {
+  it('are created and measured without errors', () => {
     expect(seen.problem).toBeUndefined();
     expect(seen.version).toBe(2);
   });
 
-  it('are throttled to their limit of cpu', () => {
+  it('are throttled to their CPU limit', () => {
     expect(seen.cores).toBeGreaterThan(0.25);
     expect(seen.cores).toBeLessThan(0.35);
   });
 
-  it('get more while they run, and are measured', () => {
+  it('can be resized while they run', () => {
     expect(seen.resizeProblem).toBe('');
     expect(seen.resizedCores).toBeGreaterThan(0.55);
     expect(seen.resizedCores).toBeLessThan(0.8);
@@ -86,20 +92,20 @@ describe('containers on cgroup v2', () => {
     expect(seen.rssBytes).toBeGreaterThan(0);
   });
 
-  it('get no cores of their own where the kernel cannot give them, and the agent says so', () => {
+  it('get no exclusive cores without the cpuset controller, and the agent reports why', () => {
     expect(seen.cpuPolicy).toContain('requires the cpuset cgroup controller');
   });
 
-  it('are killed at their limit of memory, and say so', () => {
+  it('are OOM-killed at their memory limit', () => {
     expect(seen.eater).toMatchObject({ exitCode: 137, oomKilled: true });
     expect(seen.eaterOomKills).toBe(1);
   });
 
-  it('cannot fork beyond their limit of processes', () => {
+  it('cannot fork beyond their process limit', () => {
     expect(seen.forks).toMatchObject({ status: 'exited', exitCode: 2, oomKilled: false });
   });
 
-  it('see their own control group as the root of all, and no other; programs find their limits there', () => {
+  it('see only their own cgroup, as the root, and programs read their limits from it', () => {
     const lines = seen.inside?.trim().split('\n') ?? [];
     const [group, mount, limit, node] = lines.map((line) => line.replace(/^\S+ stdout F /, ''));
     expect(group).toBe('0::/');
@@ -108,7 +114,7 @@ describe('containers on cgroup v2', () => {
     expect(lines).toHaveLength(4);
   });
 
-  it('leave no group behind', () => {
+  it('leave no cgroup behind', () => {
     expect(seen.left).toEqual([]);
   });
 });

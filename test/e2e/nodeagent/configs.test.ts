@@ -1,4 +1,7 @@
-/** ConfigMaps and Secrets in real containers: as files that follow them, and as variables. */
+/**
+ * Tests ConfigMaps and Secrets in real containers, as automatically updated files and as environment
+ * variables.
+ */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ConfigMap, Secret, type Task } from '../../../api/kinds/resources.ts';
@@ -35,11 +38,11 @@ describe('ConfigMaps and Secrets', () => {
   const logOf = (task: Task): string => readFileSync(agent.logOf(task, 'main'), 'utf8');
   const waitingReason = ({ status }: Task) => status.containerStatuses?.[0]?.state.waiting?.reason;
 
-  it('are files, of which the secret ones are on no disk, and none can be written', async () => {
+  it('are mounted as read-only files, with Secrets on tmpfs', async () => {
     const script =
       'cat /config/greeting /secret/token /etc/app.conf; mount | grep " /secret "; echo x > /config/y || echo refused';
     await agent.create('files', { command: sh(script), volumeMounts }, { volumes, restartPolicy: 'Never' });
-    // What came in several writes may stand in several pieces (P) of a line.
+    // A line that was written in several pieces may be logged as partial (P) records.
     const log = logOf(await agent.over('files'));
     const text = log.replaceAll(/^\S+ std\w+ P (.*)\n/gm, '$1').replaceAll(/\d{4}-\S+ std\w+ F /g, '');
     expect(text).toMatch(/hellos3cretx=1/);
@@ -49,7 +52,7 @@ describe('ConfigMaps and Secrets', () => {
     expect(tracesOf(agent.marker).filter((line) => line.includes('/volumes/'))).toEqual([]);
   });
 
-  it('are variables', async () => {
+  it('are available as environment variables', async () => {
     const env = [
       { name: 'TOKEN', value: '', valueFrom: { secretKeyRef: { name: 'secret', key: 'token' } } },
       { name: 'TASK', value: '', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } },
@@ -61,7 +64,7 @@ describe('ConfigMaps and Secrets', () => {
     await agent.delete('variables');
   });
 
-  it('change under a running task, which is not restarted', async () => {
+  it('are updated in a running task without a restart', async () => {
     await agent.create(
       'follows',
       { command: sh('while :; do cat /config/greeting; echo; sleep 0.2; done'), volumeMounts },
@@ -79,7 +82,7 @@ describe('ConfigMaps and Secrets', () => {
     expect(tracesOf(agent.marker).filter((line) => line.includes('/volumes/'))).toEqual([]);
   });
 
-  it('that are missing hold the task back, with the reason, until they come', async () => {
+  it('that are missing block the task, with a reason, until they are created', async () => {
     const late = [{ name: 'late', configMap: { name: 'late', defaultMode: 0o644 } }];
     const mounts = [{ name: 'late', mountPath: '/late', readOnly: true }];
     await agent.create(
@@ -94,7 +97,7 @@ describe('ConfigMaps and Secrets', () => {
     await agent.delete('late');
   });
 
-  it('that a variable needs hold the task back as well', async () => {
+  it('that lack the key for a variable also block the task', async () => {
     const env = [{ name: 'A', value: '', valueFrom: { secretKeyRef: { name: 'secret', key: 'nothing' } } }];
     await agent.create('nokey', { command: ['true'], env });
     const held = await agent.until(

@@ -1,4 +1,7 @@
-/** Cores of their own on a real node: given to whole cores of Guaranteed tasks, kept from the others, and given back. */
+/**
+ * Tests exclusive cores on a real node: Guaranteed tasks that request whole cores get them, other tasks are
+ * kept off them, and they are released afterwards.
+ */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
@@ -43,14 +46,14 @@ describe.each(['oci', 'cri'] as const)('a node with the static cpu policy, drive
     await agent.remove();
   });
 
-  /** As the kernel says it of the process. */
+  /** Returns the cores that the kernel allows the task's process to use. */
   const coresOf = async (name: string): Promise<string> => {
     const pid = (await agent.get(name)).status.containerStatuses?.[0]?.pid;
     return /^Cpus_allowed_list:\s*(\S+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? '';
   };
   const told = ({ status }: Task): string | undefined => status.containerStatuses?.[0]?.cpus;
 
-  it('gives a core, moves the others away from it, and says so', async () => {
+  it('assigns an exclusive core, moves other tasks off it, and reports it', async () => {
     await agent.create('shares', sleeping);
     await agent.running('shares');
     expect(await coresOf('shares')).toBe(formatCpuList(all));
@@ -64,7 +67,7 @@ describe.each(['oci', 'cri'] as const)('a node with the static cpu policy, drive
     expect(await coresOf('comes')).toBe(formatCpuList(all.slice(0, -1)));
   });
 
-  it('has no second one to give, until the first is given back', async () => {
+  it('keeps a second task waiting until the core is released, also across an agent restart', async () => {
     await agent.create('waits', { ...sleeping, resources: whole });
     const waiting = ({ status }: Task): boolean =>
       status.containerStatuses?.[0]?.state.waiting?.reason === 'CpusTaken';

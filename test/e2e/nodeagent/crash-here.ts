@@ -1,4 +1,6 @@
-/** Wraps what an agent's process is made of, so that it kills itself at the point $CRASH_AT names, once it gets there. */
+/**
+ * Wraps the agent's components so that the process kills itself when it reaches the point named in $CRASH_AT.
+ */
 
 import { HttpClient } from '../../../client/http-client.ts';
 import { systemClock } from '../../../lib/clock.ts';
@@ -12,16 +14,16 @@ import type { TaskRecord } from '../../../nodeagent/task/task-record.ts';
 import { TaskRecords } from '../../../nodeagent/task/task-records.ts';
 import { crashPoints, nameOf } from './crash-points.ts';
 
-/** How the task's only container was when its record was last saved. */
+/** The state of the task's only container when its record was last saved. */
 let life: string | undefined;
 
-/** So long after it began, what takes its time is under way. */
+/** How long after a slow step begins the agent is killed, for a crash during that step. */
 const underWayMs = 10;
 
 const point = crashPoints.find((each) => nameOf(each) === process.env['CRASH_AT']);
 type Method = (...args: never[]) => Promise<unknown>;
 
-/** What the methods of a step are on. */
+/** The prototypes that own the methods of each step, by the prefix of the step's name. */
 const parts: Record<string, readonly object[]> = {
   runtime: [OciRuntime.prototype],
   records: [TaskRecords.prototype],
@@ -60,7 +62,10 @@ function die(): void {
   process.kill(process.pid, 'SIGKILL');
 }
 
-/** Whether the call is about a task in the state of the point. A start, too, begins by removing what is left. */
+/**
+ * Returns whether the call concerns a task in the crash point's state. The check is needed because starting a
+ * task also runs cleanup steps.
+ */
 function isThere(args: readonly unknown[]): boolean {
   if (point?.phase === 'delete' && life !== 'ended' && life !== 'cleaned' && !point.life) return false;
   if (point?.step === 'client.patch') return JSON.stringify(args[2])?.includes('"phase":"Running"') ?? false;

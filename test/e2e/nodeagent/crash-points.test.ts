@@ -1,6 +1,7 @@
 /**
- * An agent that is killed at any step of a task's life leaves a state from which the next one goes on: what ran runs
- * on, what was begun is finished once, what was to go is gone. The agents are the real processes of three nodes.
+ * Checks that an agent killed at any step of a task's lifecycle leaves a state that its successor recovers
+ * from: running containers keep running, started operations finish exactly once, and deletions complete. Uses
+ * the real agent processes of three nodes.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -27,11 +28,11 @@ const cluster = new LocalCluster('crash');
 const crashPoints = process.env['GANTRY_CRASH_POINTS'] === 'all' ? allPoints : allPoints.filter(isTelling);
 const freeNodes = ['n1', 'n2', 'n3'];
 const waiting: ((node: string) => void)[] = [];
-/** Started here, by node. */
+/** The agent processes that this test started, by node. */
 const agents = new Map<string, ChildProcess[]>();
 const outcomes = new Map<CrashPoint, string>();
 let client: HttpClient;
-/** A busy machine takes its time. */
+/** Generous, because the machine may be busy. */
 const patienceMs = 120_000;
 
 beforeAll(async () => {
@@ -47,7 +48,7 @@ afterAll(async () => {
   process.stdout.write(`\n${table()}\n`);
 });
 
-/** As `build.mjs` does, with the entry that can die. */
+/** Bundles the agent as `build.mjs` does, but with the entry point that supports crash points. */
 async function buildAgent(): Promise<void> {
   mkdirSync(join(bundle, 'nodeagent'), { recursive: true });
   await build({
@@ -63,7 +64,7 @@ async function buildAgent(): Promise<void> {
   });
 }
 
-/** The supervisor lets go of the agents, and they end: from now on they are started here. */
+/** Detaches the agents from the supervisor and kills them, so that the test can start its own. */
 async function takeAgents(): Promise<void> {
   const { record, parts } = cluster;
   const file = join(cluster.directory, 'cluster.json');
@@ -100,13 +101,15 @@ async function kill(agent: ChildProcess): Promise<void> {
   await once(agent, 'exit');
 }
 
-/** Fails when the agent never gets to where it is to die. */
+/** Waits for the agent to kill itself. Fails if it never reaches the crash point. */
 async function death(agent: ChildProcess): Promise<void> {
   await eventually('the agent dies', () => agent.signalCode ?? agent.exitCode ?? undefined);
   expect(agent.signalCode).toBe('SIGKILL');
 }
 
-/** With everything an agent makes for a task: a group, files, a network with a port. */
+/**
+ * Creates a task that needs every kind of node resource: a cgroup, volumes, and a network with a host port.
+ */
 function createTask(name: string, node: string): Promise<Task> {
   return client.create(Task, {
     metadata: { name, namespace: 'default' },
@@ -142,7 +145,7 @@ function running(name: string): Promise<Task> {
   });
 }
 
-/** How often the container's process has begun. */
+/** Returns how many times the container's process has started. */
 function begun({ metadata }: Task, node: string): number {
   const directory = join(cluster.directory, 'nodes', node, 'logs', metadata.uid ?? '', 'main');
   const logs = readdirSync(directory, { withFileTypes: true }).filter((entry) => entry.isFile());
@@ -182,7 +185,7 @@ function containers(node: string): number {
   return readdirSync(join(cluster.directory, 'nodes', node, 'c')).length;
 }
 
-/** The first process of the node's one container, when it has been told to run. */
+/** Returns the PID of the first process of the node's only container, if it has been started. */
 function containerPid(node: string): number | undefined {
   const group = `/gantry/${cluster.machineName}/${node}/`;
   const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
@@ -199,7 +202,7 @@ function containerPid(node: string): number | undefined {
   return found.map(Number)[0];
 }
 
-/** Steps down, outcomes across. */
+/** Formats the results as a table with one row per crash point. */
 function table(): string {
   const rows = crashPoints.map((point) => [point.phase, nameOf(point), outcomes.get(point) ?? 'FAILED']);
   const width = Math.max(...rows.map(([, name = '']) => name.length));
@@ -208,7 +211,7 @@ function table(): string {
     .join('\n');
 }
 
-describe.each(phases)('an agent killed at a %s', (phase) => {
+describe.each(phases)('an agent killed in the %s phase', (phase) => {
   const points = crashPoints.filter((point) => point.phase === phase);
   it.concurrent.each(points.map((point) => [nameOf(point), point] as const))(
     '%s',

@@ -1,6 +1,6 @@
 /**
- * Where an agent is killed: before, during and after everything it does to the machine, to its records or to the
- * API server in the life of one task, in the order of that life.
+ * The points at which an agent is killed: before, during and after each change that it makes to the machine,
+ * its records or the API server during one task's lifecycle, in order.
  */
 
 export const phases = ['create', 'start', 'stop', 'delete'] as const;
@@ -10,9 +10,9 @@ export type Moment = 'before' | 'during' | 'after';
 export interface CrashPoint {
   phase: Phase;
   moment: Moment;
-  /** `what.method`, a key of the table in crashing-agent.ts. */
+  /** The step, as `component.method`. The components are listed in crash-here.ts. */
   step: string;
-  /** In which state of the task's only container; absent: any. */
+  /** The required state of the task's only container. If unset, any state matches. */
   life?: string;
 }
 
@@ -37,13 +37,15 @@ function around(phase: Phase, step: string, life?: string): CrashPoint[] {
   return (['before', 'after'] as const).map((moment) => ({ phase, moment, step, ...(life ? { life } : {}) }));
 }
 
-/** What takes its time: killed in the midst of it, too. */
+/** Returns the crash points of a slow step: before, during and after it. */
 function through(phase: Phase, step: string, life?: string): CrashPoint[] {
   const [before, after] = around(phase, step, life) as [CrashPoint, CrashPoint];
   return [before, { ...before, moment: 'during' }, after];
 }
 
-/** What is between two of these is much like one of them: the short run leaves it out. */
+/**
+ * The representative crash points. The others behave much like a neighbour, so the default run skips them.
+ */
 const telling: ReadonlySet<string> = new Set([
   'before hook.network',
   'before hook.fence',
@@ -59,7 +61,7 @@ const telling: ReadonlySet<string> = new Set([
   'before records.remove',
 ]);
 
-/** Those that every run tries; GANTRY_CRASH_POINTS=all tries all. */
+/** Returns whether the default run includes the point. Set GANTRY_CRASH_POINTS=all to run every point. */
 export function isTelling(point: CrashPoint): boolean {
   return point.moment === 'during' || telling.has(nameOf(point));
 }

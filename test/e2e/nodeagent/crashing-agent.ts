@@ -1,3 +1,3 @@
-/** The agent's own process, but for where it dies. */
+/** The agent's normal entry point, with crash points enabled. */
 import './crash-here.ts';
 import '../../../nodeagent/main.ts';

@@ -1,4 +1,4 @@
-/** What an agent with an engine beside it promises over the contract of the drivers. */
+/** Tests the behaviour of the CRI driver that goes beyond the common driver contract. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -16,7 +16,7 @@ import type { ContainerSpec } from '../../../nodeagent/runtime/runtime.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { LocalAgent } from './local-agent.ts';
 
-describe('an agent with an engine', () => {
+describe('an agent with a CRI engine', () => {
   const agent = new LocalAgent('cri');
   const engine = () => new CriClient(`unix://${socketOf(agent.runDirectory)}`);
   beforeAll(() => agent.up());
@@ -31,7 +31,7 @@ describe('an agent with an engine', () => {
     return items.filter(({ labels }) => labels['gantry.dev/task'] === task.metadata.uid).length;
   }
 
-  it('keeps the containers of a task in one sandbox, which goes with the last of them', async () => {
+  it('runs the containers of a task in one sandbox, which is removed with the last of them', async () => {
     const second = { name: 'second', image: 'busybox', resources: {}, restartPolicy: 'Always' as const };
     const command = ['sleep', '1000'];
     await agent.create('pair', { command }, { initContainers: [{ ...second, command }] });
@@ -41,7 +41,7 @@ describe('an agent with an engine', () => {
     expect(await sandboxes(pair)).toBe(0);
   });
 
-  it('lets tasks run on when agent and engine die, and hears of an end meanwhile', async () => {
+  it('keeps tasks running when the agent and the engine die, and detects an exit during the outage', async () => {
     await agent.create('stays', { command: ['sleep', '1000'] });
     const command = ['sh', '-c', 'while [ ! -e /tmp/go ]; do sleep 0.1; done; exit 3'];
     await agent.create('ends', { command }, { restartPolicy: 'Never' });
@@ -58,7 +58,7 @@ describe('an agent with an engine', () => {
     await agent.delete('stays');
   });
 
-  it('starts the engine anew when it dies', async () => {
+  it('restarts the engine when it dies', async () => {
     const killed = knownContainerd(agent);
     process.kill(killed!.pid, 'SIGKILL');
     await agent.create('later', { command: ['sleep', '1000'] });
@@ -67,7 +67,7 @@ describe('an agent with an engine', () => {
     await agent.delete('later');
   });
 
-  it('knows where a container keeps what it writes', async () => {
+  it('locates the writable layer of a container', async () => {
     await agent.create('writes', { command: ['sh', '-c', 'echo words > /kept; exec sleep 1000'] });
     const { status } = await agent.running('writes');
     const cid = (status.containerStatuses?.[0]?.containerID ?? '').replace('gantry://', '');
@@ -76,7 +76,7 @@ describe('an agent with an engine', () => {
     await agent.delete('writes');
   });
 
-  it("lets nobody write to the node's own programs, on whatever file system they are", async () => {
+  it("mounts the node's programs read-only, on every file system", async () => {
     await runCommand('mount', ['-t', 'tmpfs', 'gantry-test', '/usr/local/games']);
     try {
       const command = [
@@ -109,7 +109,7 @@ describe('an agent with an engine', () => {
     limits: { cpuShares: 2, pids: 8, oomScoreAdj: 0 },
   });
 
-  it('finds a sandbox again whose last container an agent removed before it was killed', async () => {
+  it('cleans up a sandbox left empty by an agent that was killed', async () => {
     const runtime = new CriRuntime({
       rootDirectory: join(agent.rootDirectory, 'killed'),
       runDirectory: join(agent.runDirectory, 'killed'),
@@ -130,7 +130,7 @@ describe('an agent with an engine', () => {
     await runtime.close();
   });
 
-  it('works with an engine that is there, and leaves it alone', async () => {
+  it('uses an external engine and leaves it running', async () => {
     const place = {
       rootDirectory: join(agent.rootDirectory, 'o'),
       runDirectory: join(agent.runDirectory, 'o'),

@@ -1,6 +1,7 @@
 /**
- * Run in a network of its own, where a service leads datagrams to two endpoints. Prints who answered a client that keeps
- * its socket while its endpoint goes, and one that comes back again and again while the table is loaded anew.
+ * Runs in its own network namespace, with a UDP service that has two endpoints. Prints which endpoint
+ * responds to a client that keeps its socket while its endpoint is removed, and to a client that reconnects
+ * while the table is reloaded.
  */
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
@@ -47,10 +48,10 @@ for (const address of [first, second]) {
   await listen(address);
 }
 const facts = { node: 'n1', nodeAddresses: [nodeAddress], logger: silentLogger };
-/** No service here wakes anybody. */
+/** No service here scales from zero, so the proxy never uses the API client. */
 const client = {} as Client;
 const proxy = new ServiceProxy({ ...facts, data: data as unknown as ServiceData, client });
-/** Loads the table. */
+/** Loads the nftables table. */
 const load = (): Promise<void> => proxy.start();
 await load();
 await proxy.stop();
@@ -71,7 +72,7 @@ for (let visits = 0; visits < 12; visits++) {
   client.close();
 }
 
-/** The next agent knows nothing of the ways that this one left. */
+/** A restarted agent does not know the conntrack entries that its predecessor left. */
 const staying = createSocket('udp4');
 endpoints = [first];
 await load();
@@ -82,7 +83,7 @@ await next.start();
 afterRestart.push(await ask(staying));
 staying.close();
 
-/** Asks a port of the node before there is an endpoint behind it. */
+/** This client sends to the node port before the service has an endpoint. */
 const early = createSocket('udp4');
 endpoints = [];
 await next.start();

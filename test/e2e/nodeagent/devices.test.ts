@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DevicePool } from '../../../nodeagent/cpus-and-devices/device-pool.ts';
 import { LocalAgent } from './local-agent.ts';
 
-describe('a task that wants a device', () => {
+describe('a task that requests a device', () => {
   const agent = new LocalAgent();
   const deviceNodes = [{ path: '/dev/gpu0', hostPath: '/dev/null' }];
   const edits = [{ env: ['GPU=gpu0'], deviceNodes }];
@@ -10,7 +10,7 @@ describe('a task that wants a device', () => {
   beforeAll(() => agent.up({ devices: new DevicePool([gpu], () => []) }));
   afterAll(() => agent.remove());
 
-  it('finds it, may use it, and others do not', async () => {
+  it('can use it, while other tasks cannot', async () => {
     const command = ['sh', '-c', 'test -c /dev/gpu0 && test "$GPU" = gpu0 && exec 3< /dev/gpu0'];
     const resources = { limits: { 'example.com/gpu': '1' }, requests: { 'example.com/gpu': '1' } };
     await agent.create('has', { command, resources }, { restartPolicy: 'Never' });

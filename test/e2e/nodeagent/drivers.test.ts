@@ -1,4 +1,4 @@
-/** The contract of runtime drivers, on real containers and on plain processes. */
+/** Tests the contract of the runtime drivers, with real containers and with plain processes. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -138,20 +138,20 @@ describe.each([
     return text;
   }
 
-  it('runs nothing before it is started, then gives environment, directory, output and exit code', async () => {
+  it('runs nothing before start, then provides environment, working directory, output and exit code', async () => {
     const spec = specOf('echo "$GREETING from $PWD"; echo oops >&2; exit 42');
     await runtime.create(spec);
     expect((await runtime.state(spec.cid)).status).toBe('created');
     await runtime.start(spec.cid);
     expect((await exitOf(spec.cid)).exitCode).toBe(42);
-    // Two pipes: which of them is read first is the driver's affair.
+    // stdout and stderr are separate pipes, so their order depends on the driver.
     expect((await logText(spec.cid)).split('\n').sort()).toEqual(['', 'hello from /tmp', 'oops']);
     await runtime.delete(spec.cid);
     expect((await runtime.state(spec.cid)).status).toBe('absent');
     expect(await runtime.list()).not.toContain(spec.cid);
   });
 
-  it('tells a listener of an exit', async () => {
+  it('notifies a listener of an exit', async () => {
     const listener = open();
     const heard: string[] = [];
     await listener.watchExits((cid) => heard.push(cid));
@@ -161,7 +161,7 @@ describe.each([
     await runtime.delete(cid);
   });
 
-  it('lets a task that handles TERM end in its own way', async () => {
+  it('lets a container handle SIGTERM and choose its exit code', async () => {
     const { cid } = await run("trap 'echo bye; exit 7' TERM; echo up; while :; do sleep 0.05; done");
     await eventually('the trap is set', async () => (await logText(cid)).includes('up'));
     await runtime.signal(cid, 'TERM');
@@ -170,7 +170,7 @@ describe.each([
     await runtime.delete(cid);
   });
 
-  it('ends a task that ignores TERM by KILL, with 137 and not as out of memory', async () => {
+  it('kills a container that ignores SIGTERM, with exit code 137 and not as OOMKilled', async () => {
     const { cid } = await run("trap '' TERM; echo up; while :; do sleep 0.05; done");
     await eventually('the trap is set', async () => (await logText(cid)).includes('up'));
     await runtime.signal(cid, 'TERM');
@@ -181,9 +181,9 @@ describe.each([
     await runtime.delete(cid);
   });
 
-  it('says why a command cannot be run', async () => {
+  it('reports why a command cannot be run', async () => {
     const spec = specOf('', { args: ['/bin/nope'] });
-    // An engine does not look before it is to start it.
+    // A CRI engine checks the command only at start.
     const refusal = (await runtime.create(spec)) ?? (await runtime.start(spec.cid));
     expect(refusal).toMatchObject({
       reason: 'ContainerCannotRun',
@@ -193,7 +193,7 @@ describe.each([
     expect(await runtime.list()).not.toContain(spec.cid);
   });
 
-  it('is found again, same pid, by a driver that knows only the directories', async () => {
+  it('finds a running container again from its directories alone', async () => {
     const { cid, pid } = await run('sleep 1000');
     const other = open();
     expect(await other.list()).toContain(cid);
@@ -202,7 +202,7 @@ describe.each([
     expect((await runtime.state(cid)).status).toBe('absent');
   });
 
-  it('knows the exit code of a container that ended while nobody watched', async () => {
+  it('knows the exit code of a container that exited while no driver was watching', async () => {
     const { cid, pid } = await run('sleep 0.2; exit 33');
     const first = identify(pid);
     await eventually('it has ended', () => !isRunning(first));
@@ -215,7 +215,7 @@ describe.each([
     await runtime.delete(cid);
   });
 
-  it('deletes what runs, what ended and what never was, twice too', async () => {
+  it('deletes running, deleted and unknown containers without an error', async () => {
     const { cid, pid } = await run('sleep 1000');
     const started = identify(pid);
     expect(isRunning(started)).toBe(true);
@@ -227,7 +227,7 @@ describe.each([
   });
 
   if (driver === 'unconfined' && from === 'image')
-    it('removes the cgroups that runc made for a container that was killed', async () => {
+    it('removes the cgroups that runc created for a killed container', async () => {
       const { cid } = await run('echo up; sleep 1000', {
         cid: `${marker}-killed`,
         logPath: logOf(`${marker}-killed`),
@@ -238,7 +238,7 @@ describe.each([
     });
 
   if (driver === 'unconfined')
-    it('has ended what it killed when the deletion is over', async () => {
+    it('finishes a deletion only after the process has exited', async () => {
       for (let round = 0; round < 100; round++) {
         const { cid, pid } = await run('sleep 1000');
         await runtime.delete(cid);
@@ -246,23 +246,23 @@ describe.each([
       }
     });
 
-  it('has in its rotated log what it wrote before, and in the new one what comes after', async () => {
+  it('keeps earlier output in the rotated log and writes later output to the new one', async () => {
     const over = `/tmp/${marker}-over`;
     const { cid } = await run(`echo before; until [ -e ${over} ]; do sleep 0.01; done; echo after`);
     await eventually('the first line is written', async () => (await logText(cid)) === 'before\n');
     await rotateLog(runtime, cid, logOf(cid));
     await runtime.run(cid, ['touch', over], new AbortController().signal);
     await exitOf(cid);
-    // A plain process has the /tmp of the machine.
+    // A plain process uses the host's /tmp.
     rmSync(over, { force: true });
     await eventually('the last line is written', async () => (await logText(cid)) === 'after\n');
     expect(await logText(cid, [`${logOf(cid)}.1`])).toBe('before\n');
     await runtime.delete(cid);
   });
 
-  // A plain process writes into the file itself: what comes while that is copied is lost.
+  // A plain process writes to the log file directly, so output during the copy is lost.
   if (isConfined)
-    it('loses no line when its log is rotated while it writes', async () => {
+    it('loses no line when a log is rotated during writes', async () => {
       const over = `/tmp/${marker}-over`;
       const { cid, pid } = await run(
         `i=0; until [ -e ${over} ]; do i=$((i+1)); echo $i; [ $((i % 100)) != 0 ] || sleep 0.01; done; echo end`,
@@ -279,11 +279,11 @@ describe.each([
       await runtime.delete(cid);
     });
 
-  // Plain processes have no limits and hide nothing.
+  // Plain processes have no limits or isolation.
   if (!isConfined) return;
 
   if (driver === 'oci')
-    it('does not call started what was killed before its start', async () => {
+    it('fails to start a container that was killed after creation', async () => {
       const spec = specOf('sleep 1000');
       await runtime.create(spec);
       await runtime.signal(spec.cid, 'KILL');
@@ -292,7 +292,7 @@ describe.each([
       await runtime.delete(spec.cid);
     });
 
-  it('kills what eats more memory than its limit: out of memory, 137', async () => {
+  it('OOM-kills a container that exceeds its memory limit, with exit code 137', async () => {
     const eat = 'BEGIN { s = "0123456789"; while (length(s) < 100000000) s = s s }';
     const limits = { cpuShares: 100, pids: 64, oomScoreAdj: 0, memoryBytes: 32 * 1024 ** 2 };
     const { cid } = await run('', { args: ['awk', eat], limits });
@@ -324,7 +324,7 @@ describe.each([
     await runtime.delete(cid);
   });
 
-  it('runs a command to its end for the agent, and keeps what it says', async () => {
+  it('runs a command to completion and captures its output', async () => {
     const { cid } = await run('sleep 1000');
     const { signal } = new AbortController();
     expect(await runtime.run(cid, ['sh', '-c', 'echo "$GREETING"; exit 4'], signal)).toEqual({
@@ -332,7 +332,7 @@ describe.each([
       output: 'hello\n',
     });
     const before = await processes(cid);
-    // Also one that is given up before it has begun.
+    // The 1 ms case aborts the command before it has started.
     for (const afterMs of [1, 300]) {
       const late = await runtime.run(cid, ['sleep', '1000'], AbortSignal.timeout(afterMs));
       expect(late.exitCode).toBeUndefined();
@@ -341,7 +341,7 @@ describe.each([
     await runtime.delete(cid);
   });
 
-  it('runs a command for somebody: what is typed, what it says, errors apart, its exit code', async () => {
+  it('exec passes input, separate outputs and the exit code', async () => {
     const { cid } = await run('sleep 1000');
     const command = await runtime.exec(cid, wish({ command: ['sh', '-c', 'cat; echo oops >&2; exit 3'] }));
     const said = Promise.all([text(command.stdout), text(command.stderr)]);
@@ -351,7 +351,7 @@ describe.each([
     await runtime.delete(cid);
   });
 
-  it('gives a command a terminal, and tells that its size', async () => {
+  it('exec allocates a terminal and resizes it', async () => {
     const { cid } = await run('sleep 1000');
     const command = await runtime.exec(cid, wish({ command: ['sh'], tty: true }));
     const said = text(command.stdout);
@@ -362,25 +362,25 @@ describe.each([
     await runtime.delete(cid);
   });
 
-  // An engine tells the terminal its size only when the command runs.
+  // A CRI engine sets the terminal size only after the command has started.
   if (driver === 'oci')
-    it('has told a terminal its size before a command looks at it', async () => {
+    it('sets the terminal size before the command starts', async () => {
       const { cid } = await run('sleep 1000');
       for (const size of [{ columns: 91, rows: 33 }, undefined]) {
         const script = 'stty size 2>/dev/null; echo over';
         const command = await runtime.exec(cid, wish({ command: ['sh', '-c', script], tty: true }));
         const said = text(command.stdout);
-        // Long after it could have begun, as over a slow line.
+        // Send the size late, as a slow connection would.
         await sleep(systemClock, 300);
         if (size) await command.resize(size);
         await command.exited;
-        // Who never tells a size gets his command all the same.
+        // The command runs even if the client never sends a size.
         expect(await said).toMatch(size ? /^33 91\r\nover\r\n$/ : /over\r\n$/);
       }
       await runtime.delete(cid);
     });
 
-  it('ends a command when the one it runs for goes away', async () => {
+  it('kills an exec command when its client disconnects', async () => {
     const { cid } = await run('exec sleep 1000');
     const before = await processes(cid);
     const command = await runtime.exec(cid, wish({ command: ['sh', '-c', 'echo up; sleep 1000; echo'] }));
@@ -391,7 +391,7 @@ describe.each([
     await runtime.delete(cid);
   });
 
-  it('gives it the rights that are meant for it, and no others', async () => {
+  it('gives a container exactly the configured capabilities and groups', async () => {
     const { cid } = await run(
       'grep -E "^(CapEff|CapBnd|NoNewPrivs|Seccomp):" /proc/self/status; id -u; id -G',
       {
@@ -412,7 +412,7 @@ describe.each([
     await runtime.delete(cid);
   });
 
-  it('gives a privileged one all the agent has, and hides nothing', async () => {
+  it("gives a privileged container all of the agent's capabilities and masks nothing", async () => {
     const { cid } = await run(
       'grep CapEff: /proc/self/status; [ -e /dev/full ] && ls /sys/firmware | wc -l',
       {
@@ -425,7 +425,7 @@ describe.each([
     await runtime.delete(cid);
   });
 
-  it('hides and protects parts of /proc and /sys, and its root where that is asked', async () => {
+  it('masks and protects parts of /proc and /sys, and makes the root read-only on request', async () => {
     const { cid } = await run(
       'ls /sys/firmware | wc -l; cat /proc/keys | wc -c; for f in /proc/sys/kernel/panic /sys/x /x; do (echo 1 >$f) 2>/dev/null && echo wrote $f; done; echo end',
       { readOnlyRoot: true },
@@ -435,7 +435,7 @@ describe.each([
     await runtime.delete(cid);
   });
 
-  it('says why a command beside it cannot be run', async () => {
+  it('reports why an exec command cannot be run', async () => {
     const { cid } = await run('sleep 1000');
     const command = await runtime.exec(cid, wish({ command: ['/bin/nope'] }));
     for (const stream of [command.stdout, command.stderr]) stream.resume();
@@ -443,7 +443,7 @@ describe.each([
     await runtime.delete(cid);
   });
 
-  it('passes on what is typed to a container made to read it', async () => {
+  it('forwards attached input to a container with stdin open', async () => {
     const { cid } = await run('read word; echo "got $word"; sleep 1000', { stdin: 'open' });
     const attachment = await runtime.attach(cid, { stdin: true, tty: false });
     attachment.stdin?.write('this\n');
@@ -453,7 +453,7 @@ describe.each([
     await runtime.delete(cid);
   });
 
-  it('is deleted while somebody is attached and a command runs beside it', async () => {
+  it('deletes a container while a client is attached and an exec command runs', async () => {
     const { cid } = await run('cat; sleep 1000', { stdin: 'open' });
     const attachment = await runtime.attach(cid, { stdin: true, tty: false });
     const command = await runtime.exec(cid, wish({ command: ['sleep', '1000'] }));
@@ -465,7 +465,7 @@ describe.each([
     await attachment.leave();
   });
 
-  it('changes the limits of what runs', async () => {
+  it('updates the limits of a running container', async () => {
     const limits = { cpuShares: 100, pids: 64, oomScoreAdj: 0, memoryBytes: 32 * 1024 ** 2 };
     const eat = 'BEGIN { s = "0123456789"; while (length(s) < 50000000) s = s s }';
     const { cid } = await run(`read go; awk '${eat}'`, { limits, stdin: 'open' });
@@ -477,13 +477,13 @@ describe.each([
     await runtime.delete(cid);
   });
 
-  it('hides the host: own pid 1, own host name, no way to write to /usr of the host', async () => {
+  it("isolates a container: its own PID 1 and host name, and no write access to the host's /usr", async () => {
     const { cid } = await run(
       'echo $$ $(cat /proc/sys/kernel/hostname); touch /usr/x 2>/dev/null && echo wrote || echo refused',
     );
     await exitOf(cid);
     const text = await logText(cid);
-    // The interface has no other name for a container on the node's network.
+    // CRI cannot set a separate host name for a container on the host network.
     expect(text.split('\n')[0]).toBe(`1 ${driver === 'cri' ? hostname() : 'web-0-0'}`);
     expect(text).toContain(from === 'host' ? 'refused' : 'wrote');
     await runtime.delete(cid);
@@ -533,7 +533,7 @@ describe.each([
       await runtime.delete(spec.cid);
     });
 
-  it('joins the network that was made for its task, again after its end, and has a name there', async () => {
+  it("joins the task's network namespace on every start, with the task's host name", async () => {
     const directory = networkDirectory(runDirectory);
     const path = join(directory, 'task');
     mkdirSync(directory, { recursive: true });

@@ -9,7 +9,7 @@ const bestEffort = 0;
 const batch = 100_000;
 const production = 200_000;
 
-/** Takes so much memory, and keeps it. */
+/** Returns a container that allocates the given amount of memory and holds it. */
 const eater = (mebibytes: number) => ({
   command: ['sh', '-c', `head -c ${mebibytes}m /dev/zero > /dev/shm/x && exec sleep 1000`],
 });
@@ -23,7 +23,7 @@ describe('a node that runs out of', () => {
       .filter(({ status }) => status === 'True')
       .map(({ type }) => type);
 
-  it('memory evicts the lowest band first, and no more than it must', async () => {
+  it('memory evicts the lowest band first, and no more tasks than necessary', async () => {
     agent = new LocalAgent();
     await agent.up();
     await agent.watchOver('200Mi', { thresholds: hard('memory.available<100Mi') });
@@ -40,7 +40,7 @@ describe('a node that runs out of', () => {
     expect((await agent.get('high')).status.phase).toBe('Running');
   });
 
-  it('processes evicts who has the most', async () => {
+  it('processes evicts the task that has the most', async () => {
     agent = new LocalAgent();
     await agent.up();
     await agent.watchOver('1Gi', { maxProcesses: 60, thresholds: hard('pid.available<30') });
@@ -54,7 +54,7 @@ describe('a node that runs out of', () => {
     expect((await agent.get('quiet')).status.phase).toBe('Running');
   });
 
-  it('disk evicts who has written the most', async () => {
+  it('disk evicts the task that has written the most', async () => {
     agent = new LocalAgent();
     await agent.up();
     const write = 'head -c 20m /dev/zero > /tmp/x && exec sleep 1000';
@@ -70,7 +70,7 @@ describe('a node that runs out of', () => {
     expect(pressures()).toEqual(['DiskPressure']);
   });
 
-  it('what one of its volumes may hold evicts that task alone', async () => {
+  it('space in a volume evicts only the task that owns it', async () => {
     agent = new LocalAgent();
     await agent.up();
     const fill = (name: string, mebibytes: number) => ({
@@ -95,7 +95,7 @@ describe('a node that runs out of', () => {
     expect((await agent.get('little')).status.phase).toBe('Running');
   });
 
-  it('disk to a task that fills /dev/termination-log beyond its limit evicts that task', async () => {
+  it('ephemeral storage for a task that overfills /dev/termination-log evicts that task', async () => {
     agent = new LocalAgent();
     await agent.up();
     const resources = { limits: { 'ephemeral-storage': '2Mi' } };

@@ -1,4 +1,6 @@
-/** Executors in real containers: the class of the package mesos-framework as it is, on an agent of its own. */
+/**
+ * Tests executors built on the unmodified mesos-framework package, in real containers on a standalone agent.
+ */
 import { readFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
@@ -44,7 +46,7 @@ describe.each(['oci', 'cri'] as const)('an executor of mesos-framework, driver %
 
   const said = ({ status }: Task): TaskStatus => JSON.parse(status.executorStatus ?? '{}');
 
-  it('runs a task, whose status is what it says, and has room for it', async () => {
+  it('runs a task, reports its status, and is resized to hold it', async () => {
     await createExecutor('one');
     await launch('works', 'one', 'sleep 1000', '64Mi');
     const task = await node.running('works');
@@ -68,7 +70,7 @@ describe.each(['oci', 'cri'] as const)('an executor of mesos-framework, driver %
   it.each([
     ['ends well', 'true', { phase: 'Succeeded' }, 'TASK_FINISHED'],
     ['fails', 'exit 3', { phase: 'Failed', reason: 'Failed' }, 'TASK_FAILED'],
-  ])('says that a task %s', async (what, script, status, state) => {
+  ])('reports that a task %s', async (what, script, status, state) => {
     const name = what.replace(' ', '-');
     await launch(name, 'one', script);
     const task = await node.over(name);
@@ -76,7 +78,7 @@ describe.each(['oci', 'cri'] as const)('an executor of mesos-framework, driver %
     expect(said(task)).toMatchObject({ state, message: `said ${state}` });
   });
 
-  it('hears nobody but the executor', async () => {
+  it("is the only client that the agent's executor endpoint accepts", async () => {
     const endpoint = node.records.find(({ executor }) => executor)?.executor;
     const status = await new Promise((resolve, reject) => {
       const path = '/api/v1/executor';
@@ -93,7 +95,7 @@ describe.each(['oci', 'cri'] as const)('an executor of mesos-framework, driver %
     expect(status).toBe(403);
   });
 
-  it('goes on with its tasks under the next agent, and none is run twice', async () => {
+  it('keeps its tasks across an agent restart, and runs none twice', async () => {
     await launch('survivor', 'one', 'echo begun; sleep 1000');
     const before = await node.running('survivor');
     await node.stop();
@@ -105,7 +107,7 @@ describe.each(['oci', 'cri'] as const)('an executor of mesos-framework, driver %
     expect(output.match(/begun$/gm)).toHaveLength(1);
   });
 
-  it('carries messages both ways', async () => {
+  it('exchanges messages with the agent', async () => {
     const uid = (await node.get('one')).metadata.uid ?? '';
     const heard: string[] = [];
     const executor = node.executors?.running(uid);
@@ -115,14 +117,14 @@ describe.each(['oci', 'cri'] as const)('an executor of mesos-framework, driver %
     expect(heard).toEqual(['heard you']);
   });
 
-  it('is shut down by name, and ends its tasks first', async () => {
+  it('kills its tasks first when it is deleted', async () => {
     await launch('ended', 'one', 'sleep 1000');
     await node.running('ended');
     await node.delete('one', 10);
     expect(said(await node.over('ended'))).toMatchObject({ state: 'TASK_KILLED', source: 'SOURCE_EXECUTOR' });
   });
 
-  it('leaves tasks that have failed when it dies', async () => {
+  it('leaves its tasks failed when it dies', async () => {
     await createExecutor('mortal');
     await launch('orphan', 'mortal', 'sleep 1000');
     await node.running('orphan');

@@ -1,4 +1,7 @@
-/** The ends of containers on a machine whose inotify instances are all taken, which a user namespace can be made to be. */
+/**
+ * Tests exit detection when no inotify instances are available. A user namespace with a limit of 0 simulates
+ * that.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -11,7 +14,7 @@ const code = (directory: string): string => `
   await exits.watch((cid) => process.stdout.write(cid, () => process.exit()));
   await exits.write('c-0', 3);`;
 
-it('an agent starts, and hears of ends, where the kernel has no inotify left', async () => {
+it('an agent starts and detects container exits when no inotify instances are available', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-exits-'));
   const script = 'echo 0 > /proc/sys/user/max_inotify_instances && exec "$@"';
   const node = [process.execPath, '--import', 'tsx', '--input-type=module', '-e', code(directory)];

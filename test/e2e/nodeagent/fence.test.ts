@@ -1,4 +1,7 @@
-/** The agent's side of guarantee R4: what a renewal that comes too late does, and what a claim asks. Wants /proc. */
+/**
+ * Tests the agent's side of at-most-once execution (guarantee R4): late lease renewals, and claiming a task.
+ * Requires /proc.
+ */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,8 +30,8 @@ afterEach(async () => {
   rmSync(directory, { recursive: true });
 });
 
-describe('the deadline', () => {
-  it('has passed on a node that never renewed its lease, and lies ahead when it has', async () => {
+describe('the fencing deadline', () => {
+  it('has passed until the node renews its lease', async () => {
     const fence = await open();
     expect(fence.hasPassed()).toBe(true);
     await fence.renew(fence.now(), async () => {});
@@ -36,7 +39,7 @@ describe('the deadline', () => {
     expect((await open()).hasPassed()).toBe(false);
   });
 
-  it('fences everything before it is renewed too late, and nothing when in time', async () => {
+  it('fences all tasks before a late renewal, and none before a timely one', async () => {
     writeFileSync(join(directory, 'deadline'), `5 ${bootId} 2030-01-01T00:00:00Z\n`);
     const fence = await open();
     const seen: string[] = [];
@@ -48,12 +51,12 @@ describe('the deadline', () => {
     expect(seen).toEqual(['5']);
   });
 
-  it('of another boot has passed', async () => {
+  it('has passed if it was written before a reboot', async () => {
     writeFileSync(join(directory, 'deadline'), '999999999999 another-boot 2030-01-01T00:00:00Z\n');
     expect((await open()).hasPassed()).toBe(true);
   });
 
-  it('counts from when a renewal was sent, however late its answer', async () => {
+  it('counts from when a renewal was sent, however late the response arrives', async () => {
     const fence = await open();
     await fence.renew(fence.now() - 15, async () => {});
     expect(fence.hasPassed()).toBe(true);
@@ -70,7 +73,7 @@ describe('a claim', () => {
     return client.create(Task, draft as unknown as Task);
   }
 
-  it('of a pending task changes it, so that giving it up on older knowledge fails', async () => {
+  it('of a pending task updates it, so that a write based on an older version conflicts', async () => {
     const fence = await open();
     await fence.renew(fence.now(), async () => {});
     const task = await created('pending', { phase: 'Pending' });
@@ -79,19 +82,19 @@ describe('a claim', () => {
     await expect(stale).rejects.toMatchObject({ reason: 'Conflict' });
   });
 
-  it.each(['Unknown', 'Failed', 'Succeeded'] as const)('of a task that is %s is refused', async (phase) => {
+  it.each(['Unknown', 'Failed', 'Succeeded'] as const)('of a task that is %s is rejected', async (phase) => {
     const fence = await open();
     await fence.renew(fence.now(), async () => {});
     expect(await fence.claim(await created(`is-${phase.toLowerCase()}`, { phase }))).toBe(false);
   });
 
-  it('is refused when the deadline passed meanwhile', async () => {
+  it('is rejected once the deadline has passed', async () => {
     const fence = await open();
     expect(await fence.claim(await created('late', { phase: 'Pending' }))).toBe(false);
   });
 });
 
-it('forgets listed tasks that are gone', async () => {
+it('removes deleted tasks from the list of tasks to fence', async () => {
   const fence = await open();
   await fence.renew(fence.now(), async () => {});
   await fence.list('uid-1', '/nowhere/1');
@@ -105,7 +108,7 @@ describe('a running task that may run at most once', () => {
   const agent = new LocalAgent();
   afterAll(() => agent.remove());
 
-  it('is killed with its whole control group when the lease ends and no agent is there, and stays ended', async () => {
+  it('is killed with its whole cgroup when the lease expires while the agent is down, and is not restarted', async () => {
     const fence = await Fence.open({
       directory: fenceDirectory(agent.runDirectory),
       leaseDurationSeconds: 10,
@@ -116,7 +119,7 @@ describe('a running task that may run at most once', () => {
     await fence.renew(fence.now(), async () => {});
     await agent.create('once', { command: ['sh', '-c', 'sleep 1000 & wait'] }, { runPolicy: 'AtMostOnce' });
     const { metadata } = await agent.running('once');
-    // However long the start took, the agent has the time to let go.
+    // Renew again, so that the agent can stop before the deadline however long the start took.
     await fence.renew(fence.now(), async () => {});
     const group = ((await detectCgroups()) as Cgroups).directory(`/${agent.marker}/${metadata.uid}`);
     await agent.stop();
