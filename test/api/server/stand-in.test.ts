@@ -1,4 +1,7 @@
-/** An eviction whose stand-in is to come first marks the task instead of ending it, where its job allows that. */
+/**
+ * An eviction with `gantry.dev/stand-in: first` marks the task as Leaving instead of terminating it, if its
+ * job can start a replacement first.
+ */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Answer, addNode, jobDraft, jobs, TestServer, taskDraft, tasks } from './test-server.ts';
 
@@ -12,7 +15,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-/** A task of a new job that runs. */
+/** Creates a job with one running task and returns the name of the task. */
 async function serve(job: string, spec: object, metadata: object = {}): Promise<string> {
   const name = `${job}-0-0`;
   const { body } = await server.post(jobs, jobDraft(job, spec));
@@ -53,7 +56,7 @@ interface Stored {
 const read = async (name: string): Promise<Stored> => (await server.get(`${tasks}/${name}`)).body;
 const leavingOf = ({ status }: Stored) => status.conditions?.find(({ type }) => type === 'Leaving');
 
-it('marks the task, with the reason, and lets it run', async () => {
+it('a replace-first eviction marks the task as Leaving with the reason, and keeps it running', async () => {
   const name = await serve('web', surging);
   expect(await evict(name)).toMatchObject({ status: 201, body: { reason: 'Leaving' } });
   const task = await read(name);
@@ -63,7 +66,7 @@ it('marks the task, with the reason, and lets it run', async () => {
   expect(await read(name)).toEqual(task);
 });
 
-it('keeps the mark when an agent that has not seen it yet writes the conditions', async () => {
+it('the Leaving condition survives a status write by an agent that has not seen it', async () => {
   const name = await serve('late', surging);
   await evict(name);
   const conditions = [{ type: 'Ready', status: 'True' }];
@@ -71,39 +74,42 @@ it('keeps the mark when an agent that has not seen it yet writes the conditions'
   expect((await read(name)).status.conditions).toMatchObject([{ type: 'Ready' }, { type: 'Leaving' }]);
 });
 
-it('lets nobody but itself say that a task leaves', async () => {
+it('a status write cannot set the Leaving condition', async () => {
   const name = await serve('forged', surging);
   const conditions = [{ type: 'Leaving', status: 'True' }];
   await server.mergePatch(`${tasks}/${name}/status`, { status: { conditions } });
   expect(leavingOf(await read(name))).toBeUndefined();
 });
 
-it('asks no budget: nothing is lost', async () => {
+it('a replace-first eviction skips the disruption budget, because availability does not drop', async () => {
   const name = await serve('tight', { ...surging, disruption: { maxUnavailable: 0 } });
   expect((await evict(name, {})).status).toBe(429);
   expect((await evict(name)).status).toBe(201);
 });
 
-it.each(['disruption', 'PodDisruptionBudget'])('counts a task and its stand-in as one (%s)', async (kind) => {
-  const job = kind === 'disruption' ? 'pair' : 'pair-of-pods';
-  const limits = kind === 'disruption' ? { disruption: { maxUnavailable: 0 } } : {};
-  const metadata = { labels: { app: job } };
-  const name = await serve(job, { ...surging, replicas: 2, ...limits }, metadata);
-  if (kind === 'PodDisruptionBudget')
-    await server.post('/apis/policy/v1/namespaces/default/poddisruptionbudgets', {
-      metadata: { name: job },
-      spec: { minAvailable: 2, selector: { matchLabels: metadata.labels } },
-    });
-  await evict(name);
-  const standIn = await runTask(`${job}-0-1`, { job, index: 0, attempt: 1 }, metadata);
-  const other = await runTask(`${job}-1-0`, { job, index: 1, attempt: 0 }, metadata);
-  expect((await evict(other, {})).status).toBe(429);
-  expect((await evict(standIn, {})).status).toBe(429);
-  // Its stand-in has taken over.
-  expect((await evict(name, {})).status).toBe(201);
-});
+it.each(['disruption', 'PodDisruptionBudget'])(
+  'a budget counts a task and its replacement as one (%s)',
+  async (kind) => {
+    const job = kind === 'disruption' ? 'pair' : 'pair-of-pods';
+    const limits = kind === 'disruption' ? { disruption: { maxUnavailable: 0 } } : {};
+    const metadata = { labels: { app: job } };
+    const name = await serve(job, { ...surging, replicas: 2, ...limits }, metadata);
+    if (kind === 'PodDisruptionBudget')
+      await server.post('/apis/policy/v1/namespaces/default/poddisruptionbudgets', {
+        metadata: { name: job },
+        spec: { minAvailable: 2, selector: { matchLabels: metadata.labels } },
+      });
+    await evict(name);
+    const standIn = await runTask(`${job}-0-1`, { job, index: 0, attempt: 1 }, metadata);
+    const other = await runTask(`${job}-1-0`, { job, index: 1, attempt: 0 }, metadata);
+    expect((await evict(other, {})).status).toBe(429);
+    expect((await evict(standIn, {})).status).toBe(429);
+    // The replacement is already serving, so the old task may be evicted.
+    expect((await evict(name, {})).status).toBe(201);
+  },
+);
 
-it('does so for every eviction of a task that says so itself, kubectl drain included', async () => {
+it('the annotation on a task applies to all its evictions, including those of kubectl drain', async () => {
   const name = await serve('own', surging, { annotations: { 'gantry.dev/stand-in': 'first' } });
   const pod = `/api/v1/namespaces/default/pods/${name}`;
   const body = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name } };
@@ -116,13 +122,13 @@ it.each([
   ['an index never has two tasks', { type: 'Service', replicas: 1, runPolicy: 'AtMostOnce' }],
   ['spec.identity allows only one task per name at a time', { type: 'Service', replicas: 1, identity: {} }],
   ['it is batch work', { type: 'Batch', replicas: undefined }],
-])('ends the task at once where %s', async (why, spec) => {
+])('a replace-first eviction terminates the task at once where %s', async (why, spec) => {
   const name = await serve(why.replaceAll(' ', '-'), spec);
   await evict(name);
   expect(await read(name)).toMatchObject({ metadata: { deletionTimestamp: expect.any(String) } });
 });
 
-it('ends a task at once that does not serve', async () => {
+it('a replace-first eviction terminates an unready task at once', async () => {
   const name = await serve('broken', surging);
   const conditions = [{ type: 'Ready', status: 'False' }];
   await server.mergePatch(`${tasks}/${name}/status`, { status: { conditions } });
@@ -130,14 +136,14 @@ it('ends a task at once that does not serve', async () => {
   expect((await read(name)).metadata.deletionTimestamp).toBeDefined();
 });
 
-it('changes nothing when it is only asked, or another task is meant', async () => {
+it('a replace-first eviction changes nothing in a dry run or after a failed precondition', async () => {
   const name = await serve('asked', surging);
   expect((await evict(name, { annotations }, { dryRun: ['All'] })).status).toBe(201);
   expect((await evict(name, { annotations }, { preconditions: { uid: 'other' } })).status).toBe(409);
   expect(leavingOf(await read(name))).toBeUndefined();
 });
 
-it('refuses a value it does not know', async () => {
+it('an eviction with an unknown annotation value is rejected', async () => {
   const name = await serve('odd', surging);
   expect(await evict(name, { annotations: { 'gantry.dev/stand-in': 'last' } })).toMatchObject({
     status: 400,
@@ -145,7 +151,7 @@ it('refuses a value it does not know', async () => {
   });
 });
 
-it('says who ended a task that leaves at once, why, and where', async () => {
+it('an immediate eviction records an event with the user, the reason and the node', async () => {
   const name = await runTask('alone', {}, {});
   for (let at = 0; at < 2; at++) await evict(name);
   const { items } = (await server.get('/api/v1/namespaces/default/events')).body;

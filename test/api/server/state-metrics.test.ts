@@ -1,4 +1,4 @@
-/** The state of objects as metrics, by the names that published dashboards ask for. */
+/** Object state metrics, with the kube-state-metrics names that published dashboards query. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { workloadAnnotation } from '../../../api/kinds/names.ts';
 import { nodeUser, TestServer, taskDraft, tasks } from './test-server.ts';
@@ -24,7 +24,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-it('pods have the series of kube-state-metrics, with the owners that they show', async () => {
+it('pods have the series of kube-state-metrics, with their Kubernetes workload as the owner', async () => {
   const { body, headers } = await server.get('/metrics/state');
   expect(headers['content-type']).toContain('version=0.0.4');
   const lines = new Set((body as string).replaceAll(/uid="[^"]*"/g, 'uid=""').split('\n'));
@@ -44,7 +44,7 @@ it('pods have the series of kube-state-metrics, with the owners that they show',
     expect(lines).toContain(line);
 });
 
-it('each family stands together, under one head', async () => {
+it('the lines of each metric family are contiguous', async () => {
   const { body } = await server.get('/metrics/state');
   const families = (body as string)
     .split('\n')
@@ -54,7 +54,7 @@ it('each family stands together, under one head', async () => {
   expect(runs).toEqual([...new Set(runs)]);
 });
 
-it('is for whoever may read metrics', async () => {
+it('state metrics require permission to read metrics', async () => {
   const user = { name: 'eve', groups: ['system:authenticated'] };
   expect((await server.get('/metrics/state', { user })).status).toBe(403);
 });

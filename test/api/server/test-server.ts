@@ -1,4 +1,4 @@
-/** A real API server in this process over a real store, and short ways to talk to it. */
+/** An in-process API server on a real store, with helpers to send requests and build objects. */
 import { builtinKinds } from '../../../api/kinds/registry.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { createAuthenticator } from '../../../api/server/access/authenticate.ts';
@@ -16,7 +16,7 @@ export function nodeUser(name: string): User {
   return { name: `system:node:${name}`, groups: ['system:nodes', 'system:authenticated'] };
 }
 
-/** Answers are looked into freely, as a client without types would. */
+/** Untyped JSON, so that tests can read any field of a response. */
 type Json = ReturnType<typeof JSON.parse>;
 
 export interface Answer {
@@ -83,7 +83,7 @@ export class TestServer {
     return this.raw('PATCH', url, body, { ...options, headers });
   }
 
-  /** The events of a watch, as they come; ends when the server ends it or `signal` aborts. */
+  /** Yields the events of a watch until the server ends it or `signal` aborts. */
   async *watch(url: string, options: RequestOptions = {}): AsyncGenerator<Json> {
     const response = await this.server.handle({
       method: 'GET',
@@ -115,7 +115,10 @@ async function readBody(body: Buffer | AsyncIterable<Buffer>): Promise<Json> {
   }
 }
 
-/** The store for a server that learns of writes only when it is told to. */
+/**
+ * Wraps a store so that `hold` buffers its watch events until `release`, which simulates a server with a
+ * stale cache.
+ */
 export function laggingStore(store: Store): { store: Store; hold(): void; release(): void } {
   let held: (() => void)[] | undefined;
   const watch: Store['watch'] = (prefix, from, handler) =>
@@ -141,7 +144,7 @@ export function laggingStore(store: Store): { store: Store; hold(): void; releas
   };
 }
 
-/** The first `count` events, or fewer when the watch ends before. */
+/** Returns the first `count` events, or fewer if the watch ends earlier. */
 export async function take(events: AsyncGenerator<Json>, count: number): Promise<Json[]> {
   const taken: Json[] = [];
   while (taken.length < count) {
@@ -187,7 +190,7 @@ function container(): object {
   return { name: 'main', command: ['sleep', '100'] };
 }
 
-/** A Node with this much to give. */
+/** Creates a Node with the given allocatable resources. */
 export async function addNode(
   server: TestServer,
   name: string,

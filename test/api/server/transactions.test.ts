@@ -1,4 +1,4 @@
-/** Transactions: writes of many objects that are all stored, at one revision, or none of them. */
+/** Transactions: writes to several objects are either all stored at one revision or not stored at all. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { allocationKey } from '../../../api/server/objects/keys.ts';
 import { readAllocation } from '../../../api/server/writes/allocation.ts';
@@ -34,7 +34,7 @@ describe.each(stores)('a transaction on %s', (_name, open) => {
     await opened.stop();
   });
 
-  it('writes objects of several kinds at one revision, and answers with each of them', async () => {
+  it('writes objects of several kinds at one revision and returns each of them', async () => {
     await server.post(configMaps, configMap('old'));
     await server.post(configMaps, configMap('changed', { a: '1' }));
     const { status, body } = await transact(
@@ -57,7 +57,7 @@ describe.each(stores)('a transaction on %s', (_name, open) => {
     expect(await find('old')).toBe(404);
   });
 
-  it('stores nothing when one operation is refused, and says which', async () => {
+  it('stores nothing if one operation is rejected, and reports its index', async () => {
     const { status, body } = await transact(creation('first'), creation('changed'), creation('last'));
     expect({ status, reason: body.reason }).toEqual({ status: 409, reason: 'AlreadyExists' });
     expect(body.message).toBe('operations[1]: configmaps "changed" already exists');
@@ -70,7 +70,7 @@ describe.each(stores)('a transaction on %s', (_name, open) => {
     expect(await find('first')).toBe(404);
   });
 
-  it('decides again on what another client changed meanwhile', async () => {
+  it('retries when another client changes an object concurrently', async () => {
     await server.post(configMaps, configMap('counter'));
     const raise = (field: string) => ({
       method: 'PATCH',
@@ -88,7 +88,7 @@ describe.each(stores)('a transaction on %s', (_name, open) => {
     expect({ status, found: await find('dry') }).toEqual({ status: 200, found: 404 });
   });
 
-  it('does not write one object twice, and says so at once', async () => {
+  it('is rejected if it writes one object twice', async () => {
     const { body } = await transact(creation('twin'), creation('twin'));
     expect(body).toMatchObject({ status: 'Failure', reason: 'BadRequest' });
     expect(await find('twin')).toBe(404);
@@ -102,12 +102,12 @@ describe.each(stores)('a transaction on %s', (_name, open) => {
     expect((await server.get(`${configMaps}/same`)).body.data).toEqual({});
   });
 
-  it('that is refused for what is wrong with it refuses no other that comes with it', async () => {
+  it('that is invalid does not fail other transactions in its batch', async () => {
     const all = [transact(creation('twin'), creation('twin')), transact(creation('innocent'))];
     expect((await Promise.all(all)).map(({ status }) => status)).toEqual([400, 200]);
   });
 
-  it('may end several tasks of one node, beside others that end alone', async () => {
+  it('can finish several tasks of one node, concurrently with other transactions', async () => {
     await addNode(server, 'n1', { cpu: '4', pods: '9' });
     const names = ['a', 'b', 'c', 'd', 'e', 'stays'];
     for (const name of names) {
@@ -159,7 +159,7 @@ describe('a transaction', () => {
     expect(answer).toMatchObject({ status: 400, body: { message: expect.stringContaining(message) } });
   });
 
-  it('lets nobody do what they may not do alone', async () => {
+  it('authorizes each of its operations', async () => {
     const user = { name: 'system:gantry-scheduler', groups: ['system:authenticated'] };
     const { status, body } = await server.post(transactions, { operations: [creation('x')] }, { user });
     expect(status).toBe(403);

@@ -1,4 +1,4 @@
-/** What is kept of the past of objects, and how much of it. */
+/** Object history: which earlier versions the server records, who may read them, and how they are trimmed. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { versionPrefix } from '../../../api/server/objects/keys.ts';
 import { removeOldVersions } from '../../../api/server/reconcilers/old-versions.ts';
@@ -21,7 +21,7 @@ async function configMap(name: string, changes: number): Promise<void> {
 
 const versionsOf = async (url: string) => (await server.get(`${url}?versions=true`)).body.items;
 
-it('each change is on record with who made it and what was there before', async () => {
+it('each change is recorded with its user and the previous object', async () => {
   await configMap('app', 1);
   await server.delete(`${configMaps}/app`, undefined, { user: { name: 'jane', groups: ['system:masters'] } });
   const versions = await versionsOf(`${configMaps}/app`);
@@ -33,7 +33,7 @@ it('each change is on record with who made it and what was there before', async 
   expect(versions[2].before).toBeUndefined();
 });
 
-it('a version reads the same whether it is short enough to be kept as it is, or compressed', async () => {
+it('a version reads back the same whether or not it is stored compressed', async () => {
   const texts = [0, 1500, 1700, 1800, 1900, 2100, 40_000].map((length) => `"${'ü'.repeat(length)}"}`);
   await configMap('sizes', 0);
   for (const at of [...texts, 'last']) await server.mergePatch(`${configMaps}/sizes`, { data: { at } });
@@ -41,7 +41,7 @@ it('a version reads the same whether it is short enough to be kept as it is, or 
   expect(versions.map(({ before }) => before?.data.at).reverse()).toEqual([undefined, '0', ...texts]);
 });
 
-it('nothing is kept of tasks, of what a controller made, of tokens, of labels alone, or of dry runs', async () => {
+it('no history is recorded for tasks, controller-owned objects, tokens, label-only changes or dry runs', async () => {
   await server.post(tasks, taskDraft('one'));
   expect(await versionsOf(`${tasks}/one`)).toEqual([]);
   const owner = { apiVersion: 'v1', kind: 'ConfigMap', name: 'x', uid: 'x', controller: true };
@@ -56,14 +56,14 @@ it('nothing is kept of tasks, of what a controller made, of tokens, of labels al
   expect(await versionsOf(`${jobs}/web`)).toHaveLength(1);
 });
 
-it('whoever may not read an object learns nothing of its past', async () => {
+it('reading the history of an object requires permission to read the object', async () => {
   const asked = (user: { name: string; groups: string[] }) =>
     server.get(`${configMaps}/app?versions=true`, { user });
   expect((await asked({ name: 'eve', groups: ['system:authenticated'] })).status).toBe(403);
   expect((await asked(nodeUser('n1') as { name: string; groups: string[] })).status).toBe(403);
 });
 
-it('whoever has the name of a namespace next does not have what was in it before', async () => {
+it('users of a recreated namespace cannot read the history of the earlier one', async () => {
   const make = async (name: string) => server.post('/api/v1/namespaces', { metadata: { name } });
   await make('shop');
   const secrets = '/api/v1/namespaces/shop/secrets';
@@ -72,7 +72,7 @@ it('whoever has the name of a namespace next does not have what was in it before
   await server.delete(`${secrets}/db`);
   const { kv } = await server.store.get('/registry/core/namespaces/shop');
   const namespace = JSON.parse(kv!.value.toString());
-  // Made anew a while later.
+  // Simulate that the namespace was recreated later.
   namespace.metadata.creationTimestamp = '2999-01-01T00:00:00Z';
   const value = Buffer.from(JSON.stringify(namespace));
   await server.store.transact({ compares: [], operations: [{ type: 'put', key: kv!.key, value }] });
@@ -93,14 +93,14 @@ it('whoever has the name of a namespace next does not have what was in it before
   expect((await server.get(`${secrets}/db?asOf=1`)).body.data).toEqual({ password: btoa('old') });
 });
 
-it('where there is no room for both, the past gives way to what is written', () => {
+it('the history entry is dropped if it would make a transaction too large', () => {
   const write = { type: 'put', key: '/registry/x', value: Buffer.alloc(1_450_000) } as const;
   const past = { type: 'put', key: `${versionPrefix}x`, value: Buffer.alloc(100_000) } as const;
   expect(fitted({ compares: [], operations: [write, past] }).operations).toEqual([write]);
   expect(fitted({ compares: [], operations: [past] }).operations).toEqual([past]);
 });
 
-it('the oldest go where an object has too many, or all together take too much room', async () => {
+it('the oldest versions are deleted when the count per object or the total size exceeds its limit', async () => {
   // Within one namespace: writes/storage-limits.test.ts covers how several share the space.
   await removeOldVersions(server.store, { perObject: 0, bytes: 0 });
   await configMap('busy', 5);

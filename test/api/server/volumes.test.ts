@@ -1,4 +1,7 @@
-/** Claims: bound with the task that mounts them first, to one node, once; the space is set aside until the volume is gone. */
+/**
+ * PersistentVolumeClaims: a claim is bound once, to one node, together with the first task that mounts it.
+ * Its disk space stays allocated until the volume is deleted.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readAllocation, sumOf } from '../../../api/server/writes/allocation.ts';
 import { stores } from '../../kit/stores.ts';
@@ -81,7 +84,7 @@ describe('a claim', () => {
     expect((await allocationOf(server, 'n1')).volumes).toEqual({ [name]: 1024 ** 3 });
   });
 
-  it('takes later tasks to that node alone', async () => {
+  it('restricts later tasks to that node', async () => {
     await server.post(tasks, taskWith('second', 'data'));
     expect(await refusalOf('second', 'n2')).toContain('persistentvolumeclaim "data" is on node n1');
     expect((await bind(server, 'second', 'n1')).status).toBe(201);
@@ -105,14 +108,14 @@ describe('a claim', () => {
     ],
     ['of a node unable to provision local volumes', 'plain', {}, 'node plain, which has no volume directory'],
     ['that names a volume nobody has', 'n1', { volumeName: 'kept' }, 'is waiting for volume kept'],
-  ] as const)('%s is refused to a task', async (_case, node, spec, message) => {
+  ] as const)('%s prevents its task from binding', async (_case, node, spec, message) => {
     const name = `c${message.length}`;
     if (spec) await server.post(claims, claimDraft(name, spec));
     await server.post(tasks, taskWith(`asks-${name}`, spec ? name : 'c0'));
     expect(await refusalOf(`asks-${name}`, node)).toContain(message);
   });
 
-  it('for one task has one task at a time', async () => {
+  it('with ReadWriteOncePod has one task at a time', async () => {
     await made('alone', 'own', { accessModes: ['ReadWriteOncePod'] });
     await server.post(tasks, taskWith('other', 'own'));
     expect((await bind(server, 'alone', 'n2')).status).toBe(201);
@@ -129,7 +132,7 @@ describe('a claim', () => {
     expect(await refusalOf('late', 'n1')).toContain('persistentvolumeclaim "leaving" is being deleted');
   });
 
-  it('keeps its space when its tasks are over, until its volume is gone', async () => {
+  it('keeps its space after its tasks finish, until its volume is deleted', async () => {
     const { body: claim } = await server.get(`${claims}/data`);
     const name = claim.spec.volumeName;
     for (const task of ['first', 'second'])
@@ -142,13 +145,13 @@ describe('a claim', () => {
     expect(await allocationOf(server, 'n1')).toEqual({ tasks: {} });
   });
 
-  it('cannot be told by its user where it is', async () => {
+  it('cannot have its host path set by the user', async () => {
     const draft = taskWith('forger', 'fresh') as { spec: Record<string, unknown> };
     draft.spec['claimPaths'] = { fresh: '/etc' };
     expect((await server.post(tasks, draft)).status).toBe(422);
   });
 
-  it('does not change what it asks for', async () => {
+  it('cannot change its requested size', async () => {
     const grown = { spec: { resources: { requests: { storage: '2Gi' } } } };
     expect((await server.mergePatch(`${claims}/fresh`, grown)).status).toBe(422);
     const { status } = await server.mergePatch(`${claims}/fresh`, { metadata: { labels: { a: 'b' } } });
@@ -167,7 +170,7 @@ describe('a volume', () => {
   });
   afterAll(() => server.close());
 
-  it('lets the agent of its node, and no other, say that it is empty, and nothing else', async () => {
+  it('is accessible only to the agent of its node, which may change its finalizers but not its spec', async () => {
     const { body } = await server.get(volumes);
     const path = `${volumes}/${body.items[0].metadata.name}`;
     const patch = (user: string, change: object) => server.mergePatch(path, change, { user: nodeUser(user) });

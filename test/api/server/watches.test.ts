@@ -31,7 +31,7 @@ async function write(name: string, labels: Record<string, string> = {}): Promise
 
 describe('a watch', () => {
   it.each(['', 'resourceVersion=0'])(
-    'without a version (%s) begins with the present state',
+    'without a version (%s) begins with the current state',
     async (query) => {
       await write('a');
       const events = watch(query);
@@ -48,7 +48,7 @@ describe('a watch', () => {
     '/api/v1/watch/namespaces/default/configmaps',
     '/api/v1/watch/namespaces/default/configmaps/b',
     '/api/v1/watch/configmaps?labelSelector=team&fieldSelector=metadata.name=b,',
-  ])('may be asked for as %s', async (url) => {
+  ])('can be requested as %s', async (url) => {
     await write('b', { team: 'x' });
     expect(brief(await take(server.watch(url, { signal: abort.signal }), 1))).toEqual(['ADDED b']);
   });
@@ -58,14 +58,14 @@ describe('a watch', () => {
     ['DELETE', '/api/v1/watch/namespaces/default/configmaps/a', 405],
     ['GET', '/api/v1/watch/namespaces/default/configmaps/a/status', 404],
     ['GET', '/api/v1/watch', 404],
-  ])('is all that %s %s could mean', async (method, url, status) => {
+  ])('path rejects %s %s', async (method, url, status) => {
     await write('a');
     expect((await server.raw(method, url, method === 'POST' ? configMapDraft('c') : undefined)).status).toBe(
       status,
     );
   });
 
-  it('from a version on shows every later change once, in order', async () => {
+  it('from a version delivers every later change once, in order', async () => {
     const version = await write('a');
     await write('b');
     await server.mergePatch(`${configMaps}/a`, { data: { x: '1' } });
@@ -88,7 +88,7 @@ describe('a watch', () => {
     }
   });
 
-  it('with a selector shows what begins and ceases to match as ADDED and DELETED', async () => {
+  it('with a selector reports objects that start or stop matching as ADDED and DELETED', async () => {
     const version = await write('a', { app: 'x' });
     const events = watch(`resourceVersion=${version}&labelSelector=app%3Dy`);
     await server.mergePatch(`${configMaps}/a`, { metadata: { labels: { app: 'y' } } });
@@ -99,7 +99,7 @@ describe('a watch', () => {
     expect(Number(shown[2]!.object.metadata.resourceVersion)).toBe(Number(version) + 3);
   });
 
-  it('of one object shows that one', async () => {
+  it('of one object reports only that object', async () => {
     await write('a');
     await write('b');
     const events = watch('resourceVersion=0&fieldSelector=metadata.name%3Db');
@@ -121,7 +121,7 @@ describe('a watch', () => {
     expect(brief((await first) as Shown[])).toEqual(['ADDED t1']);
   });
 
-  it('of the tasks without a node is told when one is bound', async () => {
+  it('of unbound tasks reports a binding as DELETED', async () => {
     await server.post('/api/v1/nodes', { metadata: { name: 'n1' } });
     await server.mergePatch('/api/v1/nodes/n1/status', { status: { allocatable: { cpu: '1' } } });
     await server.post(tasks, taskDraft('t1'));
@@ -147,7 +147,7 @@ describe('a watch', () => {
     expect(brief(await take(events, 2))).toEqual(['MODIFIED t1', 'MODIFIED t2']);
   });
 
-  it('from a version that is gone ends in an explicit 410', async () => {
+  it('from an expired version ends with an explicit 410', async () => {
     const version = await write('a');
     const other = new TestServer({ store: server.store });
     await write('b');
@@ -160,7 +160,7 @@ describe('a watch', () => {
     await other.server.close();
   });
 
-  it('that wants initial events is told where they end', async () => {
+  it('with sendInitialEvents gets a bookmark after the initial events', async () => {
     await write('a');
     const query = 'sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true';
     const shown = await take(watch(query), 2);
@@ -171,16 +171,16 @@ describe('a watch', () => {
     });
   });
 
-  it('refuses initial events without their match', async () => {
+  it('with sendInitialEvents is rejected without resourceVersionMatch', async () => {
     expect((await server.get(`${configMaps}?watch=true&sendInitialEvents=true`)).status).toBe(422);
   });
 
-  it('ends when its time is over', async () => {
+  it('ends after timeoutSeconds', async () => {
     const events = watch('timeoutSeconds=1');
     expect(await take(events, 1)).toEqual([]);
   });
 
-  it('shows rows to people, the columns once', async () => {
+  it('in Table format sends the column definitions only once', async () => {
     await write('a');
     await write('b');
     const accept = 'application/json;as=Table;v=v1;g=meta.k8s.io';
@@ -198,7 +198,7 @@ describe('a watch', () => {
     expect(await rest).toEqual([]);
   });
 
-  it('that is not read is cut off, and harms nobody', async () => {
+  it('that is not read is cut off without affecting other watches', async () => {
     const slow = await server.server.handle({
       method: 'GET',
       url: `${configMaps}?watch=true`,
@@ -219,7 +219,7 @@ describe('a watch', () => {
 });
 
 describe('bookmarks', () => {
-  it('come to those who ask, with the version of the whole store', async () => {
+  it('have the current revision of the whole store', async () => {
     const clock = new VirtualClock();
     const other = await TestServer.start({ clock });
     const events = other.watch(`${configMaps}?watch=true&allowWatchBookmarks=true`, { signal: abort.signal });
@@ -234,7 +234,7 @@ describe('bookmarks', () => {
     await other.close();
   });
 
-  it('are of what the events are of, for those who watch metadata alone', async () => {
+  it('are PartialObjectMetadata in a metadata-only watch', async () => {
     const clock = new VirtualClock();
     const other = await TestServer.start({ clock });
     const headers = { accept: 'application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io' };
@@ -252,7 +252,7 @@ describe('bookmarks', () => {
     await other.close();
   });
 
-  it('come every ten to fifteen seconds, and to nobody else', async () => {
+  it('are sent every 10 to 15 seconds, and only on request', async () => {
     const clock = new VirtualClock();
     const other = await TestServer.start({ clock });
     const path = `${configMaps}?watch=true`;

@@ -1,4 +1,4 @@
-/** Writes through the whole pipeline, on a real store: what every kind has in common. */
+/** Write behavior that all kinds share, through the whole request pipeline on a real store. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
   configMapDraft,
@@ -28,7 +28,7 @@ describe('create', () => {
     expect((await server.get(`${jobs}/created`)).body).toEqual(body);
   });
 
-  it('ignores what belongs to the server, status included', async () => {
+  it('ignores server-managed fields, including the status', async () => {
     const draft = {
       ...jobDraft('modest'),
       metadata: { name: 'modest', uid: 'mine', generation: 9, resourceVersion: '5' },
@@ -40,7 +40,7 @@ describe('create', () => {
     expect(body.status.phase).toBeUndefined();
   });
 
-  it('makes up a name from generateName', async () => {
+  it('generates a name from generateName', async () => {
     const { status, body } = await server.post(configMaps, {
       ...configMapDraft(''),
       metadata: { generateName: 'gen-' },
@@ -180,7 +180,7 @@ describe('a refused create', () => {
 });
 
 describe('update', () => {
-  it('replaces the spec, counts the generation, keeps the status', async () => {
+  it('replaces the spec, increments the generation and keeps the status', async () => {
     await server.post(jobs, jobDraft('put'));
     await server.mergePatch(`${jobs}/put/status`, { status: { phase: 'Running' } });
     const { body: old } = await server.get(`${jobs}/put`);
@@ -195,7 +195,7 @@ describe('update', () => {
     expect(body.status.phase).toBe('Running');
   });
 
-  it('makes no revision when nothing changes, whatever the order of the keys', async () => {
+  it('creates no revision if nothing changes, regardless of key order', async () => {
     const { body: old } = await server.post(configMaps, configMapDraft('same', { a: '1', b: '2' }));
     const again = await server.put(`${configMaps}/same`, { ...old, data: { b: '2', a: '1' } });
     expect(again.body.metadata.resourceVersion).toBe(old.metadata.resourceVersion);
@@ -216,7 +216,7 @@ describe('update', () => {
     expect(patched.status).toBe(409);
   });
 
-  it('of what does not exist is not found', async () => {
+  it('of a missing object returns 404', async () => {
     expect((await server.put(`${configMaps}/none`, configMapDraft('none'))).status).toBe(404);
     expect((await server.mergePatch(`${configMaps}/none`, {})).status).toBe(404);
   });
@@ -239,7 +239,7 @@ describe('update', () => {
     expect(Object.keys(body.data)).toHaveLength(50);
   });
 
-  it('with dryRun answers the would-be object and stores nothing', async () => {
+  it('with dryRun returns the result and stores nothing', async () => {
     const { body: old } = await server.post(jobs, jobDraft('dry'));
     const { body } = await server.mergePatch(`${jobs}/dry?dryRun=All`, { spec: { replicas: 9 } });
     expect(body.spec.replicas).toBe(9);
@@ -251,7 +251,7 @@ describe('update', () => {
 });
 
 describe('the status subresource', () => {
-  it('changes the status and nothing else, and no generation', async () => {
+  it('changes only the status, without incrementing the generation', async () => {
     const { body: old } = await server.post(jobs, jobDraft('status'));
     const { body } = await server.put(`${jobs}/status/status`, {
       ...old,
@@ -263,7 +263,7 @@ describe('the status subresource', () => {
     expect(body.metadata.generation).toBe(1);
   });
 
-  it('refuses a task that comes back from the end', async () => {
+  it('rejects moving a finished task back to Running', async () => {
     await server.post(tasks, taskDraft('over'));
     await server.mergePatch(`${tasks}/over/status`, { status: { phase: 'Failed' } });
     const { status, body } = await server.mergePatch(`${tasks}/over/status`, {
@@ -305,7 +305,7 @@ describe('the scale subresource', () => {
 });
 
 describe('delete', () => {
-  it('answers with the uid of what is gone', async () => {
+  it('returns the uid of the deleted object', async () => {
     const { body: old } = await server.post(configMaps, configMapDraft('gone'));
     const { status, body } = await server.delete(`${configMaps}/gone`);
     expect(status).toBe(200);
@@ -318,7 +318,7 @@ describe('delete', () => {
     expect((await server.delete(`${configMaps}/gone`)).status).toBe(404);
   });
 
-  it('waits for finalizers, and takes no new ones', async () => {
+  it('waits for finalizers and rejects new ones', async () => {
     await server.post(configMaps, {
       ...configMapDraft('final'),
       metadata: { name: 'final', finalizers: ['example.com/hold'] },
@@ -334,14 +334,14 @@ describe('delete', () => {
     expect((await server.get(`${configMaps}/final`)).status).toBe(404);
   });
 
-  it('holds to its preconditions', async () => {
+  it('checks its preconditions', async () => {
     await server.post(configMaps, configMapDraft('guarded'));
     const wrong = await server.delete(`${configMaps}/guarded`, { preconditions: { uid: 'another' } });
     expect(wrong.status).toBe(409);
     expect((await server.get(`${configMaps}/guarded`)).status).toBe(200);
   });
 
-  it('leaves the rest to the garbage collector with foreground and orphan', async () => {
+  it('adds a finalizer for the garbage collector with Foreground and Orphan', async () => {
     for (const [policy, finalizer] of [
       ['Foreground', 'foregroundDeletion'],
       ['Orphan', 'orphan'],
@@ -357,7 +357,7 @@ describe('delete', () => {
     );
   });
 
-  it('of a selection removes those and no others', async () => {
+  it('with a selector removes only the matching objects', async () => {
     for (const [name, app] of [
       ['c1', 'a'],
       ['c2', 'a'],
@@ -377,7 +377,7 @@ describe('delete', () => {
     expect((await server.get(`${configMaps}/kept`)).status).toBe(200);
   });
 
-  it('of a namespace takes no new content while it is being emptied', async () => {
+  it('of a namespace blocks new objects while it is terminating', async () => {
     await server.post('/api/v1/namespaces', { metadata: { name: 'closing' } });
     await server.delete('/api/v1/namespaces/closing');
     const { status, body } = await server.post(

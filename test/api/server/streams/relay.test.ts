@@ -1,4 +1,4 @@
-/** A relay between two real connections, on a clock of the test's. */
+/** A relay between two real WebSocket connections, on a virtual clock. */
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -36,7 +36,7 @@ async function connection(): Promise<{ near: WebSocket; far: WebSocket }> {
   return { near, far };
 }
 
-it('a client that reads slowly gets all that the command wrote, long after the command is over', async () => {
+it('a slow client receives all output, even long after the command has exited', async () => {
   const [client, agent] = [await connection(), await connection()];
   const relayed = relay(new WebSocketStream(client.far), new WebSocketStream(agent.near), {
     clock,
@@ -47,7 +47,7 @@ it('a client that reads slowly gets all that the command wrote, long after the c
     for (let sent = 0; sent < chunks; sent++) await command.send(channel.stdout, chunk);
     command.finish();
   })();
-  // Nothing is read for hours, whatever of it is under way.
+  // The client reads nothing for three hours while output is pending.
   for (let hour = 0; hour < 3; hour++) await clock.advance(hourMs);
   let bytes = 0;
   client.near.on('message', (data: Buffer) => (bytes += data.length - 1));

@@ -1,4 +1,7 @@
-/** The client's end of SPDY/3.1 as kubectl speaks it, for tests: real compression, frames by hand. */
+/**
+ * A SPDY/3.1 test client that behaves like kubectl. It uses real header compression and builds frames
+ * manually.
+ */
 import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
 import { constants, createDeflate } from 'node:zlib';
@@ -29,7 +32,7 @@ export function words(...values: number[]): Buffer {
   return bytes;
 }
 
-/** Packs blocks of headers one after another, as one connection does. */
+/** Compresses consecutive header blocks with one shared zlib stream, as a connection does. */
 export class HeaderPacker {
   readonly #deflate = createDeflate({ dictionary: spdyDictionary });
 
@@ -80,7 +83,7 @@ export class SpdyClient {
     this.socket.write(encodeData(id, Buffer.from(data), fin));
   }
 
-  /** Everything that came on a stream so far. */
+  /** Returns all data received on a stream so far. */
   data(id: number): string {
     const frames = this.received.filter(({ type, streamId }) => type === 'data' && streamId === id);
     return Buffer.concat(frames.map(({ payload }) => payload)).toString();
@@ -92,7 +95,10 @@ export class SpdyClient {
     );
   }
 
-  /** Control frames of a type; the first word of each is its stream. */
+  /**
+   * Returns the received control frames of a type. The `streamId` of each is the first 32-bit word of its
+   * payload.
+   */
   control(type: number): Received[] {
     return this.received.filter((frame) => frame.type === type);
   }

@@ -1,4 +1,4 @@
-/** SPDY/3.1 on a connection in memory: what a client may do, must not, and cannot break. */
+/** SPDY/3.1 over an in-memory connection: valid use, protocol violations and malformed input. */
 import { type Duplex, duplexPair } from 'node:stream';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -27,7 +27,7 @@ interface Connection {
   clock: VirtualClock;
 }
 
-/** Every stream is welcome, and what it says is written down. */
+/** Creates a session that accepts every stream and records what each one receives. */
 function connect({ maxStreams = 10 } = {}): Connection {
   const [near, server] = duplexPair();
   const clock = new VirtualClock();
@@ -51,7 +51,7 @@ function connect({ maxStreams = 10 } = {}): Connection {
 }
 
 describe('header compression', () => {
-  it('begins with the dictionary of the specification', () => {
+  it('uses the dictionary of the specification', () => {
     let [a, b] = [1, 0];
     for (const byte of spdyDictionary) {
       a = (a + byte) % 65_521;
@@ -60,7 +60,7 @@ describe('header compression', () => {
     expect([spdyDictionary.length, (b * 65_536 + a).toString(16)]).toEqual([1423, 'e3c6a7c2']);
   });
 
-  it('goes on from block to block', async () => {
+  it('keeps its state across blocks', async () => {
     const [packer, reader] = [new HeaderPacker(), new HeaderReader()];
     const [first, second] = [
       { streamtype: 'stdin', port: '80' },
@@ -72,7 +72,7 @@ describe('header compression', () => {
     expect(Object.fromEntries(reader.read(block))).toEqual(second);
   });
 
-  it('of a block without headers is what any reader understands', () => {
+  it('writes empty blocks that a reader can decode', () => {
     const [writer, reader] = [new SpdyHeaderWriter(), new HeaderReader()];
     for (let block = 0; block < 3; block++) expect(reader.read(writer.block({})).size).toBe(0);
   });
@@ -88,7 +88,7 @@ describe('header compression', () => {
 });
 
 describe('a SPDY connection', () => {
-  it('answers streams, carries bytes both ways, and ends each direction by itself', async () => {
+  it('accepts streams, carries data both ways, and closes each direction independently', async () => {
     const { client, streams, heard } = connect();
     const id = await client.open({ streamtype: 'stdin' });
     client.send(id, 'hello', true);
@@ -101,7 +101,7 @@ describe('a SPDY connection', () => {
     expect(client.control(type.synReply).map(({ streamId }) => streamId)).toEqual([id]);
   });
 
-  it('sends pings back, and pings of its own', async () => {
+  it('responds to pings and sends its own', async () => {
     const { client, clock } = connect();
     client.socket.write(controlFrame(type.ping, words(7)));
     await eventually('it came back', () => client.control(type.ping).length === 1);
@@ -110,7 +110,7 @@ describe('a SPDY connection', () => {
     expect(client.control(type.ping).map(({ streamId }) => streamId)).toEqual([7, 2]);
   });
 
-  it('refuses a stream too many, resets what is for no stream, and goes on', async () => {
+  it('resets streams over the limit and data for unknown streams, and stays open', async () => {
     const { client, heard } = connect({ maxStreams: 1 });
     await client.open({ streamtype: 'one' });
     const second = await client.open({ streamtype: 'two' });
@@ -134,7 +134,7 @@ describe('a SPDY connection', () => {
     for (let count = 0; count < 100; count++) client.send(id, Buffer.alloc(64 * 1024));
     await eventually('the connection is full', () => client.socket.writableLength > 1024 * 1024);
     await new Promise((resolve) => setTimeout(resolve, 50));
-    // What was read already, and no more.
+    // Only the frames that were read before the pause are delivered.
     expect(heard.length).toBeLessThan(10);
     streams[0]?.resume();
     await eventually(
@@ -143,7 +143,7 @@ describe('a SPDY connection', () => {
     );
   });
 
-  it('knows no windows until the client speaks of them, and obeys them then', async () => {
+  it('applies flow control only after the client has sent window settings', async () => {
     const { client, streams } = connect();
     const id = await client.open({ streamtype: 'stdout' });
     await eventually('it is open', () => streams.length === 1);
@@ -153,7 +153,7 @@ describe('a SPDY connection', () => {
     const other = await client.open({ streamtype: 'stdout' });
     client.socket.write(controlFrame(type.settings, words(1, 7, 10)));
     client.socket.write(controlFrame(type.windowUpdate, words(0, 1_000_000)));
-    // Opened after them, so when it is there they have been read.
+    // This stream follows the two control frames, so once it is open the server has processed them.
     await client.open({ streamtype: 'error' });
     await eventually('all are open', () => streams.length === 3);
     streams[1]?.send(Buffer.from('0123456789abcdef'), () => sent++);
@@ -163,7 +163,7 @@ describe('a SPDY connection', () => {
     await eventually('the rest came', () => client.data(other) === '0123456789abcdef' && sent === 2);
   });
 
-  it('tells its streams when it is lost', async () => {
+  it('notifies its streams when it is lost', async () => {
     const { client, heard, served } = connect();
     await client.open({ streamtype: 'stdin' });
     client.socket.end();
@@ -178,14 +178,14 @@ describe('a SPDY connection', () => {
     ['headers that are none', controlFrame(1, Buffer.concat([words(1, 0), Buffer.from('xx garbage')]))],
     ['settings without end', controlFrame(4, words(0xffff_ffff))],
     ['an answer to nothing', controlFrame(2, words(1))],
-  ])('ends with a word after %s', async (_case, bytes) => {
+  ])('closes with GOAWAY after %s', async (_case, bytes) => {
     const { client, served } = connect();
     client.socket.write(bytes);
     await served;
     expect(client.control(type.goaway).map(({ payload }) => payload.readUInt32BE(4))).toEqual([1]);
   });
 
-  it('ends when a stream comes with a number that was there', async () => {
+  it('closes when a stream ID is reused', async () => {
     const { client, served } = connect();
     await client.open({ streamtype: 'one' });
     client.socket.write(await client.synStream(1, { streamtype: 'two' }));
@@ -193,7 +193,7 @@ describe('a SPDY connection', () => {
     expect(client.control(type.goaway)).toHaveLength(1);
   });
 
-  it('outlives any garbage: it ends, or goes on, and never throws', async () => {
+  it('never throws on arbitrary input', async () => {
     const whole = await validSession();
     const cut = fc
       .tuple(fc.nat(whole.length), fc.uint8Array({ maxLength: 30 }))
@@ -211,7 +211,7 @@ describe('a SPDY connection', () => {
     );
   });
 
-  it('reads the same frames however the bytes are cut', async () => {
+  it('parses the same frames wherever the bytes are split', async () => {
     const whole = await validSession();
     const read = (pieces: Buffer[]): string => {
       const frames = new SpdyFrames();
@@ -229,7 +229,7 @@ describe('a SPDY connection', () => {
 });
 
 describe("a command's streams", () => {
-  it('become messages, sizes one by one, and its end is told on the one for errors', async () => {
+  it('become channel messages, with one for each resize, and report a failure on the error stream', async () => {
     const [near, server] = duplexPair();
     const session = new SpdySession(server, {
       clock: new VirtualClock(),
@@ -279,22 +279,25 @@ describe('a connection to a port', () => {
   it.each([
     { reset: false, told: 'nobody listens' },
     { reset: true, told: '' },
-  ])('tells its client of an error, but not of its own reset ($reset)', async ({ reset, told }) => {
-    const { client, streams, served } = connect();
-    const error = await client.open({ streamtype: 'error' });
-    const data = await client.open({ streamtype: 'data' });
-    await eventually('both are open', () => streams.length === 2);
-    const [errorStream, dataStream] = streams as [SpdyStream, SpdyStream];
-    const connection = new SpdyPortConnection({ data: dataStream, error: errorStream });
-    connection.resume();
-    if (reset) client.socket.write(controlFrame(type.reset, words(data, 5)));
-    await eventually('the reset has come', () => connection.isClosed === reset);
-    connection.close(1011, 'nobody listens');
-    await eventually('the error stream has ended', () => client.isEnded(error));
-    expect(client.data(error)).toBe(told);
-    client.socket.end();
-    await served;
-  });
+  ])(
+    'reports an error to its client, unless the client reset the stream ($reset)',
+    async ({ reset, told }) => {
+      const { client, streams, served } = connect();
+      const error = await client.open({ streamtype: 'error' });
+      const data = await client.open({ streamtype: 'data' });
+      await eventually('both are open', () => streams.length === 2);
+      const [errorStream, dataStream] = streams as [SpdyStream, SpdyStream];
+      const connection = new SpdyPortConnection({ data: dataStream, error: errorStream });
+      connection.resume();
+      if (reset) client.socket.write(controlFrame(type.reset, words(data, 5)));
+      await eventually('the reset has come', () => connection.isClosed === reset);
+      connection.close(1011, 'nobody listens');
+      await eventually('the error stream has ended', () => client.isEnded(error));
+      expect(client.data(error)).toBe(told);
+      client.socket.end();
+      await served;
+    },
+  );
 });
 
 async function validSession(): Promise<Buffer> {

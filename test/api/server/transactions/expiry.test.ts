@@ -1,4 +1,4 @@
-/** Events go by themselves, and a watch says so. */
+/** Events expire automatically through store leases. */
 import { expect, it } from 'vitest';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import { VirtualClock } from '../../../../lib/clock.ts';
@@ -6,7 +6,7 @@ import { TestServer } from '../test-server.ts';
 
 const events = '/api/v1/namespaces/default/events';
 
-it('an event is gone an hour after it was last written, other objects stay', async () => {
+it('an event expires an hour after its last write, and other objects stay', async () => {
   const clock = new VirtualClock();
   const server = await TestServer.start({ clock, store: openMemoryStore({ clock }) });
   for (const name of ['once', 'again'])
@@ -22,7 +22,7 @@ it('an event is gone an hour after it was last written, other objects stay', asy
   await server.close();
 });
 
-it('a lease that the store has lost is not given to a second event, and no event is said to be missing', async () => {
+it('a lost store lease fails one event write with 503 instead of 404, and is then replaced', async () => {
   const server = await TestServer.start();
   const create = async (name: string): Promise<number> =>
     (await server.post(events, { metadata: { name }, involvedObject: {} })).status;

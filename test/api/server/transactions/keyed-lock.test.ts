@@ -3,7 +3,7 @@ import { ApiError } from '../../../../api/meta/api-error.ts';
 import { KeyedLock } from '../../../../api/server/transactions/keyed-lock.ts';
 import { VirtualClock } from '../../../../lib/clock.ts';
 
-/** A call that ends after two seconds without an answer. */
+/** Returns a call that times out after two seconds. */
 function silentCall(clock: VirtualClock): () => Promise<never> {
   return () =>
     new Promise((_resolve, reject) => {
@@ -11,7 +11,7 @@ function silentCall(clock: VirtualClock): () => Promise<never> {
     });
 }
 
-test('writers of one object do not wait for one another while the store is silent', async () => {
+test('queued writers of one object fail together when the store is unresponsive', async () => {
   const clock = new VirtualClock();
   const lock = new KeyedLock(clock);
   const writes = Array.from({ length: 10 }, () => lock.run('a', silentCall(clock)));
@@ -22,7 +22,7 @@ test('writers of one object do not wait for one another while the store is silen
   expect(await lock.run('a', async () => 'answered')).toBe('answered');
 });
 
-test('who has just come has a turn, whatever happened to the one before', async () => {
+test('a recently queued writer still runs after the previous one has timed out', async () => {
   const clock = new VirtualClock();
   const lock = new KeyedLock(clock);
   const first = lock.run('a', silentCall(clock));

@@ -1,4 +1,4 @@
-/** Group commit: together on the wire, each for itself in the outcome. */
+/** Group commit: transactions are sent to the store in batches, but each has its own outcome. */
 import { expect, it } from 'vitest';
 import { ApiError } from '../../../../api/meta/api-error.ts';
 import { TransactionBatcher } from '../../../../api/server/transactions/transaction-batcher.ts';
@@ -11,7 +11,10 @@ const create = (key: string, text = key): Transaction => ({
   operations: [{ type: 'put', key, value: Buffer.from(text) }],
 });
 
-/** A store that counts, answers after a turn of the event loop, and may fail. */
+/**
+ * Returns a store that records its transactions, responds one event loop iteration later, and can be made to
+ * fail.
+ */
 function slowStore(): {
   sent: Transaction[];
   fail: { with?: Error };
@@ -34,7 +37,7 @@ function slowStore(): {
   };
 }
 
-it('sends a lone transaction at once and many together', async () => {
+it('sends a single transaction at once and batches concurrent ones', async () => {
   const slow = slowStore();
   const batcher = new TransactionBatcher(slow, new VirtualClock());
   const results = await Promise.all(Array.from({ length: 64 }, (_, n) => batcher.transact(create(`/k${n}`))));
@@ -44,7 +47,7 @@ it('sends a lone transaction at once and many together', async () => {
   expect((await slow.store.list('/k')).items).toHaveLength(64);
 });
 
-it('fails the member whose compare does not hold, with what is there, and no other', async () => {
+it('fails only the member whose compare does not hold, and returns the current value', async () => {
   const slow = slowStore();
   await slow.store.transact(create('/k7', 'there before'));
   const batcher = new TransactionBatcher(slow, new VirtualClock());
@@ -63,7 +66,7 @@ it('lets exactly one of many creators of the same key win', async () => {
   expect(results.filter(({ succeeded }) => succeeded)).toHaveLength(4);
 });
 
-it('gives every member the unknown outcome of its batch', async () => {
+it('rejects every member if the outcome of its batch is unknown', async () => {
   const slow = slowStore();
   slow.fail.with = new Error('no answer');
   const batcher = new TransactionBatcher(slow, new VirtualClock());
@@ -73,7 +76,7 @@ it('gives every member the unknown outcome of its batch', async () => {
   expect(results.every(({ status }) => status === 'rejected')).toBe(true);
 });
 
-it('refuses those that waited for a batch that the store did not answer', async () => {
+it('rejects the transactions that were queued behind a batch that timed out', async () => {
   const clock = new VirtualClock();
   const transact = (): Promise<never> =>
     new Promise((_resolve, reject) => {
@@ -88,7 +91,7 @@ it('refuses those that waited for a batch that the store did not answer', async 
   expect(new Set(reasons.slice(1))).toEqual(new Set(['ServiceUnavailable']));
 });
 
-it('keeps what is wrong with one member from the others', async () => {
+it('isolates the error of one member from the others', async () => {
   const slow = slowStore();
   const batcher = new TransactionBatcher(slow, new VirtualClock());
   const lost: Transaction = {

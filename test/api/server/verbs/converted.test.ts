@@ -1,4 +1,7 @@
-/** A custom kind whose versions differ: one has a size, the other, which is stored at first, a length. */
+/**
+ * Conversion webhooks, with a custom kind that has `length` in v1 (the initial storage version) and `size` in
+ * v2.
+ */
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { storeKey } from '../../../../api/server/objects/keys.ts';
 import { eventually } from '../../../kit/eventually.ts';
@@ -10,7 +13,7 @@ const things = (version: string) => `/apis/${group}/${version}/namespaces/defaul
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 
 type Json = ReturnType<typeof JSON.parse>;
-/** What the webhook does to its answer before it sends it. */
+/** A hook with which tests corrupt the response of the webhook before it is sent. */
 let spoil: (response: Json) => void = () => {};
 
 function converted(object: Json, apiVersion: string): Json {
@@ -81,7 +84,7 @@ async function create(size: number): Promise<string> {
 }
 
 describe('an object in a version that a webhook converts', () => {
-  it('is stored in the other, and shown in both', async () => {
+  it('is stored in the storage version and readable in both', async () => {
     const name = await create(3);
     expect((await server.get(`${things('v1')}/${name}`)).body.spec).toEqual({ length: 3 });
     const { body } = await server.get(`${things('v2')}/${name}`);
@@ -93,7 +96,7 @@ describe('an object in a version that a webhook converts', () => {
     expect((await server.get(things('v2'), { headers: { accept } })).body.rows[0].cells[0]).toBe(name);
   });
 
-  it('is changed in its own words', async () => {
+  it('can be updated with the fields of its own version', async () => {
     const url = `${things('v2')}/${await create(3)}`;
     expect((await server.mergePatch(url, { spec: { size: 4 } })).body.spec).toEqual({ size: 4 });
     const { body } = await server.get(url);
@@ -103,7 +106,7 @@ describe('an object in a version that a webhook converts', () => {
     expect((await server.delete(url)).body).toMatchObject({ kind: 'Status', status: 'Success' });
   });
 
-  it('is validated as it was written', async () => {
+  it('is validated in the version of the request', async () => {
     const { status, body } = await server.post(things('v2'), {
       metadata: { name: 'big' },
       spec: { size: 101 },
@@ -114,7 +117,7 @@ describe('an object in a version that a webhook converts', () => {
     });
   });
 
-  it('comes so in a watch', async () => {
+  it('is converted in watch events', async () => {
     const abort = new AbortController();
     const { body } = await server.get(things('v2'));
     const url = `${things('v2')}?watch=true&resourceVersion=${body.metadata.resourceVersion}`;
@@ -144,7 +147,7 @@ it.each<[string, (response: Json) => void]>([
     'returned invalid object: must have the same name: ',
     ({ convertedObjects }) => void (convertedObjects[0].metadata.name = 'other'),
   ],
-])('a webhook that fails is told as Kubernetes tells it: %s', async (message, spoiled) => {
+])('a conversion failure has the same message as in Kubernetes: %s', async (message, spoiled) => {
   const name = await create(1);
   spoil = spoiled;
   const { status, body } = await server.get(`${things('v2')}/${name}`);
@@ -158,7 +161,7 @@ it.each<[string, (response: Json) => void]>([
 describe('a changed storage version', () => {
   let kinds = 0;
 
-  /** A kind of its own with one object `a`, written while v1 was the storage version; v2 is the storage version now. */
+  /** Creates a new kind with one object `a` stored in v1, then changes the storage version to v2. */
   async function upgraded(strategy: 'Webhook' | 'None' = 'Webhook') {
     const plural = `widget${kinds++}s`;
     const clientConfig = { url: `${hooks.url}/convert`, caBundle: hooks.caBundle };
@@ -184,7 +187,7 @@ describe('a changed storage version', () => {
     return { v1, v2, url, kind, versions, changed, stored };
   }
 
-  /** Returns when the server serves the changed definition. */
+  /** Patches the definition and returns once the server serves the change. */
   async function change(url: string, patch: object) {
     const answer = await server.mergePatch(url, patch);
     await server.get(url);
@@ -349,7 +352,9 @@ describe('admission webhooks for a converted kind', () => {
     onTestFinished(async () => void (await server.delete(`${url}/things`)));
   }
 
-  /** As over a socket, where `signal` is a getter of the prototype. */
+  /**
+   * Sends a request whose `signal` is inherited from its prototype, as in requests from the real listener.
+   */
   async function post(url: string, body: object): Promise<{ status: number; message: string }> {
     const request = Object.assign(Object.create({ signal: new AbortController().signal }), {
       method: 'POST',

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { jobDraft, jobs, TestServer } from '../test-server.ts';
 
-test("kubectl is warned where there are jobs of Gantry's that the user may list, and no other client is", async () => {
+test('only kubectl gets a warning, and only if the user may list existing Gantry jobs', async () => {
   const server = await TestServer.start();
   onTestFinished(() => server.close());
   const warningOf = async (path: string, agent = 'kubectl/v1.31.0', more: object = {}) => {

@@ -1,4 +1,4 @@
-/** A request that is passed on to a server which does not wait for all of it. */
+/** Proxying a request to a backend that closes the connection before it has read the whole body. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
@@ -9,7 +9,10 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { ApiResponse } from '../../../../api/server/http/request.ts';
 import { passOn } from '../../../../api/server/verbs/proxied-request.ts';
 
-/** The body goes on just when the server has said `answer` and hung up. */
+/**
+ * Proxies a request whose body continues right after the backend has written `answer` and closed the
+ * connection.
+ */
 async function passToWhoHangsUp(answer: string): Promise<ApiResponse> {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-test-'));
   const path = join(directory, 'socket');
@@ -38,11 +41,11 @@ async function passToWhoHangsUp(answer: string): Promise<ApiResponse> {
   );
 }
 
-test('regression: a refusal that comes before the body has been sent is passed back', async () => {
+test('an error response that arrives before the body is fully sent is passed to the client', async () => {
   const { status, body } = await passToWhoHangsUp('HTTP/1.1 403 Forbidden\r\ncontent-length: 2\r\n\r\nno');
   expect([status, await text(body as AsyncIterable<Buffer>)]).toEqual([403, 'no']);
 });
 
-test('who hangs up without a word is unavailable', async () => {
+test('a backend that closes the connection without a response is reported as unavailable', async () => {
   await expect(passToWhoHangsUp('')).rejects.toMatchObject({ reason: 'ServiceUnavailable' });
 });

@@ -1,4 +1,7 @@
-/** Requests passed on through a real node agent to servers behind ports of its tasks, and to the agent itself. */
+/**
+ * The proxy subresource: requests through a real node agent to the ports of its tasks, and to the agent
+ * itself.
+ */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
@@ -33,7 +36,7 @@ afterAll(async () => {
   for (const close of closing.reverse()) await close();
 });
 
-/** Says what it was asked, or leads elsewhere. */
+/** The test backend. Echoes the request as JSON, or serves a redirect or an HTML page on special paths. */
 function answer(request: IncomingMessage, response: ServerResponse): void {
   const { method, url = '', headers } = request;
   if (url === '/moved') return void response.writeHead(302, { location: '/there' }).end();
@@ -71,12 +74,12 @@ describe('a request to a port of a task', () => {
     () => `${services}/front/proxy/x`,
     () => `${services}/front:http/proxy/x`,
     () => `${services}/front:80/proxy/x`,
-  ])('arrives, whatever names the port (%s)', async (url) => {
+  ])('reaches the task with each way to specify the port (%s)', async (url) => {
     const { status, headers, body } = await server.get(url());
     expect({ status, own: headers['x-own'], url: body.url }).toEqual({ status: 200, own: 'yes', url: '/x' });
   });
 
-  it('is passed on as it is, but for who asks', async () => {
+  it('is forwarded unchanged, except for credentials and impersonation headers', async () => {
     const headers = { authorization: 'Bearer secret', 'impersonate-user': 'x', 'x-theirs': 'yes' };
     const { body } = await server.raw('PUT', `${pods}/web/proxy/a%2Fb//c/../d?e=%20f`, { g: 1 }, { headers });
     expect(body).toMatchObject({ method: 'PUT', url: '/a/b//c/../d?e=%20f', body: '{"g":1}' });
@@ -85,11 +88,11 @@ describe('a request to a port of a task', () => {
     expect(Object.keys(body.headers)).not.toEqual(expect.arrayContaining(['impersonate-user']));
   });
 
-  it('has the answer of the server there, also when it is an error', async () => {
+  it('returns the response of the backend, even an error', async () => {
     expect((await server.get(`${pods}/web/proxy/none`)).status).toBe(404);
   });
 
-  it('has links and redirects that lead through the proxy again', async () => {
+  it('has links and redirects in its response rewritten to go through the proxy', async () => {
     const root = `${pods}/web/proxy`;
     expect((await server.get(`${root}/page.html`)).body).toBe(
       `<a href="${root}/a">/b</a><img src='${root}/c'><a href="d">`,
@@ -99,7 +102,7 @@ describe('a request to a port of a task', () => {
     expect({ status, to: headers['location'] }).toEqual({ status: 301, to: `${root}/?a=b` });
   });
 
-  it('may be one for a WebSocket', async () => {
+  it('can be upgraded to a WebSocket', async () => {
     const { certPem: cert, keyPem: key } = authority.admin;
     const url = `wss://127.0.0.1:${apiPort}${pods}/web/proxy/echo`;
     const socket = new WebSocket(url, { ca: authority.authority.certPem, cert, key });
@@ -122,14 +125,14 @@ describe('a request to a port of a task', () => {
     expect(body).toMatchObject({ kind: 'Status', code: status });
   });
 
-  it('needs the right to the proxy', async () => {
+  it('requires permission for the proxy subresource', async () => {
     const user = { name: 'ann', groups: ['system:authenticated'] };
     expect((await server.get(`${pods}/web/proxy/`, { user })).status).toBe(403);
   });
 });
 
 describe('a request to a node', () => {
-  it('shows what its agent measures', async () => {
+  it('returns the metrics of its agent', async () => {
     const { status, headers, body } = await server.get('/api/v1/nodes/n1/proxy/metrics');
     expect({ status, type: headers['content-type'] }).toEqual({
       status: 200,
@@ -138,7 +141,7 @@ describe('a request to a node', () => {
     expect(body).toContain('kubelet_node_name{node="n1"} 1');
   });
 
-  it('may have its path escaped whole, as clients in Python write it', async () => {
+  it('may have a fully escaped path, as Python clients send it', async () => {
     expect((await server.get('/api/v1/nodes/n1/proxy/metrics%2Fother')).status).toBe(200);
   });
 
@@ -152,7 +155,7 @@ describe('a request to a node', () => {
     '/metrics/%2e%2e/images',
     '/metrics%2F..%2Fimages',
     '//127.0.0.1/metrics',
-  ])('does not lead to %j, which has rights of its own', async (path) => {
+  ])('cannot reach %j, which needs separate permissions', async (path) => {
     expect((await server.get(`/api/v1/nodes/n1/proxy${path}`)).status).toBe(404);
   });
 });

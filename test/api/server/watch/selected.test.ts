@@ -1,4 +1,4 @@
-/** What is selected by looking at changes alone is what looking at all objects would give. */
+/** The incrementally updated selector cache returns the same objects as a full scan. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { taskKind } from '../../../../api/kinds/tasks/task.ts';
@@ -34,7 +34,7 @@ const step = fc.oneof(
   },
 );
 
-test('whatever has changed between two questions, and whether or not the last was read to its end', () => {
+test('a cached selection equals a full scan after any changes and partial reads', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
       const cache = new KindCache(0);
@@ -55,7 +55,7 @@ test('whatever has changed between two questions, and whether or not the last wa
   );
 });
 
-test('a question that comes again looks at no object that has stayed as it was', () => {
+test('a repeated query does not evaluate unchanged objects again', () => {
   const cache = new KindCache(0);
   let looks = 0;
   class Counted extends CachedObject {
@@ -71,7 +71,7 @@ test('a question that comes again looks at no object that has stayed as it was',
   expect([ask(), looks]).toEqual([['a/new'], 500]);
 });
 
-test('more than is remembered is selected all the same', () => {
+test('a selection that is too large to cache is still complete', () => {
   const cache = new KindCache(0);
   for (let index = 0; index < 1200; index++) cache.put(task(`a/${index}`, 'web'));
   for (const _time of [1, 2]) expect([...selected(cache, selections[0]!)]).toHaveLength(1200);

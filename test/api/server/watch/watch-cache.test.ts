@@ -1,4 +1,4 @@
-/** The watch cache defends itself against stores that lag, break, go back or are shared. */
+/** The watch cache stays correct with stores that lag, fail, go back in revision or are shared. */
 import { expect, it, vi } from 'vitest';
 import { CertificateEnds } from '../../../../api/server/access/certificate-ends.ts';
 import { Metrics } from '../../../../api/server/metrics.ts';
@@ -20,7 +20,7 @@ function put(store: Store, key: string, text = ''): ReturnType<Store['transact']
   return store.transact({ compares: [], operations: [{ type: 'put', key, value }] });
 }
 
-/** A memory store with parts replaced. */
+/** Returns a memory store with some methods replaced. */
 function storeWith(replace: (store: Store) => Partial<Store>): Store {
   const store = openMemoryStore();
   const replaced = replace(store);
@@ -39,7 +39,7 @@ async function started(store: Store): Promise<WatchCache> {
   return cache;
 }
 
-it('drops events that are not newer than what it has', async () => {
+it('the cache drops events that are not newer than its revision', async () => {
   let handler: WatchHandler | undefined;
   const store = storeWith((inner) => ({
     watch(prefix, from, given) {
@@ -63,7 +63,7 @@ it('drops events that are not newer than what it has', async () => {
   await cache.stop();
 });
 
-it('shows what this server wrote when its turn comes, and what others wrote after it', async () => {
+it("the cache shows its own server's write once the event arrives, and never over a later write", async () => {
   let handler: WatchHandler | undefined;
   const store = storeWith((inner) => ({
     watch(prefix, from, given) {
@@ -84,14 +84,14 @@ it('shows what this server wrote when its turn comes, and what others wrote afte
   handler!.onEvents([{ type: 'put', kv: ours }], ours.modRevision);
   expect(shown()).toBe(written);
   handler!.onEvents([{ type: 'put', kv: theirs }], theirs.modRevision);
-  // The answer to the write may be later than its event.
+  // The response to a write may arrive after its watch event.
   cache.wrote(configMaps, 'default/a', ours);
   expect(shown()?.parse()['data']).toEqual({ text: 'theirs' });
   expect(cache.wrote(configMaps, 'default/a', theirs)).toBe(shown());
   await cache.stop();
 });
 
-it('lists again when the watch breaks, and sends its watchers away', async () => {
+it('the cache relists and resets its watchers when its watch breaks', async () => {
   const handlers: WatchHandler[] = [];
   const store = storeWith((inner) => ({
     watch(prefix, from, handler) {
@@ -113,7 +113,7 @@ it('lists again when the watch breaks, and sends its watchers away', async () =>
   await cache.stop();
 });
 
-it('lists again when the revision of the store goes back', async () => {
+it('the cache relists when the revision of the store goes back', async () => {
   let lie = 0;
   const store = storeWith((inner) => ({
     async get(key, options) {
@@ -133,7 +133,7 @@ it('lists again when the revision of the store goes back', async () => {
   await cache.stop();
 });
 
-it('answers consistent reads although others write to the same store, which does not tell so', async () => {
+it('the cache serves consistent reads on a shared store that sends no progress notifications', async () => {
   const store = storeWith((inner) => ({
     watch: (prefix, from, handler) =>
       inner.watch(prefix, from, {
@@ -151,19 +151,19 @@ it('answers consistent reads although others write to the same store, which does
   await cache.stop();
 });
 
-it('answers consistent reads at once when the store tells that nothing else has happened', async () => {
+it('the cache serves consistent reads at once if the store sends progress notifications', async () => {
   const clock = new VirtualClock();
   const store = openMemoryStore({ clock });
   const cache = new WatchCache({ store, clock, logger: silentLogger });
   await cache.start();
   const operation = { type: 'put', key: '/elsewhere', value: Buffer.from('x') } as const;
   const { revision } = await store.transact({ compares: [], operations: [operation] });
-  // Nobody moves the clock.
+  // The clock never advances, so the read cannot depend on a timer.
   expect(await cache.waitUntilCurrent()).toBe(revision);
   await cache.stop();
 });
 
-it('shares one question to the store among readers that ask at once', async () => {
+it('concurrent consistent reads share one request to the store', async () => {
   let questions = 0;
   const store = storeWith((inner) => ({
     get(key, options) {
@@ -206,7 +206,7 @@ it.each<[string, (cache: WatchCache) => void, number]>([
     },
     2,
   ],
-])('that %s finds out by itself, says so, and lists again', async (_what, corrupt, drift) => {
+])('a cache that %s detects the drift, reports it in a metric and relists', async (_what, corrupt, drift) => {
   const clock = new VirtualClock();
   const store = openMemoryStore({ clock, logger: silentLogger });
   for (const name of ['a', 'b']) await put(store, key(name), name);

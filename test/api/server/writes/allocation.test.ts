@@ -15,7 +15,7 @@ function written(allocation: Allocation): Buffer {
   return operation?.type === 'put' ? operation.value : Buffer.alloc(0);
 }
 
-test('an allocation is read as it was written, and says once what many tasks have alike', () => {
+test('an allocation round-trips, and stores identical requests of many tasks only once', () => {
   const keys = Array.from({ length: 100 }, (_, at) => `default/t${at}`);
   const allocation = {
     tasks: Object.fromEntries([...keys.map((key) => [key, { ...small }]), ['default/other', large]]),
@@ -30,12 +30,12 @@ test('an allocation is read as it was written, and says once what many tasks hav
   );
 });
 
-test('a record in which each task has its own, as earlier versions wrote them, is read too', () => {
+test('the older record format with one entry per task is still readable', () => {
   const value = Buffer.from(JSON.stringify({ tasks: { 'default/a': { uid: 'u', ...small } } }));
   expect(readAllocation({ value, modRevision: 1 }).tasks['default/a']).toMatchObject(small);
 });
 
-test('what a lent task takes is counted apart from the room of the node', () => {
+test('tasks on reclaimed resources are counted separately from the guaranteed capacity', () => {
   const guest = { requests: { cpu: 300, memory: 5, pods: 1 }, ports: [], lent: true as const };
   const allocation = { tasks: { 'default/own': small, 'default/guest': guest } };
   expect(sumOf(allocation)).toEqual({ cpu: 100, pods: 2, 'lent cpu': 300, 'lent memory': 5 });

@@ -1,4 +1,4 @@
-/** Ports that are chosen when a task is bound. */
+/** Dynamic host ports, which the server allocates when it binds a task. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { allottedPorts, isAllottedPort } from '../../../../api/kinds/tasks/task-request.ts';
 import { readAllocation } from '../../../../api/server/writes/allocation.ts';
@@ -18,7 +18,7 @@ interface Wish {
   ports?: object[];
 }
 
-/** The node ports a task has once it is bound. */
+/** Creates and binds a task, and returns its host ports. */
 async function portsOf({
   name,
   node = 'n1',
@@ -35,8 +35,8 @@ async function portsOf({
   return bound.spec.containers[0].ports.map(({ hostPort }: { hostPort: number }) => hostPort);
 }
 
-describe('a port that may be any', () => {
-  test('is of the range, held in the allocation record, and never two tasks of a node have the same', async () => {
+describe('a dynamic host port', () => {
+  test('is in the dynamic range, unique on its node and stored in the allocation record', async () => {
     const names = Array.from({ length: 20 }, (_, index) => `w${index}`);
     const ports = (await Promise.all(names.map((name) => portsOf({ name })))).flat();
     expect(new Set(ports).size).toBe(20);
@@ -45,14 +45,14 @@ describe('a port that may be any', () => {
     expect(readAllocation(kv).tasks['default/w0']?.ports).toEqual([`TCP/${ports[0]}`]);
   });
 
-  test('is the same on other nodes for tasks of the same job, and another at the next attempt', async () => {
+  test('is reused for tasks of the same job, and changes with the next attempt', async () => {
     const [first] = await portsOf({ name: 'a0', node: 'n2' });
     await server.delete(`${tasks}/a0?gracePeriodSeconds=0`, undefined, { user: nodeUser('n2') });
     expect(await portsOf({ name: 'a1', node: 'n2' })).toEqual([first]);
     expect(await portsOf({ name: 'a2', node: 'n2', attempt: 1 })).not.toEqual([first]);
   });
 
-  test('is another on each node whose tasks are plain processes, as they may be on one machine', async () => {
+  test('differs between nodes that run plain processes, because they may share a machine', async () => {
     const conditions = [{ type: 'Unconfined', status: 'True', reason: 'PlainProcesses' }];
     const names = ['p1', 'p2', 'p3'];
     for (const node of names) {
@@ -64,7 +64,7 @@ describe('a port that may be any', () => {
     expect(new Set(ports).size).toBe(3);
   });
 
-  test('several of one task differ; protocols have their own; ports of a fixed number stay', async () => {
+  test('is distinct for each port of a task, works for UDP and leaves fixed ports unchanged', async () => {
     const ports = [
       { containerPort: 80, hostPort: 0 },
       { containerPort: 81, hostPort: 0 },
@@ -78,7 +78,7 @@ describe('a port that may be any', () => {
     expect([plain, fixed]).toEqual([undefined, 9001]);
   });
 
-  test('is not to be had when all are taken', async () => {
+  test('cannot be allocated when the whole range is in use', async () => {
     await addNode(server, 'full', { cpu: '64', memory: '64Gi', pods: '200' });
     const ports = Array.from({ length: allottedPorts.count }, (_, at) => `TCP/${allottedPorts.first + at}`);
     const record = { alike: [{ held: { requests: {}, ports }, tasks: ['default/other'] }] };

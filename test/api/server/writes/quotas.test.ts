@@ -1,4 +1,4 @@
-/** ResourceQuotas hold whoever creates, however many at once, and say truly what is used. */
+/** ResourceQuotas are enforced even under concurrent creation, and report usage accurately. */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
@@ -34,7 +34,7 @@ async function expectUsed(name: string, used: object): Promise<void> {
 }
 
 describe('a quota', () => {
-  it('is never exceeded by many who create at once through two servers, and says what is used', async () => {
+  it('is never exceeded by concurrent creations through two servers, and reports its usage', async () => {
     await quota('few', { hard: { pods: '7', 'count/tasks.gantry.dev': '9' } });
     const answers = await Promise.all(
       Array.from({ length: 30 }, (_, index) => servers[index % 2]!.post(`${core}/pods`, pod(`p${index}`))),
@@ -55,7 +55,7 @@ describe('a quota', () => {
     expect((await transact('d')).status).toBe(403);
   });
 
-  it('refuses in the words of Kubernetes', async () => {
+  it('rejects with the same messages as Kubernetes', async () => {
     await quota('compute', { hard: { 'requests.cpu': '1', 'limits.memory': '1Gi' } });
     const vague = await create('vague');
     expect(vague.body).toMatchObject({
@@ -72,7 +72,7 @@ describe('a quota', () => {
     await expectUsed('compute', { 'requests.cpu': '600m', 'limits.memory': '100Mi' });
   });
 
-  it('has room again when a task has ended or something is deleted', async () => {
+  it('is released when a task finishes or an object is deleted', async () => {
     await quota('few', { hard: { pods: '1', configmaps: '1' } });
     await create('one');
     await servers[0]!.mergePatch(`${tasks}/one/status`, { status: { phase: 'Running' } });
@@ -85,7 +85,7 @@ describe('a quota', () => {
     expect((await configMap('b')).status).toBe(201);
   });
 
-  it('holds for what grows', async () => {
+  it('is enforced for updates that increase usage', async () => {
     await quota('doors', { hard: { 'services.nodeports': '1', 'requests.cpu': '150m' } });
     const spec = {
       ports: [
@@ -110,14 +110,14 @@ describe('a quota', () => {
     );
   });
 
-  it('with a scope is about the pods in it alone', async () => {
+  it('with a scope applies only to the pods in that scope', async () => {
     await quota('idle', { hard: { pods: '0' }, scopes: ['BestEffort'] });
     expect((await create('idle')).status).toBe(403);
     expect((await create('busy', { requests: { cpu: '1m' } })).status).toBe(201);
     await expectUsed('idle', { pods: '0' });
   });
 
-  it('costs other namespaces nothing', async () => {
+  it('adds no overhead to other namespaces', async () => {
     await quota('few', { hard: { pods: '0' } });
     await servers[0]!.post('/api/v1/namespaces', { metadata: { name: 'free' } });
     expect((await servers[0]!.post('/api/v1/namespaces/free/pods', pod('p'))).status).toBe(201);

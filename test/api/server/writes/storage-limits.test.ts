@@ -60,7 +60,7 @@ async function firstIn(namespace: string): Promise<string> {
 }
 
 describe('a full namespace', () => {
-  it('refuses growth by every verb, says what to do, and does not affect others', async () => {
+  it('rejects growth through every verb with advice, and does not affect other namespaces', async () => {
     expect(await fill('full')).toBe(10);
     const [collection, first] = [configMapsIn('full'), await firstIn('full')];
     const more = configMapDraft('more', text(100));
@@ -83,7 +83,7 @@ describe('a full namespace', () => {
     expect(await fill('other')).toBe(10);
   });
 
-  it('accepts deletes and shrinking updates however full it is, and they make room', async () => {
+  it('always accepts deletes and shrinking updates, which free space', async () => {
     expect(await fill('over', { user: admin }, 20)).toBe(20);
     const first = await firstIn('over');
     const statuses = [];
@@ -126,7 +126,7 @@ describe('a full namespace', () => {
   });
 });
 
-it('events have a limit of their own, which also binds the controllers that write them', async () => {
+it('events have a separate limit, which also applies to controllers', async () => {
   await fill('noisy', editor, 0);
   const event = {
     metadata: { generateName: 'e-' },
@@ -161,7 +161,7 @@ describe('a server that starts on an existing store', () => {
   const limitOf = async (on: TestServer, name: string) =>
     (await on.get(`/api/v1/namespaces/${name}`)).body.metadata.annotations?.[annotation];
 
-  it('counts what is there, and raises no limits', async () => {
+  it('counts the existing objects and raises no limits', async () => {
     await fill('restarted');
     const next = await start(server.store);
     const { status } = await next.post(configMapsIn('restarted'), configMapDraft('more', text(100)), editor);
@@ -169,7 +169,7 @@ describe('a server that starts on an existing store', () => {
     await next.server.close();
   });
 
-  it('of a version without limits leaves large namespaces room to grow', async () => {
+  it('of a version without limits raises the limits of large namespaces', async () => {
     await fill('large', { user: admin }, 20);
     await fill('small', { user: admin }, 2);
     await server.store.transact({ compares: [], operations: [{ type: 'delete', key: storageLimitsKey }] });
@@ -201,7 +201,7 @@ describe('trimming', () => {
   });
   afterAll(() => own.close());
 
-  it('the history takes the oldest versions of the namespace that uses the most', async () => {
+  it('of the history removes the oldest versions of the namespace that uses the most', async () => {
     const versions = async (namespace: string, name: string): Promise<number> =>
       (await own.get(`${configMapsIn(namespace)}/${name}?versions=true`)).body.items.length;
     await removeOldVersions(own.store, { perObject: 50, bytes: 10_000 });
@@ -213,7 +213,7 @@ describe('trimming', () => {
     ]).toEqual([1, 0, 1]);
   });
 
-  it('the journal does the same inside a bundle that several namespaces share', async () => {
+  it('of the journal does the same inside a bundle that several namespaces share', async () => {
     expect(await journalOf('noisy')).toEqual(names);
     const [before] = (await own.store.list(journalPrefix)).items;
     const limit = (await sizeOf(journalPrefix)) / 2;
@@ -226,7 +226,7 @@ describe('trimming', () => {
     expect((await own.store.get(before!.key)).kv?.leaseId).toBe(before!.leaseId);
   });
 
-  it('the history starts early after many writes', async () => {
+  it('of the history starts early after many writes', async () => {
     const store = openMemoryStore();
     const keys = Array.from({ length: 60 }, (_, index) => `${versionPrefix}core/configmaps/a/b/${index}`);
     const trimmer = new HistoryTrimmer({ store, clock, logger: silentLogger });
@@ -245,7 +245,7 @@ describe('trimming', () => {
     [[1, 2, 3], 6, Number.POSITIVE_INFINITY],
     [[100, 1, 2], 10, 7],
     [[100, 2, 50], 10, 4],
-  ])('sizes %j within %i are cut to %d', (sizes, budget, cap) => {
+  ])('sizes %j with a budget of %i are capped at %d', (sizes, budget, cap) => {
     expect(fairShare(sizes, budget)).toBe(cap);
   });
 });
