@@ -16,10 +16,13 @@ it.each([
   ['runc version 1.4.0-rc.1', 'runc://1.4.0-rc.1', false],
   ['runc version 2.0.0', 'runc://2.0.0', false],
   ['crun version 1.8.1', 'crun://1.8.1', true],
-])('"%s" is %s, and wants to be told the ids of users it joins: %s', async (words, version, wants) => {
-  const file = join(directory, 'runc');
-  writeFileSync(file, `#!/bin/sh\necho '${words}'\n`, { mode: 0o755 });
-  const runc = new Runc(file, directory);
-  expect(await runc.version()).toBe(version);
-  expect(await runc.wantsJoinedIds()).toBe(wants);
-});
+])(
+  'the output "%s" is parsed as %s, and needs ID mappings to join a user namespace: %s',
+  async (words, version, wants) => {
+    const file = join(directory, 'runc');
+    writeFileSync(file, `#!/bin/sh\necho '${words}'\n`, { mode: 0o755 });
+    const runc = new Runc(file, directory);
+    expect(await runc.version()).toBe(version);
+    expect(await runc.wantsJoinedIds()).toBe(wants);
+  },
+);

@@ -10,7 +10,7 @@ import type { ContainerSpec } from '../../nodeagent/runtime/runtime.ts';
 import { UnconfinedRuntime } from '../../nodeagent/runtime/unconfined-runtime.ts';
 import { eventually } from '../kit/eventually.ts';
 
-it('a command does not run before it is written down which process it is', async () => {
+it('a command does not run until its process identity has been saved', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-unconfined-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const runtime = new UnconfinedRuntime({
@@ -34,12 +34,12 @@ it('a command does not run before it is written down which process it is', async
   expect(existsSync(ran)).toBe(false);
 });
 
-it('a command that ends while it is looked at has ended, and did not vanish', async () => {
+it('a command that exits during inspection is reported as exited, not as missing', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-unconfined-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const options = { rootDirectory: directory, runDirectory: directory, logger: silentLogger };
   for (const each of ['exits', 'p/c-0']) mkdirSync(join(directory, each), { recursive: true });
-  // Whoever reads which process it is waits until that is written.
+  // A FIFO blocks the read of the process identity until the test has written the exit file.
   const identity = join(directory, 'p/c-0/process.json');
   execFileSync('mkfifo', [identity]);
   const state = new UnconfinedRuntime(options).state('c-0');
@@ -49,7 +49,7 @@ it('a command that ends while it is looked at has ended, and did not vanish', as
 });
 
 it.each([false, true])(
-  'a command runs beside a task, in its directory and with its environment; with a terminal: %s',
+  "exec uses the task's working directory and environment (terminal: %s)",
   async (tty) => {
     const directory = mkdtempSync(join(tmpdir(), 'gantry-unconfined-'));
     const options = { rootDirectory: directory, runDirectory: directory, logger: silentLogger };

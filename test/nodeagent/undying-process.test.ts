@@ -11,7 +11,9 @@ import { UnconfinedRuntime } from '../../nodeagent/runtime/unconfined-runtime.ts
 import { patience } from '../kit/eventually.ts';
 
 let directory: string;
-/** Plays one that no signal ends: it leads no group, and the driver's runc does nothing. */
+/**
+ * Stands in for an unkillable process. It is not a process group leader, and the runtime's runc is a no-op.
+ */
 let undying: ChildProcess;
 beforeEach(() => {
   undying = spawn('sleep', ['600']);
@@ -27,7 +29,7 @@ function leave(place: string): void {
   writeFileSync(join(directory, place, 'process.json'), JSON.stringify(identify(undying.pid ?? 0)));
 }
 
-it('a container that cannot be killed stays known', async () => {
+it("a container that cannot be killed stays in the runtime's list", async () => {
   leave('run/c/stuck');
   const place = { rootDirectory: directory, runDirectory: join(directory, 'run') };
   const runtime = new OciRuntime({ ...place, logger: silentLogger, runc: 'false' });
@@ -35,7 +37,7 @@ it('a container that cannot be killed stays known', async () => {
   expect(await runtime.list()).toEqual(['stuck']);
 });
 
-it('a plain process that cannot be killed is given up after a while, and stays known', async () => {
+it("deleting an unkillable unconfined process times out, and it stays in the runtime's list", async () => {
   leave('p/stuck');
   const clock = new VirtualClock();
   const place = { rootDirectory: directory, runDirectory: directory };

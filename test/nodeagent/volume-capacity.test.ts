@@ -18,7 +18,7 @@ function running(uid: string, readOnly = false): TaskRecord {
   return record(mounting, { uid }, { life });
 }
 
-it('whoever may write to a volume that holds more than its capacity is evicted, and nobody else', async () => {
+it('only tasks with write access are evicted when a volume exceeds its capacity', async () => {
   mkdirSync(join(directory, 'pv'));
   writeFileSync(join(directory, 'pv/file'), Buffer.alloc(2 * 2 ** 20, 1));
   const evicted = async (storage: string): Promise<string[]> => {

@@ -44,8 +44,8 @@ async function files(volume: object): Promise<Record<string, string>> {
   );
 }
 
-describe('files that tell a task of itself', () => {
-  it('have fields, whole maps as kubelet writes them, and resources in units', async () => {
+describe('downward API files', () => {
+  it("contain fields, maps in the kubelet's format, and resources scaled by their divisor", async () => {
     const item = (path: string, from: object): object => ({ path, ...from });
     const resource = (resource: string, divisor?: string): object => ({
       resourceFieldRef: { containerName: 'main', resource, ...(divisor ? { divisor } : {}) },
@@ -70,7 +70,7 @@ describe('files that tell a task of itself', () => {
     });
   });
 
-  it('know the account, and the address of a task with a network of its own', async () => {
+  it('contain the service account, and the IP of a task with its own network', async () => {
     const fields = ['spec.serviceAccountName', 'status.hostIP', 'status.podIP', 'metadata.uid'];
     const items = fields.map((fieldPath) => ({ path: fieldPath, fieldRef: { fieldPath } }));
     const own = { ...record(task({ spec: { serviceAccountName: 'robot' } })), address: '10.88.0.2' };
@@ -80,7 +80,7 @@ describe('files that tell a task of itself', () => {
     expect(validateVolumes([volume], 'spec.volumes')).toEqual([]);
   });
 
-  it('a limit that is not set is what the node has', async () => {
+  it("use the node's capacity for an unset limit", async () => {
     const bare = record(task());
     const items = [
       {
@@ -108,7 +108,7 @@ describe('a projected volume', () => {
     expect(isWrittenByAgent(volume as Volume)).toBe(true);
   });
 
-  it('has tokens, in memory only', async () => {
+  it('contains service account tokens, and is kept in memory', async () => {
     const volume = projected(
       { serviceAccountToken: { path: 'token', expirationSeconds: 600 } },
       { serviceAccountToken: { path: 'vault', audience: 'vault', expirationSeconds: 600 } },
@@ -117,7 +117,7 @@ describe('a projected volume', () => {
     expect(holdsSecrets(volume as Volume)).toBe(true);
   });
 
-  it('says what is missing, unless it may be', async () => {
+  it('fails on a missing source unless it is optional', async () => {
     await expect(files(projected({ configMap: { name: 'gone' } }))).rejects.toThrow('not found');
     expect(await files(projected({ configMap: { name: 'gone', optional: true } }))).toEqual({});
     const bundle = { signerName: 'example.com/x', path: 'ca.crt' };
@@ -127,7 +127,7 @@ describe('a projected volume', () => {
     expect(await files(projected({ clusterTrustBundle: { ...bundle, optional: true } }))).toEqual({});
   });
 
-  it('is read by the node of its task, and by no other name', () => {
+  it('references exactly the ConfigMaps and Secrets of its sources', () => {
     const volumes = [{ name: 'v', ...projected({ configMap: { name: 'c' } }, { secret: { name: 's' } }) }];
     const { configMaps, secrets } = taskReferences({ containers: [], volumes: volumes as Volume[] });
     expect([[...configMaps], [...secrets]]).toEqual([['c'], ['s']]);
@@ -141,17 +141,17 @@ describe('a projected volume', () => {
       'items[0].path',
     ],
     [
-      'a field of nobody',
+      'an unknown field',
       { downwardAPI: { items: [{ path: 'x', fieldRef: { fieldPath: 'spec.x' } }] } },
       'fieldPath',
     ],
-    ['a file of nothing', { downwardAPI: { items: [{ path: 'x' }] } }, 'items[0]'],
+    ['a file without a source', { downwardAPI: { items: [{ path: 'x' }] } }, 'items[0]'],
     [
       'a resource of no container',
       { downwardAPI: { items: [{ path: 'x', resourceFieldRef: { resource: 'limits.cpu' } }] } },
       'containerName',
     ],
-  ])('with %s is refused', (_case, volume, field) => {
+  ])('with %s is rejected', (_case, volume, field) => {
     const causes = validateVolumes([{ name: 'v', ...volume } as Volume], 'spec.volumes');
     expect(causes.map((cause) => cause.field)).toEqual([expect.stringContaining(field)]);
   });

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { giveToGroup } from '../../nodeagent/volumes/volume-group.ts';
 
-/** Only root can give files away. */
+/** Only root can change a file's group to one that it is not a member of. */
 const group = process.getuid?.() === 0 ? 4321 : (process.getgid?.() ?? 0);
 
-describe("a volume's group", () => {
+describe("a volume's fsGroup", () => {
   let root = '';
   const inside = (path = ''): string => join(root, 'volume', path);
   beforeEach(async () => {
@@ -28,7 +28,7 @@ describe("a volume's group", () => {
     return `${gid === group} ${(mode & 0o7777).toString(8)}`;
   };
 
-  it('owns all files, may write them, and owns what will be made', async () => {
+  it('owns and can write all files, and is inherited by new ones', async () => {
     await chmod(inside(), 0o711);
     await giveToGroup(inside(), group);
     expect(await seen()).toBe('true 2771');
@@ -37,12 +37,12 @@ describe("a volume's group", () => {
     expect(await seen('tool')).toBe('true 4775');
   });
 
-  it('is not given what a link leads to', async () => {
+  it('is not applied to the target of a symbolic link', async () => {
     await giveToGroup(inside(), group);
     expect((await stat(join(root, 'outside'))).mode & 0o777).toBe(0o600);
   });
 
-  it('is left alone below a top directory that is right, with OnRootMismatch', async () => {
+  it('is not reapplied with OnRootMismatch if the root directory already matches', async () => {
     await giveToGroup(inside(), group, 'OnRootMismatch');
     await chmod(inside('deep/er/file'), 0o600);
     await giveToGroup(inside(), group, 'OnRootMismatch');

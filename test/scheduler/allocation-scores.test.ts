@@ -1,8 +1,10 @@
 /**
- * Scores of how full a node would be. Rows re-express kube-scheduler 1.20, pkg/scheduler/framework/plugins/
- * noderesources/{least_allocated,balanced_allocation,requested_to_capacity_ratio}_test.go; quotes carry the
- * names of its cases. Different on purpose: a task that asks for nothing counts as nothing (there, as 100m
- * and 200MB), and curves are not rounded to whole numbers between their points.
+ * Tests the scores that are based on node utilization. The rows are adapted from kube-scheduler 1.20,
+ * pkg/scheduler/framework/plugins/noderesources/{least_allocated,balanced_allocation,requested_to_capacity_ratio}_test.go,
+ * and keep its case names.
+ *
+ * Gantry differs on purpose in two ways: a task without requests counts as zero (upstream: 100m and 200MB),
+ * and curves are not rounded to integers between their points.
  */
 import { describe, expect, it } from 'vitest';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
@@ -199,7 +201,7 @@ describe('TestRequestedToCapacityRatio', () => {
     expect(scoresOf(emptyFirst, row)).toEqual(expected);
   });
 
-  it('TestResourceBinPackingSingleExtended: the fuller of two nodes, of that resource alone', () => {
+  it('TestResourceBinPackingSingleExtended: prefers the node that is fuller in that one resource', () => {
     const plugin = requestedToCapacityRatio({
       shape: [
         { utilization: 0, score: 0 },
@@ -250,7 +252,7 @@ describe('TestRequestedToCapacityRatio', () => {
 });
 
 describe('the profile "spread"', () => {
-  it('fills nodes evenly, where "pack" fills one after the other; classes and full scan agree', () => {
+  it('fills nodes evenly while "pack" fills them in turn, and the class index agrees with a full scan', () => {
     const placesOf = (name: string): string[] => {
       const { state } = new Cell({ n1: {}, n2: {}, n3: {} });
       const profile = new Profile(pluginSets.get(name));

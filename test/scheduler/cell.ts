@@ -1,4 +1,7 @@
-/** A cell for tests of the core: nodes and tasks in a few words, decisions without a server. */
+/**
+ * Test helpers for the scheduler core: compact builders for nodes and tasks, and a cluster that makes
+ * decisions without an API server.
+ */
 import { Node, Task } from '../../api/kinds/resources.ts';
 import type { ResourceList } from '../../api/meta/quantity.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
@@ -14,18 +17,18 @@ export interface NodeWords {
   taints?: Node['spec']['taints'];
   cordoned?: boolean;
   ready?: boolean;
-  /** Bytes by name. */
+  /** Image sizes in bytes, by image name. */
   images?: Record<string, number>;
-  /** Names of GPUs. */
+  /** The names of the node's GPUs. */
   devices?: string[];
   givesVolumes?: boolean;
   created?: string;
 }
 
 export interface TaskWords extends Partial<Omit<Task['spec'], 'containers'>> {
-  /** One container asks for this. */
+  /** The resource requests of the task's single container. */
   requests?: ResourceList;
-  /** Several containers, instead of `requests`. */
+  /** The requests of each of several containers. Overrides `requests`. */
   containers?: ResourceList[];
   ports?: { containerPort: number; hostPort?: number; protocol?: 'TCP' | 'UDP' }[];
   created?: string;
@@ -105,7 +108,7 @@ export class Cell {
     for (const [name, words] of Object.entries(nodes)) this.state.setNode(nodeOf(name, words));
   }
 
-  /** Puts a task on a node without asking. */
+  /** Adds a task that is already bound to `node`, bypassing the scheduler. */
   run(name: string, node: string, words: TaskWords = {}): this {
     this.state.setTask(taskOf(name, { ...words, nodeName: node }));
     return this;
@@ -115,7 +118,7 @@ export class Cell {
     return scheduleTask(this.profile, this.state.snapshot, schedulingTask(taskOf(name, words)));
   }
 
-  /** The node, or the message that says why none. */
+  /** Returns the chosen node, or the message that explains why no node fits. */
   answer(words: TaskWords = {}): string {
     const decision = this.decide(words);
     return decision.node ?? decision.explanation.message;

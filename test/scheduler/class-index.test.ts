@@ -1,4 +1,7 @@
-/** Deciding by classes gives what a look at every node gives: for every cluster, task and sequence of events. */
+/**
+ * Checks that the class index makes the same decisions as a scan of all nodes, for any cluster, task and
+ * sequence of events.
+ */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ResourceList } from '../../api/meta/quantity.ts';
@@ -133,7 +136,10 @@ interface Scenario {
   steps: Step[];
 }
 
-/** Plays a scenario; every task is decided twice, and placed as the index says. */
+/**
+ * Runs a scenario. Each task is scheduled by both the class index and a full scan, and is placed where the
+ * index chose.
+ */
 function play(
   { nodes, shapes, steps }: Scenario,
   profile: Profile,
@@ -164,7 +170,7 @@ function play(
 }
 
 describe('class index', () => {
-  it('gives the decisions of the full scan, scores and reasons included', () => {
+  it('makes the same decisions as the full scan, including scores and reasons', () => {
     fc.assert(
       fc.property(anyScenario, (scenario) => {
         const hashes = [new DecisionHash(), new DecisionHash()];
@@ -178,7 +184,7 @@ describe('class index', () => {
     );
   });
 
-  it('gives them for tasks that mind where others are, whatever comes, goes and ends', () => {
+  it('makes the same decisions for tasks with inter-task affinity and spread constraints', () => {
     fc.assert(
       fc.property(anyRelatedScenario, (scenario) => {
         play(scenario, new Profile(), (both) => expect(both[1]).toEqual(both[0]));
@@ -187,7 +193,7 @@ describe('class index', () => {
     );
   });
 
-  it.each([...pluginSets.keys()])('gives them with the profile %s as well', (name) => {
+  it.each([...pluginSets.keys()])('makes the same decisions with the profile %s', (name) => {
     const curve = {
       shape: [
         { utilization: 0, score: 90 },
@@ -203,7 +209,7 @@ describe('class index', () => {
     );
   });
 
-  it('keeps up with a table that grows', () => {
+  it('stays correct as the node table grows', () => {
     const cell = new Cell({ n0: {} });
     const index = new ClassIndex(cell.profile, cell.state.snapshot);
     for (let count = 1; count < 700; count++) {
@@ -215,7 +221,7 @@ describe('class index', () => {
     }
   });
 
-  it('is right again after more changes than the log holds', () => {
+  it('stays correct after more changes than the change log holds', () => {
     const cell = new Cell({ n1: {}, n2: {} });
     const index = new ClassIndex(cell.profile, cell.state.snapshot);
     const task = schedulingTask(taskOf('t', { requests: { cpu: '1' } }));
@@ -228,7 +234,7 @@ describe('class index', () => {
     expect(index.schedule(task).node).toBe('n2');
   });
 
-  it('a node that takes the slot of another has its own place in the order of names', () => {
+  it("breaks ties by the new name when a node reuses another's slot", () => {
     const rack = (name: string) => ({ cordoned: true, labels: { 'topology.kubernetes.io/rack': name } });
     const cell = new Cell({ r1: rack('1'), r2: rack('2'), n1: {}, n5: {} });
     const index = new ClassIndex(cell.profile, cell.state.snapshot);
@@ -239,7 +245,7 @@ describe('class index', () => {
     expect(index.schedule(task).node).toBe('n5');
   });
 
-  it('more classes than are kept change no decision', () => {
+  it('makes the same decisions with more classes than it caches', () => {
     const cell = new Cell({ n1: {}, n2: {} });
     const index = new ClassIndex(cell.profile, cell.state.snapshot);
     for (let round = 0; round < 2; round++) {
@@ -250,7 +256,7 @@ describe('class index', () => {
     }
   });
 
-  it('a plugin that knows only columns is asked about every node, every time', () => {
+  it('scores every node each time for a plugin without per-node scoring', () => {
     const fussy = {
       name: 'LikesLongNames',
       preScore: () => ({}),

@@ -1,4 +1,4 @@
-/** What a scheduler tells about itself. */
+/** Tests the scheduler's debug server: metrics, health and recent decisions. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { type DebugServer, serveDebug } from '../../scheduler/debug-server.ts';
 import { SchedulerCell } from './scheduler-cell.ts';
@@ -15,7 +15,7 @@ afterEach(async () => {
 
 const read = async (path: string): Promise<string> => (await fetch(`http://${debug?.address}${path}`)).text();
 
-it('conflicts and wasted work are in its metrics, and scores in its decisions', async () => {
+it('the metrics count conflicts and discarded decisions, and /decisions includes scores', async () => {
   await cell.createNode('n1', { allocatable: { cpu: '2', memory: '4Gi', pods: '10' } });
   const client = cell.schedulerClient();
   const commit = client.commit.bind(client);
@@ -45,13 +45,13 @@ it('conflicts and wasted work are in its metrics, and scores in its decisions', 
   expect(await read('/elsewhere')).toBe('not found\n');
 });
 
-it('an address that is none is refused', async () => {
+it('an invalid listen address is rejected', async () => {
   await expect(serveDebug(cell.startScheduler(), 'everywhere')).rejects.toMatchObject({
     reason: 'BadRequest',
   });
 });
 
-it('a wall clock that jumps does no harm: what waits goes on by the monotonic one', async () => {
+it('wall clock jumps do not affect pending tasks, which use the monotonic clock', async () => {
   await cell.createNode('n1', { allocatable: { cpu: '1', memory: '4Gi', pods: '10' } });
   const scheduler = cell.startScheduler();
   await cell.createTask('first', { requests: { cpu: '1' } });

@@ -1,4 +1,6 @@
-/** GPUs by the thousandth: shared in parts, taken whole, never more of one than there is. */
+/**
+ * Tests scheduling GPUs in thousandths: fractional sharing, whole devices, and never overcommitting a device.
+ */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { chooseDevices } from '../../api/kinds/tasks/devices.ts';
@@ -11,9 +13,9 @@ const one = { n1: { devices: ['gpu0', 'gpu1'] } };
 describe('the devices of a task', () => {
   it.each<[string, number[], number, number[] | undefined]>([
     ['a part goes where least is left over', [1000, 400, 500], 400, [1]],
-    ['of equals the first', [500, 500], 300, [0]],
+    ['ties go to the first device', [500, 500], 300, [0]],
     ['a part that fits on none', [200, 200], 300, undefined],
-    ['one whole device is one nobody shares', [999, 1000], 1000, [1]],
+    ['a whole device must be unshared', [999, 1000], 1000, [1]],
     ['several whole ones', [1000, 400, 1000], 2000, [0, 2]],
     ['too few whole ones', [1000, 900, 900], 2000, undefined],
     ['no devices', [], 1, undefined],
@@ -22,7 +24,7 @@ describe('the devices of a task', () => {
     expect(chooseDevices(free, milli)).toEqual(expected);
   });
 
-  it('two parts that together exceed a device go to two; a third waits, though the sum would do', () => {
+  it('two fractions that exceed one device get separate devices, and a third waits although the total would fit', () => {
     const cell = new Cell(one).run('a', 'n1', { ...gpus(600), devices: { gpu0: 600 } });
     expect(cell.decide(gpus(600)).node).toBe('n1');
     cell.run('b', 'n1', { ...gpus(600), devices: { gpu1: 600 } });
@@ -32,7 +34,7 @@ describe('the devices of a task', () => {
     expect(cell.decide(gpus(400)).node).toBe('n1');
   });
 
-  it('a whole device is not one that somebody shares', () => {
+  it('a request for a whole device does not get a shared one', () => {
     const cell = new Cell(one).run('a', 'n1', { ...gpus(100), devices: { gpu1: 100 } });
     expect(cell.decide(gpus(1000)).node).toBe('n1');
     expect(cell.answer(gpus(2000))).toContain('insufficient gantry.dev/gpu-milli');
@@ -40,12 +42,12 @@ describe('the devices of a task', () => {
     expect(cell.answer(gpus(1000))).toBe('0/1 nodes are available: 1 without 1 completely free GPU');
   });
 
-  it('a node without devices has none, whatever it says is allocatable', () => {
+  it('a node without devices has no GPU capacity, whatever it reports as allocatable', () => {
     const cell = new Cell({ n1: { allocatable: { cpu: '1', 'gantry.dev/gpu-milli': '4000' } } });
     expect(cell.answer(gpus(100))).toContain('insufficient gantry.dev/gpu-milli');
   });
 
-  it('those the API server chose count, where they are others than were assumed', () => {
+  it('the devices that the API server chose replace the assumed ones', () => {
     const cell = new Cell(one);
     cell.state.assume(schedulingTask(taskOf('a', gpus(600))), 'n1');
     cell.run('a', 'n1', { ...gpus(600), devices: { gpu1: 600 } });
@@ -54,7 +56,7 @@ describe('the devices of a task', () => {
     expect(cell.state.snapshot.deviceFree(0)).toEqual([1000, 1000]);
   });
 
-  it('no device is ever over-committed, whatever comes and goes', () => {
+  it('no device is ever overcommitted as tasks start and stop', () => {
     const anyStep = fc.record({ milli: fc.constantFrom(100, 300, 700, 1000, 2000), ends: fc.nat(20) });
     fc.assert(
       fc.property(fc.array(anyStep, { maxLength: 60 }), (steps) => {

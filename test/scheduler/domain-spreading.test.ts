@@ -1,4 +1,4 @@
-/** Tasks of a job over racks and zones: where the next one goes, and how much of the job one loss takes. */
+/** Tests spreading a job's tasks over racks and zones, so that the loss of one domain affects few of them. */
 import { describe, expect, it } from 'vitest';
 import { zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
@@ -8,7 +8,7 @@ import { rankNodes } from '../../scheduler/core/schedule.ts';
 import { Cell, type NodeWords, nodeOf, type TaskWords, taskOf } from './cell.ts';
 
 const at = (zone: string, rack: string): NodeWords => ({ labels: { [zoneLabel]: zone, [rackLabel]: rack } });
-/** Two zones of two racks of two nodes. */
+/** Two zones, each with two racks of two nodes. */
 const nodes: Record<string, NodeWords> = {
   a11: at('a', 'a1'),
   a12: at('a', 'a1'),
@@ -43,7 +43,7 @@ function scoresOf(cell: Cell, words: TaskWords): Record<string, number | undefin
 const web: TaskWords = { job: 'web', requests: { cpu: '100m' } };
 
 describe('tasks of one job', () => {
-  it('take other zones first, then other racks, then other nodes, before they share one', () => {
+  it('spread over zones first, then racks, then nodes, before sharing a node', () => {
     const placed = place(new Cell(nodes), 8, web);
     expect(new Set(placed.slice(0, 2).map((node) => node[0])).size).toBe(2);
     expect(new Set(placed.slice(0, 4).map((node) => node.slice(0, 2))).size).toBe(4);
@@ -67,24 +67,24 @@ describe('tasks of one job', () => {
     expect(scoresOf(cell, web)).toMatchObject(scores);
   });
 
-  it('nodes outside all racks are one rack together', () => {
+  it('treat all nodes without a rack label as one rack', () => {
     const cell = new Cell({ a11: at('a', 'a1'), b11: at('b', 'b1'), lone: {}, other: {} });
     cell.state.assume(schedulingTask(taskOf('there', web)), 'lone');
     expect(scoresOf(cell, web)).toEqual({ a11: 100, b11: 100, lone: 0, other: 0 });
   });
 
   it.each<[string, Record<string, NodeWords>, TaskWords]>([
-    ['where no labels tell of domains', { n1: {}, n2: {} }, web],
+    ['if nodes have no topology labels', { n1: {}, n2: {} }, web],
     ['where all is one zone', { n1: { labels: { [zoneLabel]: 'a' } }, n2: {} }, web],
     ['with a gang, which wants to be together', nodes, { ...web, gang: { minMember: 2 } }],
-  ])('nothing is said %s', (_name, cellNodes, words) => {
+  ])('get no spreading score %s', (_name, cellNodes, words) => {
     const cell = new Cell(cellNodes);
     const [first = ''] = Object.keys(cellNodes);
     cell.state.assume(schedulingTask(taskOf('there', words)), first);
     expect(Object.values(scoresOf(cell, words))).toEqual(Object.keys(cellNodes).map(() => undefined));
   });
 
-  it('a node that moves to another rack takes its tasks along', () => {
+  it('count toward the new rack when their node moves', () => {
     const cell = new Cell(nodes);
     cell.state.assume(schedulingTask(taskOf('there', web)), 'a11');
     expect(scoresOf(cell, web)['b11']).toBe(100);

@@ -1,7 +1,7 @@
 /**
- * Resource fit. The tables re-express kube-scheduler 1.20, pkg/scheduler/framework/plugins/noderesources/
- * fit_test.go; each row carries the name of its case. Left out: init containers and overhead, which tasks
- * do not have.
+ * Tests resource fit. The tables are adapted from kube-scheduler 1.20,
+ * pkg/scheduler/framework/plugins/noderesources/fit_test.go, and keep its case names. The cases for init
+ * containers and overhead are omitted.
  */
 import { describe, expect, it } from 'vitest';
 import type { ResourceList } from '../../api/meta/quantity.ts';
@@ -163,7 +163,7 @@ describe('TestStorageRequests', () => {
   });
 });
 
-describe('what a task holds on its node', () => {
+describe('the resources that a task holds on its node', () => {
   const one = { n1: { allocatable: { cpu: '1', memory: '1Gi', pods: '10' } } };
   const ask = { requests: { cpu: '600m' } };
 
@@ -176,14 +176,14 @@ describe('what a task holds on its node', () => {
     expect(cell.run('there', 'n1', { ...ask, phase }).answer(ask)).toBe('n1');
   });
 
-  it('a node that shrank under its tasks takes no more, and says how much is missing', () => {
+  it("a node that shrank below its tasks' requests accepts no more, and the message gives the shortfall", () => {
     const cell = new Cell({ n1: { allocatable: { cpu: '100m', memory: '1Gi' } } }).run('there', 'n1', ask);
     expect(cell.answer({ requests: { cpu: '50m' } })).toBe(
       '0/1 nodes are available: 1 insufficient cpu; closest node n1 needs 50m more cpu',
     );
   });
 
-  it('a node that names no limit of tasks has none', () => {
+  it('a node without a pods capacity has no task limit', () => {
     const cell = new Cell({ n1: { allocatable: { cpu: '1', memory: '1Gi' } } });
     for (let index = 0; index < 300; index++) cell.run(`t${index}`, 'n1');
     expect(cell.answer()).toBe('n1');
@@ -191,7 +191,7 @@ describe('what a task holds on its node', () => {
 });
 
 describe('node ports', () => {
-  it('a port taken on a node keeps other tasks of that port away', () => {
+  it('a host port in use excludes the node for other tasks that need it', () => {
     const cell = new Cell({ n1: {}, n2: {} }).run('there', 'n1', { ports: [{ containerPort: 8080 }] });
     expect(cell.answer({ ports: [{ containerPort: 80, hostPort: 8080 }] })).toBe('n2');
     cell.run('too', 'n2', { ports: [{ containerPort: 8080 }] });
@@ -200,12 +200,12 @@ describe('node ports', () => {
     );
   });
 
-  it('the same number over another protocol is another port', () => {
+  it('the same port number with another protocol does not conflict', () => {
     const cell = new Cell({ n1: {} }).run('there', 'n1', { ports: [{ containerPort: 53, protocol: 'UDP' }] });
     expect(cell.answer({ ports: [{ containerPort: 53 }] })).toBe('n1');
   });
 
-  it('a port is free again when its task is gone', () => {
+  it('a port is free again once its task is deleted', () => {
     const cell = new Cell({ n1: {} }).run('there', 'n1', { ports: [{ containerPort: 8080 }] });
     cell.state.removeTask('uid-of-there');
     expect(cell.answer({ ports: [{ containerPort: 8080 }] })).toBe('n1');

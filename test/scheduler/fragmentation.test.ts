@@ -1,4 +1,4 @@
-/** Expected fragmentation as a score: where GPUs go so that the rest stays of use. */
+/** Tests the fragmentation score, which places tasks so that the remaining GPU capacity stays usable. */
 import { describe, expect, it } from 'vitest';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { bestFit } from '../../scheduler/core/plugins/best-fit.ts';
@@ -14,7 +14,7 @@ const asks = (milli: number, more: Partial<TaskWords> = {}): TaskWords => ({
 });
 const large = { cpu: '16', memory: '64Gi', pods: '110' };
 
-/** A cell in which such tasks run, by their node. */
+/** Builds a cluster with the given tasks running on the given nodes. */
 function cellWith(nodes: Record<string, NodeWords>, running: [string, TaskWords][]): Cell {
   const cell = new Cell(nodes);
   for (const [at, [node, words]] of running.entries())
@@ -26,17 +26,17 @@ function chosen(cell: Cell, words: TaskWords, profile = new Profile()): string |
   return scheduleTask(profile, cell.state.snapshot, schedulingTask(taskOf('asked', words))).node;
 }
 
-describe('the score of expected fragmentation', () => {
+describe('the expected fragmentation score', () => {
   const cases: [string, Record<string, NodeWords>, [string, TaskWords][], TaskWords, string][] = [
     [
-      'nothing is left over that is too small for those to be expected',
+      'avoids leaving a remainder that is too small for the expected tasks',
       { n1: { devices: gpus(1) }, n2: { devices: gpus(1) } },
       [['n2', asks(400)]],
       asks(300),
       'n1',
     ],
     [
-      'where whole GPUs are to be expected, a part leaves them whole, though the fit elsewhere is worse',
+      'keeps GPUs whole if whole-GPU tasks are expected, even at a worse fit',
       {
         n1: { devices: gpus(2), allocatable: { cpu: '4', memory: '8Gi', pods: '110' } },
         n2: { devices: gpus(2), allocatable: large },
@@ -62,7 +62,7 @@ describe('the score of expected fragmentation', () => {
       'n2',
     ],
     [
-      'free GPUs of a model nobody asks for are nobody’s loss',
+      'prefers to fragment a GPU model that no task selects',
       {
         n1: { devices: gpus(1), labels: { model: 'wanted' } },
         n2: { devices: gpus(1), labels: { model: 'unwanted' } },
@@ -77,7 +77,7 @@ describe('the score of expected fragmentation', () => {
     expect(chosen(cellWith(nodes, running), words)).toBe(node);
   });
 
-  it('takes the place of best fit in cells with GPUs, and has no say in others', () => {
+  it('replaces best fit in clusters with GPUs, and does not apply in others', () => {
     const namesOf = (cell: Cell): string[] => {
       const task = schedulingTask(taskOf('asked', asks(0)));
       const [best] = rankNodes(new Profile(), cell.state.snapshot, task);
@@ -89,13 +89,13 @@ describe('the score of expected fragmentation', () => {
     expect(withGpus).not.toContain(bestFit.name);
   });
 
-  it('a profile may do without it', () => {
+  it('can be left out of a profile', () => {
     const cell = cellWith({ n1: { devices: gpus(1) }, n2: { allocatable: large } }, [['n1', asks(500)]]);
     expect(chosen(cell, asks(0), new Profile(bestFitPlugins))).toBe('n1');
     expect(chosen(cell, asks(0))).toBe('n2');
   });
 
-  it('what is expected follows what the cell has, and is forgotten with it', () => {
+  it("derives the expected GPU demand from the cluster's current tasks", () => {
     const { state } = new Cell({ n1: { devices: gpus(8), allocatable: large } });
     const tasks = [300, 300, 700, 1000].map((milli, at) => schedulingTask(taskOf(`t${at}`, asks(milli))));
     for (const task of tasks) state.assume(task, 'n1');

@@ -1,4 +1,7 @@
-/** Gangs that displace others: room is made for all of them at once, within one rack where they say so. */
+/**
+ * Tests preemption for gangs: capacity is freed for all members at once, within one rack if the gang requires
+ * it.
+ */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -28,12 +31,12 @@ const gangOf = (job: string, size: number, priority = 100_000): Task[] =>
   );
 
 interface Outcome {
-  /** Node by task. */
+  /** The node of each task, by task name. */
   places: Record<string, string>;
   displaced: string[];
 }
 
-/** What the production queue and decider come to when whoever is displaced ends at once. */
+/** Returns the result of the real queue and decider, assuming that preempted tasks terminate immediately. */
 function settle(nodes: Record<string, NodeWords>, running: readonly Task[], asked: readonly Task[]): Outcome {
   const cell = {
     nodes: Object.entries(nodes).map(([name, words]) => nodeOf(name, words)),
@@ -53,7 +56,7 @@ function settle(nodes: Record<string, NodeWords>, running: readonly Task[], aske
 describe('a gang that must stay within one rack', () => {
   const everywhere = ['a1', 'a2', 'b1', 'b2'].map((node) => runs(`on-${node}`, node));
 
-  it('displaces those of one rack, and nobody of the others', () => {
+  it('preempts tasks in only one rack', () => {
     expect(settle(twoRacks, everywhere, gangOf('g', 2))).toEqual({
       places: { 'g-0': 'a1', 'g-1': 'a2' },
       displaced: ['on-a1', 'on-a2'],
@@ -65,14 +68,14 @@ describe('a gang that must stay within one rack', () => {
     expect(settle(twoRacks, running, gangOf('g', 2)).displaced).toEqual(['on-b1', 'on-b2']);
   });
 
-  it('uses what is free there, and displaces for the rest alone', () => {
+  it("uses the rack's free capacity and preempts only for the remainder", () => {
     expect(settle(twoRacks, everywhere.slice(0, 3), gangOf('g', 2))).toEqual({
       places: { 'g-0': 'b1', 'g-1': 'b2' },
       displaced: ['on-b1'],
     });
   });
 
-  it('displaces nobody when no rack would hold it, though the cell would', () => {
+  it('preempts nothing if no single rack could hold it, even though the cluster could', () => {
     const nothing = { places: {}, displaced: [] };
     expect(settle(twoRacks, everywhere, gangOf('g', 3))).toEqual(nothing);
     const running = [
@@ -82,14 +85,14 @@ describe('a gang that must stay within one rack', () => {
     expect(settle(twoRacks, [...running, everywhere[1]!, everywhere[3]!], gangOf('g', 2))).toEqual(nothing);
   });
 
-  it('is not tried node by node when it would have to share one, and its port', () => {
+  it('is rejected up front if its members must share a node but need the same host port', () => {
     const gang = { minMember: 2, topologyKey: 'kubernetes.io/hostname' };
     const members = [1, 2].map((at) => taskOf(`g-${at}`, { job: 'g', gang, ports: [{ containerPort: 80 }] }));
     const [first] = planTasks({ nodes: [nodeOf('a1'), nodeOf('a2')], tasks: [] }, members);
     expect(first).toMatchObject({ explanation: { message: expect.stringContaining('no single') } });
   });
 
-  it('does not try to clear racks where nobody would leave for it', () => {
+  it('does not consider racks whose tasks it cannot preempt', () => {
     const cell = new Cell(twoRacks)
       .run('service', 'a1', { requests: { cpu: '2' }, priority: 200_000 })
       .run('scrap', 'b1', { requests: { cpu: '2' } });
@@ -98,7 +101,7 @@ describe('a gang that must stay within one rack', () => {
     expect(domains.map(({ value }) => value)).toEqual(['b']);
   });
 
-  it('finds the one rack whose taints it tolerates among many that look as good', () => {
+  it('finds the only rack whose taints it tolerates among many similar ones', () => {
     const taints = [{ key: 'theirs', effect: 'NoSchedule' as const }];
     const theirs = Array.from({ length: 40 }, (_, at) => [`t${at}`, { ...inRack(`r${at}`), taints }]);
     const nodes = { ...Object.fromEntries(theirs), z1: inRack('z', '4') };
@@ -106,7 +109,7 @@ describe('a gang that must stay within one rack', () => {
   });
 });
 
-it('of two gangs that each fit alone the second waits until the first is through', () => {
+it('of two gangs that fit only one at a time, the second waits until the first finishes', () => {
   const nodes = { a1: inRack('a'), a2: inRack('a'), b1: inRack('b') };
   const running = [runs('old-1', 'a1'), runs('old-2', 'a2')];
   const first = gangOf('first', 2);
@@ -117,7 +120,7 @@ it('of two gangs that each fit alone the second waits until the first is through
   expect(settle(nodes, [], second).places).toEqual({ 'second-0': 'a1', 'second-1': 'a2' });
 });
 
-it('for all cells: a gang is placed whole in one rack or not at all, and each that fits alone has its turn', () => {
+it('in any cluster, a gang is placed whole in one rack or not at all, and every gang that fits alone eventually runs', () => {
   const anyGang = fc.record({
     size: fc.integer({ min: 1, max: 3 }),
     priority: fc.constantFrom(100_000, 150_000),
@@ -132,7 +135,7 @@ it('for all cells: a gang is placed whole in one rack or not at all, and each th
         nodes.filter((node) => node.rack === name).reduce((sum, node) => sum + Number(node.cpu) / 2, 0);
       const most = Math.max(...['a', 'b', 'c'].map(roomIn));
       const waiting = new Map(gangs.map(({ size, priority }, at) => [at, gangOf(`g${at}`, size, priority)]));
-      // Whoever was placed is through by the next round.
+      // Each round assumes that the gangs placed in earlier rounds have finished.
       for (const _round of gangs) {
         const { places } = settle(named, running, [...waiting.values()].flat());
         for (const [at, members] of waiting) {
@@ -149,7 +152,7 @@ it('for all cells: a gang is placed whole in one rack or not at all, and each th
   );
 });
 
-it('budgets stand as before when room for a gang could not be made after all', () => {
+it('disruption budgets are restored when an attempt to preempt for a gang is rolled back', () => {
   const cell = new Cell({ n1: inRack('a') }).run('db-0', 'n1', { job: 'db', phase: 'Running' });
   cell.state.setBudget('default/db', { wanted: 1, maxUnavailable: 1 });
   const { identity, job, uid } = schedulingTask(taskOf('db-0', { job: 'db' }));

@@ -1,4 +1,4 @@
-/** Gangs: all or nothing, at every moment, whoever else schedules. */
+/** Tests that gangs are placed all-or-nothing at all times, even with competing schedulers. */
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -35,7 +35,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ do: fc.constantFrom('decide' as const, 'confirm' as const) }),
 );
 
-/** One run of gangs through cluster state, queue and decider; binds are confirmed when a step says so. */
+/** Runs gangs through the cluster state, queue and decider. Binds are confirmed only by a `confirm` step. */
 class Play {
   readonly clock = new VirtualClock();
   readonly profile = new Profile();
@@ -82,7 +82,7 @@ class Play {
     const uid = task.metadata.uid ?? '';
     if (step.do === 'end') {
       this.state.removeTask(uid);
-      // Should it come again, it is bound to where it is placed then.
+      // Drop the task's unconfirmed bind, so that it is bound to its new node if it is added again.
       this.#unconfirmed = this.#unconfirmed.filter((placed) => placed.task !== task);
     } else if (![...this.state.gangs.placed(`default/${task.spec.job}`)].includes(uid))
       this.queue.add(schedulingTask(task));
@@ -134,7 +134,7 @@ const gangsAndSteps = [
 ] as const;
 
 describe('for all gangs and all orders of events', () => {
-  it('a gang never has fewer members placed than its minimum after a decision that placed one', () => {
+  it('a decision that places a gang member never leaves the gang below its minimum', () => {
     fc.assert(
       fc.property(...gangsAndSteps, (gangs, steps) => {
         const play = new Play(gangs, false);
@@ -146,7 +146,7 @@ describe('for all gangs and all orders of events', () => {
     );
   });
 
-  it('with preemption neither', () => {
+  it('a gang is never left below its minimum with preemption enabled', () => {
     fc.assert(
       fc.property(...gangsAndSteps, (gangs, steps) => {
         const play = new Play(gangs, true);
@@ -157,7 +157,7 @@ describe('for all gangs and all orders of events', () => {
     );
   });
 
-  it('gangs that each fit alone are all placed in the end, one after the other', async () => {
+  it('gangs that each fit alone are all placed eventually, one after another', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(anyGang, { minLength: 2, maxLength: 5 }), async (gangs) => {
         const fitting = gangs.map((gang) => ({ ...gang, cpu: '1', minMember: gang.size }));
@@ -200,7 +200,7 @@ describe('against the API server', () => {
     schedulerName,
   });
 
-  it('a gang is bound at one revision, and not before all are there', async () => {
+  it('a gang is bound in one revision, and only once all its members exist', async () => {
     cell.startScheduler();
     await cell.createTask('a-0', member('a', 3));
     await cell.createTask('a-1', member('a', 3));
@@ -215,7 +215,7 @@ describe('against the API server', () => {
     expect(new Set(versions).size).toBe(1);
   });
 
-  it('one larger than the cell says so at once', async () => {
+  it('a gang larger than the cluster is reported as unschedulable immediately', async () => {
     cell.startScheduler();
     for (let index = 0; index < 7; index++) await cell.createTask(`big-${index}`, member('big', 7));
     const pending = await cell.cluster.until(async () => {
@@ -228,7 +228,7 @@ describe('against the API server', () => {
     expect(await cell.boundTasks()).toEqual([]);
   });
 
-  it('two of different schedulers that each fit alone never hold half of the cell each', async () => {
+  it('two gangs of different schedulers never deadlock by holding half of the cluster each', async () => {
     for (const [job, scheduler] of [
       ['red', 'red'],
       ['blue', 'blue'],

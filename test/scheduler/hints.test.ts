@@ -1,6 +1,6 @@
 /**
- * Which events wake a refused task: those that its refusal could end by, and no others. Each filter speaks for
- * itself: that a new node is not ready keeps only those asleep whom readiness kept out.
+ * Tests queueing hints: only events that could resolve a task's rejection requeue it. Each filter judges only
+ * its own condition. For example, a new node that is not ready is ignored only by the readiness filter.
  */
 import { describe, expect, it } from 'vitest';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
@@ -12,7 +12,7 @@ const app = { matchLabels: { app: 'x' } };
 const term = { topologyKey: 'zone', labelSelector: app };
 const small = { cpu: '1', memory: '1Gi', pods: '10' };
 
-/** What happens to n1, on which the tasks `there` and `unlike` run; n2 is not ready and runs nothing. */
+/** The cluster events under test. The tasks `there` and `unlike` run on n1, and n2 is empty and not ready. */
 const events: Readonly<Record<string, (cell: Cell, node: NodeWords) => void>> = {
   'a like task ends': ({ state }) => state.removeTask('uid-of-there'),
   'a like task starts': ({ state }) =>
@@ -127,12 +127,12 @@ function wokenBy(filter: string, { node = {}, task = {}, there = {}, unlike = {}
   });
 }
 
-describe('a task refused by', () => {
-  it.each(Object.entries(refusedBy))('%s is woken by what may help it alone', (filter, words) => {
+describe('a task rejected by', () => {
+  it.each(Object.entries(refusedBy))('%s is requeued only by events that may help it', (filter, words) => {
     expect(wokenBy(filter, words).sort()).toEqual([...words.wakes].sort());
   });
 
-  it('every filter of the default profile, or a volume, has its row here', () => {
+  it('any default filter except VolumeBinding is covered by this table', () => {
     const { profile } = new Cell();
     const filters = profile.filters.map(({ name }) => name).filter((name) => name !== 'VolumeBinding');
     expect(Object.keys(refusedBy).sort()).toEqual(filters.sort());

@@ -1,4 +1,7 @@
-/** Tasks nobody can place and nodes that shrink: a clear reason, nothing over-committed, and the others go on. */
+/**
+ * Tests unschedulable tasks and shrinking nodes: the reason is clear, nothing is overcommitted, and other
+ * tasks are still scheduled.
+ */
 import { describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../lib/clock.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
@@ -29,7 +32,7 @@ class Scene {
     return this;
   }
 
-  /** Node or message, by task. */
+  /** Schedules one batch and returns each task's node or rejection message. */
   decide(): Record<string, string> {
     const { placed, refused, failed } = this.decider.decideBatch(100);
     for (const { queued } of placed) this.queue.remove(queued.task.key);
@@ -66,12 +69,12 @@ describe('a task that can never be placed', () => {
       '2 insufficient gantry.dev/gpu-milli',
     ],
     [
-      'spreads over labels nobody has',
+      'spreads over a label that no node has',
       { topologySpreadConstraints: [over('moon')] },
       '2 missing topology label moon',
     ],
     [
-      'wants to be where it may not be',
+      'has a node selector that contradicts its affinity',
       {
         nodeSelector: { zone: 'a' },
         affinity: {
@@ -100,21 +103,24 @@ describe('a task that can never be placed', () => {
     ],
   ];
 
-  it.each(impossible)('because it %s says so, and holds up nobody', (_name, words, reason) => {
-    const scene = new Scene();
-    scene.state.setNode(nodeOf('n1', { labels: { zone: 'a' } }));
-    scene.state.setNode(nodeOf('n2', { labels: { zone: 'b' } }));
-    const said = scene
-      .ask('never', words)
-      .ask('plain', { requests: { cpu: '1' } })
-      .decide();
-    expect(said['default/plain']).toMatch(/^n[12]$/);
-    expect(said['default/never']).toContain(reason);
-    expect(scene.queue.placeOf('default/plain')).toBeUndefined();
-    expect(scene.queue.placeOf('default/never')).toBe('parked');
-  });
+  it.each(impossible)(
+    'because it %s gets a reason and does not block other tasks',
+    (_name, words, reason) => {
+      const scene = new Scene();
+      scene.state.setNode(nodeOf('n1', { labels: { zone: 'a' } }));
+      scene.state.setNode(nodeOf('n2', { labels: { zone: 'b' } }));
+      const said = scene
+        .ask('never', words)
+        .ask('plain', { requests: { cpu: '1' } })
+        .decide();
+      expect(said['default/plain']).toMatch(/^n[12]$/);
+      expect(said['default/never']).toContain(reason);
+      expect(scene.queue.placeOf('default/plain')).toBeUndefined();
+      expect(scene.queue.placeOf('default/never')).toBe('parked');
+    },
+  );
 
-  it('as far from its own kind as there are hosts: as many as hosts are placed, one more when a host comes', async () => {
+  it('because of host anti-affinity is scheduled once another host joins', async () => {
     const scene = new Scene();
     for (const name of ['n1', 'n2']) scene.state.setNode(nodeOf(name));
     const required = [{ topologyKey: 'kubernetes.io/hostname', labelSelector: app }];
@@ -132,8 +138,8 @@ describe('a task that can never be placed', () => {
   });
 });
 
-describe('a node that shrinks below what is bound to it', () => {
-  it('gets nothing new, not even what asks for little, until enough has ended', async () => {
+describe('a node that shrinks below the requests of its tasks', () => {
+  it('gets no new tasks, even small ones, until enough tasks have terminated', async () => {
     const scene = new Scene();
     const large = { allocatable: { cpu: '4', memory: '4Gi', pods: '10' } };
     scene.state.setNode(nodeOf('n1', large));
@@ -151,7 +157,7 @@ describe('a node that shrinks below what is bound to it', () => {
     expect(scene.decide()).toEqual({ 'default/c': 'n1' });
   });
 
-  it('that loses the GPU a task has gives nobody else what is left of it', () => {
+  it('by losing an assigned GPU still counts that task against its GPU capacity', () => {
     const scene = new Scene();
     scene.state.setNode(nodeOf('n1', { devices: ['gpu0', 'gpu1'] }));
     scene.ask('a', { requests: { 'gantry.dev/gpu-milli': '600' } });

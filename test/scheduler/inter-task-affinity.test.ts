@@ -1,6 +1,6 @@
 /**
- * Near to and far from other tasks. Cases of kube-scheduler 1.20 (pkg/scheduler/framework/plugins/interpodaffinity,
- * filtering_test.go and scoring_test.go), told in our own words.
+ * Tests inter-task affinity and anti-affinity. The cases are adapted from kube-scheduler 1.20
+ * (pkg/scheduler/framework/plugins/interpodaffinity, filtering_test.go and scoring_test.go).
  */
 import { describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -102,14 +102,14 @@ describe('required affinity on one node', () => {
     ).toEqual(['machine1']);
   });
 
-  it('the first of a kind that wants to be near its kind may begin', () => {
+  it('the first task of a group with affinity to itself can be scheduled', () => {
     const words = { labels: { foo: 'bar' }, ...near(term('region', [is('foo', 'bar')])) };
     expect(admitted(new Cell(one), words)).toEqual(['machine1']);
     expect(admitted(new Cell({ bare: {} }), words)).toEqual([]);
     expect(admitted(new Cell(one), { ...words, namespace: 'b', labels: {} })).toEqual([]);
   });
 
-  it('but not once one of them is somewhere else', () => {
+  it('later tasks of a group with affinity to itself must join the first', () => {
     const words = { labels: { foo: 'bar' }, ...near(term('region', [is('foo', 'bar')])) };
     const cell = new Cell(three).run('first', 'c', { labels: { foo: 'bar' } });
     expect(admitted(cell, words)).toEqual(['c']);
@@ -117,7 +117,7 @@ describe('required affinity on one node', () => {
 });
 
 describe('required anti-affinity', () => {
-  it('keeps the task off the domain of those it names', () => {
+  it('keeps the task out of the domains of matching tasks', () => {
     const cell = new Cell(three).run('there', 'a', { labels: security });
     expect(admitted(cell, far(term('region', [is('service', 'securityscan')])))).toEqual(['c']);
     expect(admitted(cell, far(term('az', [is('service', 'securityscan')])))).toEqual(['b']);
@@ -127,7 +127,7 @@ describe('required anti-affinity', () => {
     ]);
   });
 
-  it('minds the labels that tasks have now, not those they came with', () => {
+  it('uses the current labels of tasks, not their original ones', () => {
     const apart = far(term('region', [is('service', 'securityscan')]));
     const cell = new Cell(three).run('there', 'a', { labels: security });
     expect(admitted(cell, apart)).toEqual(['c']);
@@ -135,7 +135,7 @@ describe('required anti-affinity', () => {
     expect(admitted(cell, apart)).toEqual(['a', 'b', 'c']);
   });
 
-  it('gives hope again when the node of those it minds, or who mind it, is lost', () => {
+  it('requeues a rejected task when the node of a conflicting task is removed', () => {
     const apart = far(term('region', [is('service', 'securityscan')]));
     const cell = new Cell(three).run('there', 'a', { ...apart, labels: security });
     cell.state.removeNode('a');
@@ -149,12 +149,12 @@ describe('required anti-affinity', () => {
     }
   });
 
-  it('does not mind nodes without the label', () => {
+  it('allows nodes without the topology label', () => {
     const cell = new Cell({ ...three, bare: {} }).run('there', 'a', { labels: security });
     expect(admitted(cell, far(term('region', [is('service', 'securityscan')])))).toEqual(['c', 'bare']);
   });
 
-  it('is symmetric: what runs keeps those away that it does not want', () => {
+  it("is symmetric: a running task's anti-affinity also excludes new tasks", () => {
     const cell = new Cell(three).run('there', 'a', far(term('region', [is('app', 'loud')])));
     expect(admitted(cell, { labels: { app: 'loud' } })).toEqual(['c']);
     expect(admitted(cell, { labels: { app: 'quiet' } })).toHaveLength(3);
@@ -162,7 +162,7 @@ describe('required anti-affinity', () => {
     expect(admitted(cell, { labels: { app: 'loud' } })).toHaveLength(3);
   });
 
-  it('holds beside affinity: near one kind, far from another', () => {
+  it('applies together with affinity', () => {
     const cell = new Cell(three)
       .run('one', 'a', { labels: security })
       .run('other', 'b', { labels: { app: 'loud' } });
@@ -186,8 +186,8 @@ describe('required anti-affinity', () => {
   });
 });
 
-describe('preferences', () => {
-  it('draw towards tasks, per domain', () => {
+describe('preferred affinity terms', () => {
+  it('favor the domains of matching tasks', () => {
     const cell = new Cell(three).run('there', 'a', { labels: security });
     expect(scores(cell, prefer('podAffinity', [5, term('region', [is('service', 'securityscan')])]))).toEqual(
       {
@@ -198,7 +198,7 @@ describe('preferences', () => {
     );
   });
 
-  it('push away from them', () => {
+  it('of anti-affinity penalize the domains of matching tasks', () => {
     const cell = new Cell(three).run('there', 'a', { labels: security });
     expect(scores(cell, prefer('podAntiAffinity', [5, term('az', [is('service', 'securityscan')])]))).toEqual(
       {
@@ -209,7 +209,7 @@ describe('preferences', () => {
     );
   });
 
-  it('of those that run count for those that come', () => {
+  it('of running tasks also score new tasks', () => {
     const cell = new Cell(three).run(
       'there',
       'c',
@@ -219,14 +219,14 @@ describe('preferences', () => {
     expect(scores(cell, { labels: { app: 'y' } })).toBeUndefined();
   });
 
-  it('so does required affinity of those that run, with weight 1', () => {
+  it('are joined by the required affinity of running tasks, with weight 1', () => {
     const cell = new Cell(three)
       .run('there', 'c', near(term('region', [is('app', 'x')])))
       .run('more', 'a', prefer('podAffinity', [2, term('region', [is('app', 'x')])]));
     expect(scores(cell, { labels: { app: 'x' } })).toEqual({ a: 100, b: 100, c: 0 });
   });
 
-  it('of all kinds add up', () => {
+  it('of affinity and anti-affinity are summed', () => {
     const cell = new Cell(three)
       .run('s', 'a', { labels: security })
       .run('l', 'b', { labels: { app: 'loud' } });
@@ -240,8 +240,8 @@ describe('preferences', () => {
   });
 });
 
-describe('contradictory demands', () => {
-  it('near to and far from the same tasks: pending, and it says so', () => {
+describe('unsatisfiable affinity', () => {
+  it('affinity and anti-affinity to the same tasks are both reported', () => {
     const cell = new Cell(three).run('there', 'a', { labels: security });
     const terms = term('region', [is('service', 'securityscan')]);
     expect(cell.answer({ affinity: { ...near(terms).affinity, ...far(terms).affinity } })).toBe(
@@ -249,7 +249,7 @@ describe('contradictory demands', () => {
     );
   });
 
-  it('a task refused by those that run says by whom', () => {
+  it('a rejection by the anti-affinity of running tasks is reported as such', () => {
     const cell = new Cell(one).run('there', 'machine1', far(term('region', [is('app', 'x')])));
     expect(cell.answer({ labels: { app: 'x' } })).toBe(
       '0/1 nodes are available: 1 violating the pod anti-affinity of existing tasks (topologyKey region)',

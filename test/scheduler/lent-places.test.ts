@@ -1,4 +1,4 @@
-/** Who is placed on what production reserves and does not use, and who never is. */
+/** Tests which tasks are placed on reclaimed resources, which production tasks request but do not use. */
 import { expect, it } from 'vitest';
 import type { ResourceList } from '../../api/meta/quantity.ts';
 import { SchedulerCore, type SchedulerCoreOptions } from '../../scheduler/scheduler-core.ts';
@@ -11,7 +11,7 @@ const cpu = (amount: string, priority = batch): TaskWords => ({
   job: 'any',
 });
 
-/** One node, full of production. */
+/** A cluster of one node whose CPU is fully requested by a production task. */
 class FullNode {
   #nowMs = 0;
   readonly core: SchedulerCore;
@@ -31,7 +31,10 @@ class FullNode {
     this.core.set(taskOf(name, words));
   }
 
-  /** Those placed now, and `lent` for those on lent room. */
+  /**
+   * Returns the newly placed tasks: `lent` for a task on reclaimed resources, `own` for a task on regular
+   * capacity.
+   */
   settle(): Record<string, string> {
     const places: Record<string, string> = {};
     for (let round = 0; round < 10; round++) {
@@ -45,7 +48,7 @@ class FullNode {
   }
 }
 
-it('a task of a lower band waits until there is something to borrow, and no longer', () => {
+it('a task of a lower band is placed as soon as reclaimed resources are available', () => {
   const cell = new FullNode();
   for (const name of ['a', 'b', 'c']) cell.add(name, cpu('1'));
   expect(cell.settle()).toEqual({});
@@ -55,7 +58,7 @@ it('a task of a lower band waits until there is something to borrow, and no long
   expect(Object.values(cell.settle())).toEqual(['lent']);
 });
 
-it('a borrower that ends makes room for the next', () => {
+it('a terminated task frees reclaimed resources for the next one', () => {
   const cell = new FullNode();
   cell.lend({ cpu: '1' });
   cell.add('first', cpu('1', bestEffort));
@@ -66,7 +69,7 @@ it('a borrower that ends makes room for the next', () => {
   expect(cell.settle()).toEqual({ second: 'lent' });
 });
 
-it('room of its own goes before lent room, and both before preemption', () => {
+it('regular capacity is preferred to reclaimed resources, and both to preemption', () => {
   const cell = new FullNode();
   cell.core.set(nodeOf('n2', { allocatable: { cpu: '1', pods: '9' } }));
   cell.lend({ cpu: '1' });
@@ -76,7 +79,7 @@ it('room of its own goes before lent room, and both before preemption', () => {
   expect(cell.settle()).toEqual({ high: 'lent' });
 });
 
-it('production, gangs, those that say never and those nobody starts again are not placed there', () => {
+it('production tasks, gangs, tasks with lentRoom Never and tasks without a job never use reclaimed resources', () => {
   const cell = new FullNode();
   cell.lend({ cpu: '4' });
   cell.add('proud', cpu('1', production));
@@ -86,7 +89,7 @@ it('production, gangs, those that say never and those nobody starts again are no
   expect(cell.settle()).toEqual({});
 });
 
-it('production is placed as if no borrower were there, and none has to end for it', () => {
+it('production tasks are placed without regard to overcommitted tasks, and preempt none of them', () => {
   const cell = new FullNode();
   cell.lend({ cpu: '4' });
   cell.add('guest', cpu('4'));
@@ -96,7 +99,7 @@ it('production is placed as if no borrower were there, and none has to end for i
   expect(cell.settle()).toEqual({ next: 'own' });
 });
 
-it('a scheduler that is told not to lends nothing', () => {
+it('a scheduler with overcommit disabled does not use reclaimed resources', () => {
   const cell = new FullNode({ lends: false });
   cell.lend({ cpu: '4' });
   cell.add('guest', cpu('1'));

@@ -1,4 +1,4 @@
-/** Services and batch work on different nodes, as far as there is room. */
+/** Tests placing services and batch tasks on different nodes while capacity allows. */
 import { describe, expect, it } from 'vitest';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { ClassIndex } from '../../scheduler/core/class-index.ts';
@@ -9,7 +9,7 @@ import { Cell, type NodeWords, type TaskWords, taskOf } from './cell.ts';
 const service: TaskWords = { restartPolicy: 'Always', requests: { cpu: '500m' } };
 const batch: TaskWords = { restartPolicy: 'Never', requests: { cpu: '500m' } };
 
-/** Each task is placed in turn; both ways of deciding agree. */
+/** Places each task in turn, and checks that the class index agrees with a full scan. */
 function play(nodes: Record<string, NodeWords>, tasks: TaskWords[], plugins = segregatingPlugins): string[] {
   const { state } = new Cell(nodes);
   const profile = new Profile(plugins);
@@ -23,7 +23,7 @@ function play(nodes: Record<string, NodeWords>, tasks: TaskWords[], plugins = se
   });
 }
 
-describe('segregation of long and short lives', () => {
+describe('segregation of long-running and batch tasks', () => {
   const cases: [string, Record<string, NodeWords>, TaskWords[], string[]][] = [
     [
       'each goes to its own kind',
@@ -32,19 +32,19 @@ describe('segregation of long and short lives', () => {
       ['n1', 'n2', 'n1', 'n2'],
     ],
     [
-      'an empty node is better than the wrong company',
+      'an empty node is preferred to one with the other kind',
       { n1: {}, n2: {}, n3: {} },
       [service, batch],
       ['n1', 'n2'],
     ],
     [
-      'company of the right kind is better than an empty node',
+      'a node with the same kind is preferred to an empty one',
       { n1: {}, n2: {} },
       [batch, batch, batch],
       ['n1', 'n1', 'n1'],
     ],
     [
-      'it is a wish: where there is no other room, they share',
+      'both kinds share a node if there is no other capacity',
       { n1: { allocatable: { cpu: '1', memory: '1Gi', pods: '10' } } },
       [service, batch, batch],
       ['n1', 'n1', 'nowhere'],
@@ -62,7 +62,7 @@ describe('segregation of long and short lives', () => {
     ]);
   });
 
-  it('tasks that have ended keep nobody company', () => {
+  it('terminated tasks no longer count', () => {
     const { state, profile } = new Cell({ n1: {}, n2: {} });
     const task = schedulingTask(taskOf('t', service));
     state.assume(task, 'n1');

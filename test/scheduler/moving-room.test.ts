@@ -1,4 +1,4 @@
-/** A large task among services that never end: others are moved for it once it has waited long. */
+/** Tests moving long-running services to free capacity for a large task that has been pending for a while. */
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Job } from '../../api/kinds/resources.ts';
@@ -27,21 +27,21 @@ const askIn = (cell: Cell, words: TaskWords) =>
 const victims = (room: ReturnType<typeof askIn>) =>
   room && [room.node, ...room.victims.map(({ key }) => key)];
 
-describe('room made by moves', () => {
-  it('is on the node where the least must move, and all of that has a place elsewhere', () => {
+describe('moving tasks to free capacity', () => {
+  it('picks the node with the least to move, where every moved task fits elsewhere', () => {
     const cell = new Cell({ n1: {}, n2: {}, n3: {} });
     cell.run('a', 'n1', service('3Gi')).run('b', 'n2', service('4Gi')).run('c', 'n3', service('4Gi'));
     expect(victims(askIn(cell, { requests: { memory: '6Gi' } }))).toEqual(['n1', 'default/a']);
   });
 
-  it('is not made when a service could go nowhere else', () => {
+  it('does not happen if a service would fit nowhere else', () => {
     const cell = new Cell({ n1: { labels: { disk: 'ssd' } }, n2: {} });
     const tied = service('3Gi', { nodeSelector: { disk: 'ssd' } });
     cell.run('a', 'n1', tied).run('b', 'n2', service('6Gi'));
     expect(askIn(cell, { requests: { memory: '6Gi' } })).toBeUndefined();
   });
 
-  it('takes no more of a job than its budget spares', () => {
+  it("respects a job's disruption budget", () => {
     const cell = new Cell({ n1: {}, n2: {} });
     cell.state.setBudget('default/web', { wanted: 2, maxUnavailable: 0 });
     cell
@@ -53,19 +53,19 @@ describe('room made by moves', () => {
   it.each<Record<string, string>>([
     { 'karpenter.sh/do-not-disrupt': 'true' },
     { 'cluster-autoscaler.kubernetes.io/safe-to-evict': 'false' },
-  ])('moves nobody who is annotated %j', (annotations) => {
+  ])('skips tasks annotated with %j', (annotations) => {
     const cell = new Cell({ n1: {}, n2: {} }).run('b', 'n2', service('4Gi'));
     const task = taskOf('a', service('3Gi', { nodeName: 'n1' }));
     cell.state.setTask({ ...task, metadata: { ...task.metadata, annotations } });
     expect(victims(askIn(cell, { requests: { memory: '6Gi' } }))).toEqual(['n2', 'default/b']);
   });
 
-  it('leaves higher bands alone', () => {
+  it('never moves tasks of a higher band', () => {
     const cell = new Cell({ n1: {}, n2: {} }).run('a', 'n1', service('3Gi')).run('b', 'n2', service('3Gi'));
     expect(askIn(cell, { requests: { memory: '6Gi' }, priority: 100_000 })).toBeUndefined();
   });
 
-  it('leaves the cell as it was, and where it is promised, everybody fits in the end', () => {
+  it('leaves the cluster state unchanged, and every task fits after the proposed moves', () => {
     const sizes = fc.array(fc.integer({ min: 1, max: 6 }), { minLength: 1, maxLength: 3 });
     fc.assert(
       fc.property(
@@ -106,11 +106,11 @@ describe('room made by moves', () => {
   });
 });
 
-it('counts what looks for moves cost, so that no batch takes long', () => {
+it('searches for moves count against the batch budget, so that a batch stays short', () => {
   const core = new SchedulerCore({ clock: new VirtualClock(), movesAfterMs: 0 });
   core.set(nodeOf('n1'));
   for (let at = 1; at <= 20; at++) core.set(taskOf(`t${at}`, service(`${10 + at}Gi`)));
-  // Each looks for victims, then for moves; eight looks are a batch.
+  // Each task costs two searches, one for victims and one for moves, and a batch allows eight.
   expect(core.decide(100).refused).toHaveLength(4);
 });
 
@@ -125,12 +125,12 @@ describe('a large task among services', () => {
   const production = { restartPolicy: 'Always', priorityClassName: 'production' } as const;
   const ending = async () => (await cell.boundTasks()).filter(({ metadata }) => metadata.deletionTimestamp);
 
-  it('starts within two minutes, and nobody is moved before it has waited one', async () => {
+  it('starts within two minutes, and no task is moved during the first minute', async () => {
     for (const name of ['n1', 'n2']) await cell.createNode(name);
     const container = { name: 'main', command: ['true'] };
     const spec = { type: 'Service' as const, replicas: 2, template: { spec: { containers: [container] } } };
     await cell.cluster.client.create(Job, { metadata: { namespace: 'default', name: 'web' }, spec });
-    // What ends once the services are there, so that each has a node.
+    // The filler forces the two services onto different nodes, and is stopped afterwards.
     for (const [name, memory] of Object.entries({ a: '3Gi', filler: '5Gi', b: '3Gi' })) {
       await cell.createTask(name, { requests: { memory }, job: 'web', ...production });
       await cell.cluster.until(async () => (await cell.nodeOfTask(name)) !== undefined);

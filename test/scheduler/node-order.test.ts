@@ -1,4 +1,4 @@
-/** Which of equal nodes schedulers take. */
+/** Tests how schedulers break ties between equally good nodes. */
 import { describe, expect, it } from 'vitest';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
 import { byName, orderOf } from '../../scheduler/core/cell/node-order.ts';
@@ -10,13 +10,13 @@ import { nodeOf, taskOf } from './cell.ts';
 const names = Array.from({ length: 50 }, (_, index) => `n${index}`);
 
 describe('the order of equal nodes', () => {
-  it('is the same for a scheduler of the same name, and another for one of another', () => {
+  it("depends only on the scheduler's name, and differs between names", () => {
     const orders = ['red', 'red', 'green', 'blue'].map((name) => [...names].sort(orderOf(name)).join());
     expect(orders[0]).toBe(orders[1]);
     expect(new Set(orders).size).toBe(3);
   });
 
-  it('of two nodes does not hang on which others there are', () => {
+  it('does not depend on which other nodes exist', () => {
     const order = orderOf('red');
     const some = names.filter((_name, index) => index % 3 === 0);
     const all = [...names].sort(order);

@@ -1,7 +1,7 @@
 /**
- * The peers' own tables, re-expressed as data (test/scheduler/peers/*.json: each names its source file and
- * cases). A case we answer differently says why, or that we are wrong; when it no longer differs, the remark must
- * go.
+ * Runs test tables adapted from other schedulers. Each file in test/scheduler/peers/*.json names its source
+ * file and cases. A case where Gantry differs is marked `differs` (on purpose) or `wrong` (a bug), and fails
+ * once it no longer differs, so that the mark gets removed.
  */
 import { describe, expect, it } from 'vitest';
 import { comparable, outcomeOf } from './peers/peer-case.ts';

@@ -1,4 +1,4 @@
-/** Why a task waits is written to it, whatever happens to its versions. */
+/** Tests that the reason why a task is pending is written to its status despite version conflicts. */
 import { expect, test } from 'vitest';
 import { Task } from '../../api/kinds/resources.ts';
 import { EventRecorder } from '../../client/event-recorder.ts';
@@ -8,7 +8,7 @@ import { testCluster } from '../../cluster/testing/test-cluster.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { PendingReporter } from '../../scheduler/pending-reporter.ts';
 
-test('a conflict that no newer task follows, as after a restore of the store, is not waited out for ever', async () => {
+test('the reporter retries after a conflict even if no newer task version arrives, as after a restore', async () => {
   const cluster = await testCluster();
   const { clock, random } = cluster;
   const { client } = new FaultyClient(cluster.client).inject({

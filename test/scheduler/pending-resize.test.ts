@@ -8,7 +8,7 @@ const bound = (conditions: object[]) =>
     status: { conditions, containerStatuses: [{ name: 'main', allocatedResources: { cpu: '50m' } }] },
   });
 
-it('a task whose resize is pending takes what it was admitted, not what it wants', () => {
+it('a task with a pending resize counts with its allocated resources, not its desired ones', () => {
   const pending = { type: 'PodResizePending', status: 'True', reason: 'Infeasible' };
   expect(footprintOf(bound([pending])).requests['cpu']).toBe(50);
   expect(footprintOf(bound([])).requests['cpu']).toBe(5000);

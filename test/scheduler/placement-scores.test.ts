@@ -1,4 +1,6 @@
-/** Scores beyond how full a node is: where the images are, where attempts failed, what would be left stranded. */
+/**
+ * Tests scores other than utilization: image locality, earlier failures, stranded resources and node pools.
+ */
 import { describe, expect, it } from 'vitest';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { ClassIndex } from '../../scheduler/core/class-index.ts';
@@ -23,7 +25,7 @@ describe('image locality', () => {
     expect(scheduleTask(cell.profile, cell.state.snapshot, withImage('other:1')).node).toBe('a');
   });
 
-  it('knows an image by every spelling of its name', () => {
+  it('matches every equivalent form of an image name', () => {
     for (const there of ['model:latest', 'docker.io/library/model:latest'])
       for (const asked of ['model', 'docker.io/model', 'index.docker.io/library/model:latest']) {
         const cell = new Cell({ a: {}, b: { images: { [there]: GB } } });
@@ -31,13 +33,13 @@ describe('image locality', () => {
       }
   });
 
-  it('a small image is soon pulled', () => {
+  it('ignores small images, which are quick to pull', () => {
     const cell = new Cell({ a: {}, b: { images: { 'busybox:1': 4_000_000 } } });
     expect(scheduleTask(cell.profile, cell.state.snapshot, withImage('busybox:1')).node).toBe('a');
   });
 });
 
-describe('a task whose former attempt failed', () => {
+describe('a task whose previous attempt failed', () => {
   const owner = { apiVersion: 'gantry.dev/v1', kind: 'Job', name: 'j', uid: 'uid-of-job', controller: true };
   const attempt = (number: number, words: TaskWords, reason?: string) => {
     const task = taskOf(`j-0-${number}`, { job: 'j', index: 0, attempt: number, ...words });
@@ -51,7 +53,7 @@ describe('a task whose former attempt failed', () => {
     return decision.node;
   };
 
-  it('on a node goes elsewhere, also when that attempt is gone by now', () => {
+  it('avoids that node, even after the failed attempt is deleted', () => {
     const cell = new Cell({ a: {}, b: {}, c: {} });
     expect(next(cell, 0)).toBe('a');
     cell.state.setTask(attempt(0, { nodeName: 'a', phase: 'Failed' }));
@@ -61,14 +63,14 @@ describe('a task whose former attempt failed', () => {
     expect(next(cell, 2)).toBe('c');
   });
 
-  it('everywhere is tried where it failed least', () => {
+  it('on every node goes to the node with the fewest failures', () => {
     const cell = new Cell({ a: {}, b: {} });
     for (const [number, nodeName] of ['a', 'b', 'a'].entries())
       cell.state.setTask(attempt(number, { nodeName, phase: 'Failed' }));
     expect(next(cell, 3)).toBe('b');
   });
 
-  it('of another job, or that was evicted, does not mind', () => {
+  it('ignores evictions and the failures of other jobs', () => {
     const cell = new Cell({ a: {}, b: {} });
     cell.state.setTask(attempt(0, { nodeName: 'a', phase: 'Failed' }, 'Evicted'));
     expect(next(cell, 1)).toBe('a');
@@ -77,8 +79,8 @@ describe('a task whose former attempt failed', () => {
   });
 });
 
-describe('the hybrid', () => {
-  it('leaves as little of one resource without the other as may be', () => {
+describe('the hybrid profile', () => {
+  it('minimizes stranded resources', () => {
     const cell = new Cell({
       even: { allocatable: { cpu: '8', memory: '8Gi', pods: '10' } },
       lopsided: { allocatable: { cpu: '8', memory: '8Gi', pods: '10' } },
@@ -90,7 +92,7 @@ describe('the hybrid', () => {
   });
 });
 
-describe('machines that come and go', () => {
+describe('autoscaled machines', () => {
   const labels = { 'gantry.dev/node-pool': 'big' };
   const placedIn = (cell: Cell, words: TaskWords = {}): string | undefined => {
     const task = schedulingTask(taskOf('asked', { requests: { cpu: '1' }, ...words }));
@@ -106,7 +108,7 @@ describe('machines that come and go', () => {
       idle: { labels, created: '2030-01-01T00:01:00Z' },
     });
 
-  it('are filled once the nodes that stay are full: where most runs first, then in the order in which they came', () => {
+  it('are used after permanent nodes are full, busiest first and then oldest first', () => {
     const cell = cellOfPool();
     cell.state.setNode(nodeOf('stays'));
     for (const name of ['a', 'b']) cell.run(`${name}1`, name, { requests: { cpu: '1' } });
@@ -121,7 +123,7 @@ describe('machines that come and go', () => {
     expect(placedIn(cell)).toBe('idle');
   });
 
-  it('count the tasks of a job as one, as they end together', () => {
+  it('count the tasks of a job as one, because they finish together', () => {
     const cell = cellOfPool();
     for (const name of ['b1', 'b2', 'b3']) cell.run(name, 'b', { job: 'burst', requests: { cpu: '500m' } });
     for (const name of ['a1', 'a2']) cell.run(name, 'a', { requests: { cpu: '500m' } });
@@ -133,7 +135,7 @@ describe('machines that come and go', () => {
     expect(placedIn(cell)).toBe('a');
   });
 
-  it('count a job twice for each half hour that it has run longer', () => {
+  it("double a job's weight for each additional half hour that it has run", () => {
     const cell = cellOfPool();
     const index = new ClassIndex(cell.profile, cell.state.snapshot);
     const asked = schedulingTask(taskOf('asked', { requests: { cpu: '1' } }));
@@ -150,18 +152,18 @@ describe('machines that come and go', () => {
     expect(index.schedule(asked).node).toBe('a');
   });
 
-  it('take no task for older than its machine, however long it has waited', () => {
+  it('never count a task as older than its machine, however long it was pending', () => {
     const cell = cellOfPool().run('a1', 'a', { created: '2029-01-01T00:00:00Z' });
     expect(placedIn(cell.run('b1', 'b'))).toBe('b');
   });
 
-  it('get the tasks of a batch job together, so that the others become free', () => {
+  it('pack the tasks of a batch job together, so that other machines can become idle', () => {
     const cell = cellOfPool().run('j1', 'b', { job: 'j', requests: { cpu: '1' } });
     expect(placedIn(cell, { job: 'j' })).toBe('b');
     expect(placedIn(cell, { job: 'j', restartPolicy: 'Always' })).not.toBe('b');
   });
 
-  it('do not matter where there are none: the fullest node comes first', () => {
+  it('do not affect a cluster without node pools, where the fullest node wins', () => {
     const cell = new Cell({ a: {}, b: {} }).run('b1', 'b', { requests: { cpu: '2' } });
     expect(placedIn(cell)).toBe('b');
   });

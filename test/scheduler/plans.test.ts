@@ -1,4 +1,7 @@
-/** Plans (Omega's shared state): many schedulers hand in what they decided, and the truth stays whole. */
+/**
+ * Tests plans (shared-state scheduling, as in Omega): several schedulers commit their decisions, and the
+ * cluster state stays consistent.
+ */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Event, Task } from '../../api/kinds/resources.ts';
 import { parseStoreKey, registryPrefix } from '../../api/server/objects/keys.ts';
@@ -28,14 +31,14 @@ describe('a plan', () => {
     for (const name of ['a', 'b', 'c']) await cell.createTask(name, cpu('2'));
   });
 
-  it('that is all or nothing binds tasks to several nodes at one revision', async () => {
+  it('that is all-or-nothing binds tasks to several nodes in one revision', async () => {
     expect(await commit({ binds: [bind('a', 'n1'), bind('b', 'n2')] })).toEqual([undefined, undefined]);
     const versions = (await cell.boundTasks()).map(({ metadata }) => metadata.resourceVersion);
     expect(versions.length).toBe(2);
     expect(new Set(versions).size).toBe(1);
   });
 
-  it('that is all or nothing binds none when one does not fit, and says which', async () => {
+  it('that is all-or-nothing binds nothing if one task does not fit, and names that bind', async () => {
     const [first, second, third] = await commit({
       binds: ['a', 'b', 'c'].map((name) => bind(name, name === 'b' ? 'n2' : 'n1')),
     });
@@ -54,7 +57,7 @@ describe('a plan', () => {
     expect((await cell.boundTasks()).length).toBe(1);
   });
 
-  it('with a revision is refused on a node whose allocation changed since, and on no other', async () => {
+  it('with a revision is rejected only on nodes whose allocation has changed since', async () => {
     const { metadata } = await cell.cluster.client.list(Task);
     await cell.createTask('tiny', cpu('100m'));
     await commit({ binds: [bind('tiny', 'n1')] });
@@ -68,7 +71,7 @@ describe('a plan', () => {
     expect(await commit({ revision, binds: [bind('other', 'n2')] })).toEqual([undefined]);
   });
 
-  it('with evictions nominates, and room comes only when the agent says so', async () => {
+  it('with evictions nominates the node, and capacity is freed only when the agent reports the victim stopped', async () => {
     await commit({ binds: [bind('a', 'n1')] });
     const evictions = [{ namespace: 'default', name: 'a', reason: 'Preempted', message: 'for b' }];
     expect(await commit({ binds: [bind('b', 'n1')], evictions })).toEqual([undefined]);
@@ -102,7 +105,7 @@ describe('a plan', () => {
     ]);
   });
 
-  it('with evictions ends nobody when the task it makes room for is gone', async () => {
+  it('with evictions evicts nothing if the preemptor has been deleted', async () => {
     await commit({ binds: [bind('a', 'n1')] });
     const evictions = [{ namespace: 'default', name: 'a', reason: 'Preempted', message: 'for nobody' }];
     await expect(commit({ binds: [bind('gone', 'n1')], evictions })).rejects.toMatchObject({
@@ -111,7 +114,7 @@ describe('a plan', () => {
     expect((await cell.task('a')).metadata.deletionTimestamp).toBeUndefined();
   });
 
-  it('that is incremental evicts for each bind by itself, and binds those that need no room made', async () => {
+  it('that is incremental evicts per bind, and immediately binds tasks that need no eviction', async () => {
     await commit({ binds: [bind('a', 'n1')] });
     const eviction = { namespace: 'default', name: 'a', reason: 'Preempted', message: 'for b' };
     const [nominated, gone, bound] = await commit({
@@ -139,7 +142,7 @@ describe('a plan', () => {
       { mode: 'Incremental', evictions: [{ namespace: 'default', name: 'a' }] },
       'must be AllOrNothing if the plan has top-level evictions',
     ],
-  ])('that makes no sense is refused: %j', async (plan, message) => {
+  ])('that is invalid is rejected: %j', async (plan, message) => {
     await expect(commit(plan as never)).rejects.toMatchObject({
       reason: 'BadRequest',
       message: expect.stringContaining(message),
@@ -148,7 +151,7 @@ describe('a plan', () => {
 });
 
 describe('several schedulers', () => {
-  it('three at once bind 5,000 tasks, and no node is over-committed at any revision', async () => {
+  it('bind 5,000 tasks concurrently, and no node is overcommitted at any revision', async () => {
     const [nodeCount, taskCount, schedulers] = [100, 5000, ['red', 'green', 'blue']];
     for (let node = 0; node < nodeCount; node++)
       await cell.createNode(`n${node}`, { allocatable: { cpu: '5', memory: '64Gi', pods: '110' } });
@@ -171,7 +174,7 @@ describe('several schedulers', () => {
     );
   });
 
-  it('of the same name take turns: only the one with the lease decides', async () => {
+  it('with the same name elect a leader, and only the lease holder schedules', async () => {
     await cell.createNode('n1', small);
     const first = cell.startCandidate('first');
     await cell.createTask('a', cpu('100m'));
@@ -183,7 +186,10 @@ describe('several schedulers', () => {
   });
 });
 
-/** Replays every revision from the store: what is bound is what is set aside, and never more than there is. */
+/**
+ * Replays every revision of the store, and checks that each node's allocation matches its bound tasks and
+ * never exceeds its capacity.
+ */
 async function readHistory(
   store: Store,
   start: number,

@@ -1,4 +1,4 @@
-/** What holds for every plugin there is. */
+/** Tests the properties that every scheduler plugin must have. */
 import { describe, expect, it } from 'vitest';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import type { Plugin } from '../../scheduler/core/plugin.ts';
@@ -16,7 +16,10 @@ const ratio = requestedToCapacityRatio({
 const entries = [...[...pluginSets.values()].flat(), { plugin: ratio as Plugin }];
 const plugins = [...new Map(entries.map(({ plugin }) => [plugin.name, plugin])).values()];
 
-/** What these refuse for is not in the task's hands, or is lowered step by step (what-if/task-ideas.ts). */
+/**
+ * The filters without a `relax` method. They reject for a reason that the task cannot change, or for
+ * requests, which what-if/task-ideas.ts lowers in steps.
+ */
 const withoutRelax = new Map([
   ['NodeReady', 'of the node'],
   ['NodeUnschedulable', 'of the node'],
@@ -26,14 +29,14 @@ const withoutRelax = new Map([
 ]);
 
 describe.each(plugins.map((plugin) => [plugin.name, plugin] as const))('%s', (name, plugin) => {
-  it('says why it refuses or scores, and what the task could do without', () => {
+  it("explains its rejections and scores, and can relax the task's constraints", () => {
     expect(plugin.explain !== undefined).toBe(plugin.filter !== undefined);
     expect(plugin.explainScore !== undefined).toBe(plugin.score !== undefined);
     expect(plugin.relax !== undefined).toBe(plugin.filter !== undefined && !withoutRelax.has(name));
   });
 });
 
-describe('what a score comes from is said in words', () => {
+describe('score explanations', () => {
   const zone = 'topology.kubernetes.io/zone';
   const inZone = (value: string, words: NodeWords = {}): NodeWords => ({
     labels: { [zone]: value },
@@ -122,7 +125,7 @@ describe('what a score comes from is said in words', () => {
     );
   });
 
-  it('those of other profiles', () => {
+  it('plugins of other profiles', () => {
     const cell = new Cell({ n1: {} }).run('long', 'n1', { requests: { cpu: '2' }, restartPolicy: 'Always' });
     const spread = new Profile(pluginSets.get('spread'));
     const segregate = new Profile(pluginSets.get('segregate'));

@@ -1,4 +1,4 @@
-/** Whom a task displaces. kube-scheduler's own tables are among peers/. */
+/** Tests the choice of preemption victims. The cases adapted from kube-scheduler are in peers/. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
@@ -21,14 +21,14 @@ describe('bands', () => {
     ['batch displaces best-effort', 100_000, 0, true],
     ['production never displaces production', 299_999, 200_000, false],
     ['batch displaces lesser batch', 150_000, 100_000, true],
-    ['nobody displaces equals', 100_000, 100_000, false],
-    ['best-effort displaces nobody', 0, 0, false],
+    ['no task displaces one of equal priority', 100_000, 100_000, false],
+    ['best-effort displaces nothing', 0, 0, false],
   ])('%s', (_name, priority, other, expected) => {
     expect(other < victimLimit(priority)).toBe(expected);
   });
 });
 
-describe('what a preemption takes into account', () => {
+describe('preemption', () => {
   const full = { allocatable: { cpu: '2', memory: '4Gi', pods: '10' } };
   const cpu = (amount: string, priority = 0) => ({ requests: { cpu: amount }, priority });
   const find = (cell: Cell, words: Parameters<typeof taskOf>[1]) => {
@@ -36,7 +36,7 @@ describe('what a preemption takes into account', () => {
     return found && [found.node, ...namesOf(found.victims)];
   };
 
-  it('a node the task may not go to whoever leaves is no candidate', () => {
+  it('skips nodes that the task could not use even if they were empty', () => {
     const cell = new Cell({ n1: { ...full, cordoned: true }, n2: { ...full, labels: { zone: 'b' } } })
       .run('a', 'n1', cpu('2'))
       .run('b', 'n2', cpu('2'));
@@ -44,7 +44,7 @@ describe('what a preemption takes into account', () => {
     expect(find(cell, { ...cpu('1', 100_000), nodeSelector: { zone: 'a' } })).toBeUndefined();
   });
 
-  it('a port is taken back from its holder, and from nobody else', () => {
+  it('frees a host port by preempting only the task that holds it', () => {
     const port = { ports: [{ containerPort: 8080 }] };
     const cell = new Cell({ n1: full }).run('web', 'n1', { ...cpu('1'), ...port }).run('job', 'n1', cpu('1'));
     expect(find(cell, { ...cpu('1', 100_000), ...port })).toEqual(['n1', 'web']);
@@ -54,13 +54,13 @@ describe('what a preemption takes into account', () => {
     expect(find(cell, { ...cpu('1', 100_000), ...port })).toBeUndefined();
   });
 
-  it('room that tasks on their way out will leave costs nobody', () => {
+  it('needs no victims if terminating tasks will free enough capacity', () => {
     const cell = new Cell({ n1: full, n2: full }).run('a', 'n1', cpu('2')).run('b', 'n2', cpu('2'));
     cell.state.setEnding('uid-of-b', true);
     expect(find(cell, cpu('1', 100_000))).toEqual(['n2']);
   });
 
-  it('room kept for one preemptor is not given to the next of its priority', () => {
+  it('does not give capacity held for one preemptor to another of the same priority', () => {
     const cell = new Cell({ n1: full, n2: full }).run('a', 'n1', cpu('2')).run('b', 'n2', cpu('2'));
     const first = schedulingTask(taskOf('first', cpu('2', 100_000)));
     cell.state.keepRoom({ node: 'n1', task: first, awaited: ['uid-of-a'] });
@@ -86,7 +86,7 @@ describe('what a preemption takes into account', () => {
     devices: { [name]: milli },
   });
 
-  it('a whole GPU is taken from those who share it, and a part from as few as will do', () => {
+  it('frees a whole GPU from all tasks that share it, and a fraction from as few as possible', () => {
     const cell = new Cell({ n1: { devices: ['gpu0', 'gpu1'] } })
       .run('a', 'n1', onGpu('gpu0', 300, 50))
       .run('b', 'n1', onGpu('gpu0', 300))
@@ -99,7 +99,7 @@ describe('what a preemption takes into account', () => {
     expect(find(cell, gpus(600, 100_000))).toEqual(['n1']);
   });
 
-  it('the GPU that is being cleared for one preemptor is not the next one’s', () => {
+  it('does not give a GPU that is being freed for one preemptor to the next', () => {
     const cell = new Cell({ n1: { devices: ['gpu0', 'gpu1'] } })
       .run('a', 'n1', onGpu('gpu0', 600))
       .run('b', 'n1', onGpu('gpu1', 600));
@@ -112,7 +112,7 @@ describe('what a preemption takes into account', () => {
     expect(cell.decide(gpus(700)).node).toBe('n1');
   });
 
-  it('on GPUs, whoever goes makes room, and nobody goes who need not', () => {
+  it('chooses a sufficient and minimal set of victims for GPUs', () => {
     const anyRun = fc.record({
       milli: fc.constantFrom(200, 300, 500, 1000, 2000),
       priority: fc.constantFrom(0, 50, 200_000),
@@ -168,7 +168,7 @@ describe('what a preemption takes into account', () => {
   it.each([
     ['anti-affinity of its own', { ...cpu('500m', 100_000), ...blue, ...apart }, blue],
     ['anti-affinity of those there', { ...cpu('500m', 100_000), ...blue }, { ...blue, ...apart }],
-  ])('%s ends those it is about, and nobody else', (_name, preemptor, other) => {
+  ])('for %s evicts only the conflicting tasks', (_name, preemptor, other) => {
     const cell = new Cell({ n1: full, n2: full })
       .run('other', 'n1', { ...cpu('500m'), ...other })
       .run('plain', 'n1', cpu('500m'))
@@ -178,7 +178,7 @@ describe('what a preemption takes into account', () => {
     expect(find(cell, preemptor)).toEqual(['n1']);
   });
 
-  it('a spread that must hold ends as many as are too many', () => {
+  it('for a required spread constraint evicts only the tasks above maxSkew', () => {
     const cell = new Cell({ n1: full, n2: { ...full, allocatable: { ...full.allocatable, cpu: '100m' } } })
       .run('first', 'n1', { ...cpu('500m', 50), ...blue })
       .run('second', 'n1', { ...cpu('500m'), ...blue })
@@ -193,7 +193,7 @@ describe('what a preemption takes into account', () => {
     expect(find(cell, { ...cpu('500m', 100_000), ...blue, ...spreadOut })).toEqual(['n1', 'second', 'third']);
   });
 
-  it('a room that is ready but not yet taken goes to a task of higher priority, at once', () => {
+  it('immediately gives held but unused capacity to a task of higher priority', () => {
     const cell = new Cell({ n1: full });
     const queue: SchedulingQueue = new SchedulingQueue({
       clock: new VirtualClock(),
@@ -212,7 +212,7 @@ describe('what a preemption takes into account', () => {
     ]);
   });
 
-  it('remembered candidates are those of a new look, whatever happened since, and victims make room', () => {
+  it('finds the same candidates from its cache as from a fresh search, and their victims free enough capacity', () => {
     const anyRun = fc.record({
       name: fc.nat(20),
       node: fc.nat(4),

@@ -18,7 +18,7 @@ const weightsOf = async (profile: string): Promise<Record<string, number>> => {
   return Object.fromEntries(scorers.map(({ plugin, weight }) => [plugin.name, weight]));
 };
 
-it('the example changes weights and brings the plugins beside it', async () => {
+it('the example profile changes weights and loads the plugins next to it', async () => {
   const { profile } = await chooseProfile({ profile: 'docs/examples/scheduler-profile.yaml' });
   expect(profile.filters.map(({ name }) => name)).toEqual(expect.arrayContaining(['Licences', 'Headroom']));
   expect(await weightsOf('docs/examples/scheduler-profile.yaml')).toMatchObject({
@@ -28,13 +28,13 @@ it('the example changes weights and brings the plugins beside it', async () => {
   });
 });
 
-it('weight 0 takes the score of a plugin away, not its filter', async () => {
+it("weight 0 disables a plugin's score but not its filter", async () => {
   const { profile } = await chooseProfile({ profile: fileOf('weights: {TaintToleration: 0}') });
   expect(profile.filters.map(({ name }) => name)).toContain('TaintToleration');
   expect(profile.scorers.map(({ plugin }) => plugin.name)).not.toContain('TaintToleration');
 });
 
-it('a curve of utilisation can be scored by', async () => {
+it('a profile can score by a utilization curve', async () => {
   const text =
     'requestedToCapacityRatio: {shape: [{utilization: 0, score: 100}, {utilization: 100, score: 0}]}';
   expect(await weightsOf(fileOf(text))).toMatchObject({ RequestedToCapacityRatio: 1 });
@@ -48,11 +48,11 @@ it.each([
   ['requestedToCapacityRatio: {shape: 5}', 'requestedToCapacityRatio.shape must be a list'],
   ['plugins: absent.ts', 'absent.ts'],
   ['[1]', 'the file must be a map'],
-])('a file with %s is refused by its field', async (text, problem) => {
+])('a file with %s is rejected, and the error names the field', async (text, problem) => {
   await expect(chooseProfile({ profile: fileOf(text) })).rejects.toThrow(problem);
 });
 
-it('a name that is no profile is told those there are', async () => {
+it('the error for an unknown profile lists the available ones', async () => {
   await expect(chooseProfile({ profile: 'fast' })).rejects.toThrow(
     'unknown scheduler profile "fast": use pack, spread',
   );

@@ -1,18 +1,21 @@
-/** Which machines are fetched for tasks that wait: what the scheduler's core would place on them, at the least cost. */
+/**
+ * Tests scale-up: the autoscaler provisions the cheapest machines on which the scheduler core would place the
+ * pending tasks.
+ */
 import { describe, expect, it } from 'vitest';
 import { PoolCell, poolOf, workOf } from './pools.ts';
 
 const many = (count: number, name: string, words = {}) =>
   Array.from({ length: count }, (_, at) => workOf(`${name}${at}`, words));
 
-describe('a pool grows', () => {
-  it('by as many machines as the waiting tasks fill', () => {
+describe('a pool scales up', () => {
+  it('by as many machines as the pending tasks fill', () => {
     const cell = new PoolCell(poolOf('big'));
     cell.wait(...many(9, 't'));
     expect(cell.wanted()).toEqual({ big: 3 });
   });
 
-  it('not for tasks that fit on what is there, nor twice for those whose machine is on its way', () => {
+  it('only for tasks that fit neither an existing node nor a machine being provisioned', () => {
     const cell = new PoolCell(poolOf('big'));
     cell.addNode('big');
     cell.wait(...many(5, 't'));
@@ -33,13 +36,13 @@ describe('a pool grows', () => {
     expect(unserved.size).toBe(32);
   });
 
-  it('to its min, and by its warm machines, without anybody waiting', () => {
+  it('to its min and warm counts even without pending tasks', () => {
     const cell = new PoolCell(poolOf('big', { min: 2 }), poolOf('reserve', { warm: 3 }));
     expect(cell.wanted()).toEqual({ big: 2, reserve: 3 });
     expect(cell.wanted(10_000)).toEqual({ big: 2, reserve: 3 });
   });
 
-  it('where it costs least for all that wait', () => {
+  it('with the cheapest mix of machines for all pending tasks', () => {
     const small = poolOf('small', { cpu: 4, cost: 4 });
     const large = poolOf('large', { cpu: 16, cost: 14 });
     const cell = new PoolCell(small, large);
@@ -47,13 +50,13 @@ describe('a pool grows', () => {
     expect(cell.wanted()).toEqual({ small: 1, large: 1 });
   });
 
-  it('in one larger machine rather than in two', () => {
+  it('by one larger machine rather than two smaller ones', () => {
     const cell = new PoolCell(poolOf('a', { cpu: 16, cost: 16 }), poolOf('b', { cpu: 20, cost: 20 }));
     cell.wait(...many(17, 't'));
     expect(cell.wanted()).toEqual({ a: 0, b: 1 });
   });
 
-  it('where tasks may go: selectors, taints and sizes', () => {
+  it("only if its machines match the tasks' selectors, tolerations and sizes", () => {
     const taints = [{ key: 'gpu', effect: 'NoSchedule' as const }];
     const cell = new PoolCell(
       poolOf('cheap', { cost: 0.1, taints }),
@@ -76,7 +79,7 @@ describe('a pool grows', () => {
     expect(cell.wanted()).toEqual({ big: 6 });
   });
 
-  it('within one zone for a gang that must stay together, where it is cheaper', () => {
+  it('in the cheapest zone that can hold a single-zone gang', () => {
     const zone = (name: string) => ({ 'topology.kubernetes.io/zone': name });
     const gang = {
       job: 'mpi',
@@ -92,7 +95,7 @@ describe('a pool grows', () => {
     expect(cell.wanted()).toEqual({ a: 0, b: 0, c: 4 });
   });
 
-  it('in each zone for tasks that are spread, and by a machine each for those that keep apart', () => {
+  it('in each zone for topology spread, and by one machine per task for anti-affinity', () => {
     const zone = (name: string) => ({ 'topology.kubernetes.io/zone': name });
     const labels = { app: 'web' };
     const labelSelector = { matchLabels: labels };
@@ -128,7 +131,7 @@ describe('a pool grows', () => {
     expect(other.wanted()).toEqual({ big: 30 });
   });
 
-  it('not for what no machine of any pool would take, and says why', () => {
+  it('only for tasks that fit its machines, and reports the others as unserved', () => {
     const cell = new PoolCell(poolOf('big'));
     cell.wait(workOf('huge', { requests: { cpu: '5' } }), workOf('t'));
     const { decisions, unserved } = cell.look();
@@ -136,7 +139,7 @@ describe('a pool grows', () => {
     expect([...unserved.keys()]).toEqual(['uid-of-huge']);
   });
 
-  it('not again and again for a task that the real machines turned out too small for', () => {
+  it('only once for a task that the real machines turn out to be too small for', () => {
     const cell = new PoolCell(poolOf('big'));
     cell.wait(workOf('t', { requests: { cpu: '4' } }));
     expect(cell.wanted()).toEqual({ big: 1 });
@@ -144,7 +147,7 @@ describe('a pool grows', () => {
     expect(cell.wanted(10_000)).toEqual({ big: 1 });
   });
 
-  it('elsewhere when its machines never arrive, and tries again later', () => {
+  it('in place of a cheaper pool whose machines never arrive, which is retried later', () => {
     const cell = new PoolCell(poolOf('cheap'), poolOf('dear', { cost: 9 }));
     cell.wait(workOf('t'));
     expect(cell.wanted()).toEqual({ cheap: 1, dear: 0 });
@@ -160,7 +163,7 @@ describe('a pool grows', () => {
     expect(cell.wanted(300_000)).toEqual({ cheap: 1, dear: 2 });
   });
 
-  it('elsewhere at once when its provider says that it has none', () => {
+  it('immediately in place of a cheaper pool whose provider is out of stock', () => {
     const cell = new PoolCell(poolOf('cheap'), poolOf('dear', { cost: 9 }));
     cell.wait(workOf('t'));
     expect(cell.wanted()).toEqual({ cheap: 1, dear: 0 });
@@ -168,7 +171,7 @@ describe('a pool grows', () => {
     expect(cell.wanted(1_000)).toEqual({ cheap: 0, dear: 1 });
   });
 
-  it('from the only pool there is, also after its provider has failed or its machine never came', () => {
+  it('despite provider failures and timeouts if it is the only pool', () => {
     const cell = new PoolCell(poolOf('only'));
     cell.wait(workOf('t'));
     expect(cell.wanted()).toEqual({ only: 1 });
@@ -180,7 +183,7 @@ describe('a pool grows', () => {
     expect(cell.wanted(301_000)).toEqual({ only: 0 });
   });
 
-  it('from a failing pool for those alone whom no other serves', () => {
+  it('while failing only for tasks that no other pool can run', () => {
     const cell = new PoolCell(poolOf('large', { cpu: 16, min: 1 }), poolOf('small', { cost: 9 }));
     cell.wait(workOf('huge', { requests: { cpu: '8' } }));
     expect(cell.wanted()).toEqual({ large: 1, small: 0 });
@@ -193,7 +196,7 @@ describe('a pool grows', () => {
     ]);
   });
 
-  it('from the cheapest pool again as soon as one of its machines has come', () => {
+  it('again as the cheapest choice as soon as one of its overdue machines joins', () => {
     const cell = new PoolCell(poolOf('cheap', { min: 1 }), poolOf('dear', { cost: 9 }));
     cell.look();
     expect(cell.wanted(301_000)).toEqual({ cheap: 1, dear: 0 });

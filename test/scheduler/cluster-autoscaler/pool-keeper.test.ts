@@ -1,4 +1,7 @@
-/** The scheduler's process and its pools, against the production API server; nobody fetches the machines. */
+/**
+ * Tests the autoscaler loop in the scheduler against the real API server. No controller provisions the
+ * machines.
+ */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Event, NodePool } from '../../../api/kinds/resources.ts';
 import { SchedulerCell } from '../scheduler-cell.ts';
@@ -28,7 +31,7 @@ async function statusBecomes(name: string, status: Partial<NodePool['status']>):
   });
 }
 
-it('a task that fits nowhere makes its pool grow, and an idle machine leaves', async () => {
+it('an unschedulable task scales its pool up, and an idle machine is removed', async () => {
   cell.startScheduler();
   await createPool('big');
   await cell.createTask('waits', { requests: { cpu: '3' }, priority: 100_000 });
@@ -44,7 +47,7 @@ it('a task that fits nowhere makes its pool grow, and an idle machine leaves', a
   await statusBecomes('big', { wanted: 0, leaving: ['m1'], reason: 'removing 1 unneeded machine' });
 });
 
-it('the first pool of a cluster is looked at within seconds, not at the next round', async () => {
+it("the autoscaler evaluates a cluster's first pool within seconds, without waiting for the next interval", async () => {
   const { clock } = cell.cluster;
   cell.startScheduler();
   await cell.createNode('n1');

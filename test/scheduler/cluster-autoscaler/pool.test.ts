@@ -1,4 +1,4 @@
-/** What the scheduler makes of a NodePool and its nodes. */
+/** Tests how the scheduler builds its view of a pool from a NodePool and its nodes. */
 import { expect, it } from 'vitest';
 import { templateNode } from '../../../api/kinds/autoscaling/pool-template.ts';
 import type { Node, NodePool } from '../../../api/kinds/resources.ts';
@@ -21,7 +21,7 @@ const pool = {
   status: { wanted: 4, leaving: ['leaving'] },
 } as unknown as NodePool;
 
-it('a machine that its controller has given up is none, unless it was told to leave', () => {
+it('a machine that the controller is releasing is excluded, unless the autoscaler chose to remove it', () => {
   const lost = ['lost', 'leaving'].map((node) => ({ id: node, node, phase: 'Returning', since: '' }));
   const status = {
     ...pool.status,
@@ -41,7 +41,7 @@ it('a machine that its controller has given up is none, unless it was told to le
   expect(seen.outage).toBeUndefined();
 });
 
-it('what was told last counts, and a provider that has failed is not asked before its time', () => {
+it('the latest decision overrides the status, and a failed provider is not used before its retry time', () => {
   const failing = { ...pool, status: { ...pool.status, retryTime: '2030-01-01T01:01:00Z' } } as NodePool;
   const told = { wanted: 7, leaving: [] };
   expect(poolOf(failing, { nodes: [], told, nowMs, monotonicMs: 0 })).toMatchObject({
@@ -52,7 +52,7 @@ it('what was told last counts, and a provider that has failed is not asked befor
   expect(poolOf(failing, { nodes: [], told, nowMs: nowMs + 61_000, monotonicMs: 0 }).outage).toBeUndefined();
 });
 
-it('the label that a NodePool is balanced by reaches who chooses the machines that go', () => {
+it("a NodePool's balancedBy label is passed on for choosing the machines to remove", () => {
   const balanced = { ...pool, spec: { ...pool.spec, balancedBy: 'zone' } };
   expect(poolOf(balanced, { nodes: [], told: undefined, nowMs, monotonicMs: 0 }).balancedBy).toBe('zone');
 });

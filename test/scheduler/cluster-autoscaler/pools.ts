@@ -1,4 +1,4 @@
-/** Pools and a copy of a cell in a few words, for tests of scaling. */
+/** Test helpers for the cluster autoscaler: compact builders for pools, tasks and a simulated cluster. */
 import type { Task } from '../../../api/kinds/resources.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
 import { CellFork } from '../../../scheduler/cluster-autoscaler/cell-fork.ts';
@@ -43,7 +43,7 @@ export function poolOf(name: string, words: PoolWords = {}): Pool {
   };
 }
 
-/** Batch work unless it is said otherwise. */
+/** Builds a task that is a batch task unless `words` overrides it. */
 export function workOf(name: string, words: TaskWords = {}): Task {
   return taskOf(name, { priority: 100_000, restartPolicy: 'Never', requests: { cpu: '1' }, ...words });
 }
@@ -52,7 +52,10 @@ export function serviceOf(name: string, words: TaskWords = {}): Task {
   return workOf(name, { priority: 200_000, restartPolicy: 'Always', ...words });
 }
 
-/** Machines come as soon as they are wanted, and go when they are told. */
+/**
+ * A simulated cluster that runs the autoscaler and applies its decisions to the pools. Tests add and remove
+ * the nodes.
+ */
 export class PoolCell {
   readonly fork = new CellFork();
   readonly scaler = new PoolScaler(this.fork, new Profile());
@@ -101,7 +104,7 @@ export class PoolCell {
     return outcome;
   }
 
-  /** By pool: how many are wanted, and who leaves. */
+  /** Runs the autoscaler and returns each pool's desired size and the machines to remove. */
   decide(afterMs = 0): Record<string, Omit<PoolDecision, 'reason'>> {
     const { decisions } = this.look(afterMs);
     return Object.fromEntries(

@@ -1,4 +1,7 @@
-/** Which machines go: those nobody needs for a while, once the core has shown that their tasks fit elsewhere. */
+/**
+ * Tests scale-down: a machine is removed after it has been unneeded for a while and the scheduler core has
+ * shown that its tasks fit elsewhere.
+ */
 import { describe, expect, it } from 'vitest';
 import { PoolCell, poolOf, serviceOf, workOf } from './pools.ts';
 
@@ -15,7 +18,7 @@ function cellOf(count: number, words = {}): PoolCell {
 
 const leaving = (cell: PoolCell, afterMs = 0) => cell.decide(afterMs)['big']?.leaving;
 
-describe('a pool shrinks', () => {
+describe('a pool scales down', () => {
   it('by machines that were idle long enough, the oldest first, down to its min', () => {
     const cell = cellOf(4, { min: 2 });
     expect(leaving(cell)).toEqual([]);
@@ -26,13 +29,13 @@ describe('a pool shrinks', () => {
     expect(cell.decide(minute)).toEqual({ big: { wanted: 2, leaving: ['big-1'] } });
   });
 
-  it('keeping its warm machines', () => {
+  it('but keeps its warm machines', () => {
     const cell = cellOf(4, { warm: 1 });
     leaving(cell);
     expect(cell.decide(minute)).toEqual({ big: { wanted: 1, leaving: ['big-0', 'big-1', 'big-2'] } });
   });
 
-  it('where most of its machines are, if it is balanced by a label', () => {
+  it('in the domain with the most machines if balancedBy is set', () => {
     const cell = new PoolCell(poolOf('big', { balancedBy: 'zone', min: 2 }));
     for (const zone of ['a', 'b', 'b', 'b'])
       cell.addNode('big', undefined, { labels: { pool: 'big', zone } });
@@ -40,7 +43,7 @@ describe('a pool shrinks', () => {
     expect(leaving(cell, minute)).toEqual(['big-1', 'big-2']);
   });
 
-  it('only after nobody needed the machine for all of that time', () => {
+  it('only after a machine has been unneeded for the whole idle period', () => {
     const cell = cellOf(1);
     leaving(cell);
     cell.run(workOf('t'), 'big-0');
@@ -51,14 +54,14 @@ describe('a pool shrinks', () => {
     expect(leaving(cell, 1)).toEqual(['big-0']);
   });
 
-  it('at once with an idleAfter of 0, and by no machine that something runs on', () => {
+  it('immediately with an idleAfter of 0, but keeps machines that run tasks', () => {
     const cell = cellOf(3, { idleAfterMs: 0 });
     cell.run(workOf('batch'), 'big-0');
     cell.wait(workOf('waits', { requests: { cpu: '4' } }));
     expect(leaving(cell)).toEqual(['big-2']);
   });
 
-  it('not by a machine that a waiting task is about to get', () => {
+  it('but keeps a machine that a pending task is about to use', () => {
     const cell = cellOf(1);
     leaving(cell);
     cell.wait(workOf('t'));
@@ -86,7 +89,7 @@ describe('a pool shrinks', () => {
         metadata: { ...serviceOf('t').metadata, annotations: { 'karpenter.sh/do-not-disrupt': 'true' } },
       },
     ],
-  ])('not by one that runs %s', (_what, task) => {
+  ])('but keeps a machine that runs %s', (_what, task) => {
     const cell = cellOf(2);
     cell.run(workOf('full', { requests: { cpu: '2500m' } }), 'big-1');
     cell.run(task, 'big-0');
@@ -94,7 +97,7 @@ describe('a pool shrinks', () => {
     expect(leaving(cell, minute)).toEqual([]);
   });
 
-  it('not by a nearly idle machine while there was work for it in the last ten minutes', () => {
+  it('but keeps a nearly idle machine that was needed in the last ten minutes', () => {
     const cell = cellOf(2);
     cell.run(serviceOf('web', { requests: { cpu: '1' } }), 'big-0');
     cell.run(serviceOf('api', { requests: { cpu: '1' } }), 'big-1');
@@ -106,7 +109,7 @@ describe('a pool shrinks', () => {
     expect(leaving(cell, minute)).toHaveLength(1);
   });
 
-  it('nor among batch work, unless it is nearly empty', () => {
+  it('but moves services next to batch tasks only from a nearly empty machine', () => {
     const cell = cellOf(3);
     cell.run(workOf('t'), 'big-0');
     cell.run(serviceOf('web', { requests: { cpu: '2' } }), 'big-1');
@@ -118,7 +121,7 @@ describe('a pool shrinks', () => {
     expect(leaving(cell, minute)).toEqual(['big-2', 'big-1']);
   });
 
-  it('not by one whose services would fit only on a machine that is still on its way', () => {
+  it('but keeps a machine whose services fit only on one that is still being provisioned', () => {
     const cell = cellOf(1, { min: 1, max: 3 });
     cell.run(serviceOf('web', { requests: { cpu: '3' } }), 'big-0');
     cell.wait(workOf('t', { requests: { cpu: '2' } }));
@@ -146,7 +149,7 @@ describe('a pool shrinks', () => {
     expect(leaving(cell, minute)).toHaveLength(1);
   });
 
-  it('although tasks that every node has, or that run on what is left over, run there', () => {
+  it('by machines that run only DaemonSet or best-effort tasks', () => {
     const cell = cellOf(2);
     const matchFields = [{ key: 'metadata.name' as const, operator: 'In' as const, values: ['big-0'] }];
     const required = { nodeSelectorTerms: [{ matchFields }] };

@@ -1,11 +1,17 @@
-/** Nothing flaps: under random load on a virtual clock, machines are fetched for new work alone. */
+/**
+ * Checks that the autoscaler does not flap: under random load on a virtual clock, it provisions machines only
+ * for new work.
+ */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { PoolCell, poolOf, serviceOf, workOf } from './pools.ts';
 
 const lookMs = 10_000;
 
-/** Does what a controller and a scheduler would: machines come and go, tasks are bound where the trial put them. */
+/**
+ * A simulated cluster that also acts as the controller and the scheduler: it adds and removes machines and
+ * binds tasks.
+ */
 class LivingCell extends PoolCell {
   readonly running = new Map<string, string>();
 
@@ -45,7 +51,7 @@ class LivingCell extends PoolCell {
     this.wait(task);
   }
 
-  /** Best fit, as the scheduler. */
+  /** Places pending tasks by best fit, as the scheduler does. */
   place(): void {
     for (const task of [...this.waiting.values()]) {
       const asked = Number(task.spec.containers[0]!.resources!.requests!['cpu']);
@@ -67,7 +73,7 @@ const event = fc.record({
   quiet: fc.nat({ max: 12 }),
 });
 
-it('a cell whose load stands still comes to rest, and what it returned is not fetched again', () => {
+it('a cluster with constant load settles, and does not provision again what it released', () => {
   fc.assert(
     fc.property(fc.array(event, { minLength: 1, maxLength: 15 }), (events) => {
       const cell = new LivingCell(poolOf('big', { idleAfterMs: 30_000 }));
@@ -79,7 +85,8 @@ it('a cell whose load stands still comes to rest, and what it returned is not fe
         }
         for (const name of [...cell.running.keys()].slice(0, ends)) cell.end(name);
         cell.turn();
-        // From here on nothing new comes: whatever still waits gets its machine at once, and then no more are fetched.
+        // No new tasks arrive from here on. Pending tasks get their machines in this iteration, and none are
+        // provisioned afterwards.
         cell.turn();
         for (let turn = 0; turn < quiet; turn++) expect(cell.turn().fetched).toBe(0);
       }

@@ -1,4 +1,7 @@
-/** What the scheduler decides on pools, carried out by the controller that fetches and returns machines. */
+/**
+ * Tests the scheduler's autoscaling decisions together with the controller that provisions and releases
+ * machines.
+ */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { templateNode } from '../../../api/kinds/autoscaling/pool-template.ts';
 import type { PersistentVolume, Task } from '../../../api/kinds/resources.ts';
@@ -26,7 +29,10 @@ beforeEach(() => {
   machinesCome = true;
 });
 
-/** Ten seconds: a look, what comes of it, and the machines of the look before. */
+/**
+ * Simulates ten seconds: machines provisioned in the previous iteration join, the autoscaler decides, and the
+ * controller acts.
+ */
 function turn(): void {
   world.nowMs += 10_000;
   if (machinesCome) for (const id of world.machines('Arriving')) join(id);
@@ -59,7 +65,7 @@ function run(task: Task, node: string): void {
   world.tasks.set(node, [bound]);
 }
 
-it('machines come for tasks that wait, stay while they are needed, and go again', () => {
+it('machines are provisioned for pending tasks, kept while needed, and then released', () => {
   const tasks = ['a', 'b', 'c'].map((name) => workOf(name, { requests: { cpu: '4' } }));
   waiting = tasks;
   turns(3);
@@ -78,7 +84,7 @@ it('machines come for tasks that wait, stay while they are needed, and go again'
   expect(world.calls).toHaveLength(4);
 });
 
-it('a silent node is neither replaced for nothing nor for ever', () => {
+it('an unreachable node is not replaced prematurely, and is released once it is lost', () => {
   const task = workOf('a', { requests: { cpu: '4' } });
   waiting = [task];
   turns(3);
@@ -97,7 +103,7 @@ it('a silent node is neither replaced for nothing nor for ever', () => {
   expect(world.calls.filter((call) => call.startsWith('provision')).length).toBeLessThanOrEqual(2);
 });
 
-it('machines that never arrive are given back, and no more are asked for than can be used', () => {
+it('machines that never join are released, and no surplus is provisioned', () => {
   machinesCome = false;
   waiting = [workOf('a', { requests: { cpu: '4' } })];
   turns(180);
@@ -117,7 +123,7 @@ describe('a machine that holds a volume', () => {
   let other: string;
   let tasks: Task[];
 
-  /** Two machines with a task each; the older one has the volume. */
+  /** Start with two machines that run one task each. The older machine holds the volume. */
   beforeEach(() => {
     tasks = ['a', 'b'].map((one) => workOf(one, { requests: { cpu: '4' } }));
     waiting = tasks;
@@ -168,7 +174,7 @@ describe('a machine that holds a volume', () => {
   };
 
   it.each(Object.keys(paths))(
-    'is kept, with the reason, when %s; and released once the volume is gone',
+    'is kept with a reason when %s, and is released once the volume is deleted',
     (path) => {
       paths[path]!();
       turns(60);
@@ -189,7 +195,7 @@ describe('a machine that holds a volume', () => {
     },
   );
 
-  it('is not emptied to consolidate tasks: the other machine is', () => {
+  it('is not drained for consolidation, while the other machine is', () => {
     for (const task of tasks) fork.remove(task);
     const small = ['c', 'd'].map((one) => serviceOf(one));
     const owned = small.map((task) => ({

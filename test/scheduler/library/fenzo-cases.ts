@@ -1,15 +1,18 @@
 /**
- * What Fenzo's documentation and tests say of a scheduler for frameworks, as tables: each case names the test of
- * Netflix/Fenzo (fenzo-core/src/test/java/com/netflix/fenzo) that has its numbers.
+ * The behavior that Fenzo's documentation and tests specify for a framework scheduler, as tables. Each case
+ * names the test in Netflix/Fenzo (fenzo-core/src/test/java/com/netflix/fenzo) that its numbers come from.
  */
 import type { Offer, TaskRequest, TaskSchedulerOptions } from '../../../scheduler/library/index.ts';
 
 export interface Call {
-  /** Seconds since the call before. */
+  /** Seconds since the previous call. */
   after?: number;
   tasks?: TaskRequest[];
   offers?: Offer[];
-  /** How many tasks each node of these got, the most first; how many fit nowhere; how many offers come back. */
+  /**
+   * The expected result. `placed` is the number of tasks per node in descending order, `unplaced` the number
+   * of tasks that fit nowhere, and `unused` the number of offers returned.
+   */
   expect: {
     placed?: number[];
     on?: string[];
@@ -83,7 +86,7 @@ export const placing: FenzoCase[] = [
     ],
   },
   {
-    name: 'who asks for more cpu than there is, stays',
+    name: 'a task that requests more cpu than is offered stays unplaced',
     source: 'BasicSchedulerTests.testInsufficientCPUs, …2',
     calls: [
       { tasks: [task(5, 10)], offers: hosts(1, small), expect: { placed: [], unplaced: 1, unused: 1 } },
@@ -108,7 +111,7 @@ export const placing: FenzoCase[] = [
     ],
   },
   {
-    name: 'several offers of one host are one room',
+    name: 'several offers of one host are combined',
     source: 'BasicSchedulerTests.testMultipleOffersOnOneHost',
     calls: [
       {
@@ -214,7 +217,7 @@ export const constrained: FenzoCase[] = [
     ],
   },
   {
-    name: 'a wish for it holds nobody back: three tasks on two hosts',
+    name: 'a soft constraint blocks no task: three tasks on two hosts',
     source: 'ConstraintsTests.testSoftConstraint1, …2',
     calls: [
       {
@@ -226,7 +229,7 @@ export const constrained: FenzoCase[] = [
   },
   ...[true, false].map(
     (isHard): FenzoCase => ({
-      name: `six over three zones are two in each, ${isHard ? 'as a must' : 'as a wish'}`,
+      name: `six over three zones are two in each, ${isHard ? 'as a hard constraint' : 'as a soft constraint'}`,
       source: 'ConstraintsTests.testBalancedHostAttr…Constraint',
       calls: [
         {
@@ -241,7 +244,7 @@ export const constrained: FenzoCase[] = [
     }),
   ),
   {
-    name: 'who wants a host alone gets an empty one, and keeps others out',
+    name: 'an exclusive task gets an empty host, and keeps others out',
     source: 'ConstraintsTests.testExclusiveHostConstraint, …OnExistingTask',
     calls: [
       { tasks: [task(1, 10)], offers: [offer('host0', machine)], expect: { on: ['host0'] } },
@@ -258,7 +261,7 @@ export const constrained: FenzoCase[] = [
     ],
   },
   {
-    name: 'the value of an attribute, as a must and as a wish',
+    name: 'the value of an attribute, as a hard and as a soft constraint',
     source: 'ConstraintsProvider.getHostAttributeHardConstraint',
     calls: [
       {
@@ -298,7 +301,7 @@ export const scaled: FenzoCase[] = [
     calls: [{ offers: hosts(10, type('4-core')), expect: { scaling: [{ group: '8-core', add: 10 }] } }],
   },
   {
-    name: 'what is idle beyond the most may go',
+    name: 'idle hosts above maxIdle are removed',
     source: 'AutoScalerTest.testSimpleScaleDownAction',
     options: { ...held, groups: [group] },
     calls: [
@@ -310,7 +313,7 @@ export const scaled: FenzoCase[] = [
     ],
   },
   {
-    name: 'what may go leaves as many idle hosts in each zone',
+    name: 'scale-down keeps idle hosts balanced across zones',
     source: 'AutoScalerTest.testScaleDownBalanced',
     options: { ...held, groups: [{ ...group, minIdle: 3, maxIdle: 12, balancedBy: 'zone' }] },
     calls: [
@@ -324,7 +327,7 @@ export const scaled: FenzoCase[] = [
     ],
   },
   {
-    name: 'a host that may go is not used, though it is offered',
+    name: 'a host chosen for removal is not used, even if it is offered',
     source: 'AutoScalerTest.testScaledDownHostOffer',
     options: { ...held, groups: [group] },
     calls: [

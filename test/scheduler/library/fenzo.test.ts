@@ -29,6 +29,6 @@ async function play({ options, calls }: FenzoCase): Promise<void> {
   }
 }
 
-describe('as Fenzo has it', () => {
+describe('Fenzo compatibility', () => {
   it.each([...placing, ...constrained, ...scaled])('$name ($source)', play);
 });

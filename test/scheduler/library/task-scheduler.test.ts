@@ -1,4 +1,7 @@
-/** The library beyond what Fenzo has: reasons, plugins, ports, what it is told, and that no offer is overdrawn. */
+/**
+ * Tests the scheduler library beyond Fenzo's features: reasons, plugins, ports, already running tasks, and
+ * that no offer is exceeded.
+ */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import examplePlugins from '../../../docs/examples/scheduler-plugins.ts';
@@ -22,8 +25,8 @@ const task = (id: string, more: Partial<TaskRequest> = {}): TaskRequest => ({
   ...more,
 });
 
-describe('a scheduler of the library', () => {
-  it('says why a task fits nowhere, and what would be nearest', () => {
+describe("the library's task scheduler", () => {
+  it('explains why a task fits nowhere, and names the closest node', () => {
     const { unplaced } = taskScheduler().scheduleOnce(
       [task('large', { requests: { cpu: 3 } })],
       [offer('a'), offer('b')],
@@ -41,7 +44,7 @@ describe('a scheduler of the library', () => {
     );
   });
 
-  it('hands each task back as it was given, with ports of its own', () => {
+  it('returns each task with its original fields and distinct assigned ports', () => {
     const tasks = [
       { ...task('a', { ports: 2 }), command: 'serve' },
       { ...task('b', { ports: 1 }), command: 'serve' },
@@ -53,14 +56,14 @@ describe('a scheduler of the library', () => {
     ]);
   });
 
-  it('places those of higher priority first, and others in their order', () => {
+  it('places tasks by priority, then in the order given', () => {
     const tasks = [task('a'), task('b'), task('c', { priority: 1 })];
     const { assignments, unplaced } = taskScheduler().scheduleOnce(tasks, [offer('n')]);
     expect(assignments[0]?.tasks.map(({ id }) => id)).toEqual(['c', 'a']);
     expect(unplaced.map(({ task: { id } }) => id)).toEqual(['b']);
   });
 
-  it("takes the plugins that the cluster's scheduler takes", () => {
+  it('accepts the same plugins as the cluster scheduler', () => {
     const scheduler = taskScheduler({ plugins: examplePlugins });
     const offers = [offer('plain'), offer('solar', { energy: 'solar' })];
     const { assignments, unplaced } = scheduler.scheduleOnce(
@@ -71,7 +74,7 @@ describe('a scheduler of the library', () => {
     expect(unplaced[0]?.reasons).toEqual([{ reason: 'without a licence for matlab', count: 2 }]);
   });
 
-  it('leaves a task that a plugin fails on, and places the others', () => {
+  it('leaves a task unplaced if a plugin throws, and places the others', () => {
     const scheduler = taskScheduler({
       plugins: [
         {
@@ -92,7 +95,7 @@ describe('a scheduler of the library', () => {
     }
   });
 
-  it('takes what is no quantity for the mistake of that one task or offer', () => {
+  it('confines an invalid quantity to the task or call that contains it', () => {
     const scheduler = taskScheduler();
     const wrong = { requests: { cpu: 'many' } };
     const { assignments, unplaced } = scheduler.scheduleOnce([task('a', wrong), task('b')], [offer('n')]);
@@ -103,7 +106,7 @@ describe('a scheduler of the library', () => {
     expect(scheduler.scheduleOnce([task('c')], [offer('k')]).assignments).toHaveLength(1);
   });
 
-  it('minds tasks that it is told of, until they have ended', () => {
+  it('accounts for tasks reported as started until they end', () => {
     const scheduler = taskScheduler();
     const alone = task('alone', { constraints: [{ exclusive: true }] });
     scheduler.started(alone, 'n');
@@ -115,7 +118,7 @@ describe('a scheduler of the library', () => {
     expect(scheduler.scheduleOnce([task('a')], [offer('n')]).assignments).toHaveLength(1);
   });
 
-  it('uses no offer that was withdrawn, nor counts its node as idle', () => {
+  it('does not use a withdrawn offer or count its node as idle', () => {
     const group = { name: 'all', labels: {}, minIdle: 1, maxIdle: 1, cooldownSeconds: 10 };
     const scheduler = taskScheduler({ holdOffersSeconds: 60, groups: [group], clock: new VirtualClock() });
     expect(scheduler.scheduleOnce([], [offer('n')]).scaling).toEqual([]);
@@ -125,7 +128,7 @@ describe('a scheduler of the library', () => {
     expect(scaling).toEqual([{ group: 'all', add: 1, remove: [] }]);
   });
 
-  it('lets nodes go evenly over zones', () => {
+  it('scales down evenly across zones', () => {
     const group = { name: 'all', labels: {}, minIdle: 0, maxIdle: 6, balancedBy: 'zone' };
     const zones = ['a', 'a', 'a', 'a', 'a', 'b', 'b', 'b', 'c', 'c'];
     const offers = zones.map((zone, at) => offer(`${zone}${at}`, { zone }));
@@ -136,7 +139,7 @@ describe('a scheduler of the library', () => {
     expect(decision?.remove.map((name) => name[0]).sort()).toEqual(['a', 'a', 'a', 'b']);
   });
 
-  it('places on the nodes of a cluster, beside the tasks that are there', () => {
+  it("places tasks on a cluster's nodes, accounting for existing tasks", () => {
     const nodes = [
       nodeOf('busy', { allocatable: { cpu: '2' } }),
       nodeOf('closed', { allocatable: { cpu: '8' }, cordoned: true }),
@@ -151,7 +154,7 @@ describe('a scheduler of the library', () => {
     expect(taskScheduler().scheduleOnce([task('a')], offers).assignments[0]?.node).toBe('free');
   });
 
-  it('never gives away more than was offered, nor anything twice', () => {
+  it('never assigns more than was offered, or the same offer twice', () => {
     const cpu = fc.integer({ min: 1, max: 40 });
     const step = fc.record({
       tasks: fc.array(cpu, { maxLength: 8 }),

@@ -1,6 +1,7 @@
 /**
- * What a case of a peer's table comes to here: its nodes and running tasks in the cluster state, the one
- * plugin the table is about in a profile, one decision, and the answer in the form the peer expects.
+ * Runs one test case from another scheduler against Gantry. It loads the case's nodes and tasks, builds a
+ * profile with the plugin under test, makes one decision, and returns the result in the form that the case
+ * expects.
  */
 import { VirtualClock } from '../../../lib/clock.ts';
 import { schedulingTask } from '../../../scheduler/core/cell/scheduling-task.ts';
@@ -32,40 +33,46 @@ import { coreOf, played, type Step } from './peer-steps.ts';
 
 export interface PeerFile {
   peer: string;
-  /** In the peer's repository. */
+  /** The path of the source file in the other scheduler's repository. */
   source: string;
   tables: PeerTable[];
 }
 
 export interface PeerTable {
-  /** As the source names it. */
+  /** The name of the table in the source file. */
   name: string;
   plugin: string;
   options?: RatioOptions;
-  /** `order`: the formula is our own, the order of the nodes must be the peer's. */
+  /** If `order`, only the ranking of the nodes must match, because Gantry uses a different formula. */
   compare?: 'order';
   cases: PeerCase[];
 }
 
 export interface PeerCase extends PeerCell {
   name: string;
-  /** Instead of nodes: who shares what they have. */
+  /** The queues that share capacity, for cases that have no nodes. */
   queues?: PeerQueue[];
   task?: PeerTask;
-  /** Instead of `task`: one after the other, each beside those before it. */
+  /** Replaces `task`. The tasks are placed in order, each with the earlier ones already on their nodes. */
   tasks?: (PeerTask & { count: number })[];
   expect: Outcome;
-  /** Deliberately different here, and why. */
+  /** Why Gantry's result differs on purpose. */
   differs?: string;
-  /** Different here, and a mistake of ours. */
+  /** Describes the Gantry bug that makes the result differ. */
   wrong?: string;
 }
 
 /**
- * Names of the nodes that pass, and what the others lack; the score of each; on each node that could be freed
- * for the task, who would have to go, and where budgets speak against it; the node that would be freed; all that
- * would do if somebody went; or how many tasks each node of a name got, the most first; what each queue has when
- * nothing changes any more; a transcript.
+ * The result of a case, in one of these forms:
+ * - `feasible`: the nodes that pass the filters, and the reasons why the others fail.
+ * - `scores`: the score of each node.
+ * - `victims`: the tasks to preempt on each candidate node, and the nodes where that violates a disruption
+ *   budget.
+ * - `node`: the node chosen for preemption.
+ * - `helped`: all nodes on which preemption would help.
+ * - `placements`: the task counts of the nodes with each name, in descending order.
+ * - `shares`: each queue's allocation in the steady state.
+ * - `steps`: a transcript.
  */
 export type Outcome =
   | { feasible: string[]; reasons?: string[] }
@@ -121,7 +128,7 @@ function preemptionOf(one: PeerCase): Outcome {
   const nodes = found.map(({ node }) => node);
   if ('node' in expect) return { node: nodes[0] ?? '' };
   if ('helped' in expect) return { helped: nodes.sort() };
-  // Their tables leave out nodes where nobody need go when there are others.
+  // The upstream tables omit nodes that need no victims whenever another node needs some.
   const costly = found.filter(({ victims }) => victims.length > 0);
   const told = costly.length > 0 ? costly : found;
   const victims = Object.fromEntries(told.map(({ node, victims }) => [node, victims.map(nameOf).sort()]));
@@ -132,7 +139,7 @@ function preemptionOf(one: PeerCase): Outcome {
   };
 }
 
-/** The cheapest first: each is found once those before it are out of the question. */
+/** Returns all preemption candidates, cheapest first, by cordoning each chosen node and searching again. */
 function preemptionsOf({ task = {}, ...cell }: PeerCase): Preemption[] {
   const { state } = coreOf(cell);
   const index = new PreemptionIndex(new Profile(), state);
@@ -162,7 +169,7 @@ function decisionOf(table: PeerTable, { task = {}, expect, ...cell }: PeerCase):
   };
 }
 
-/** How a score compares: as it is, or as the rank of its node. */
+/** Returns the outcome in comparable form: scores become ranks if the table compares only the order. */
 export function comparable(table: PeerTable, outcome: Outcome): Outcome {
   if (!('scores' in outcome) || table.compare !== 'order') return outcome;
   const ranks = [...new Set(Object.values(outcome.scores))].sort((left, right) => right - left);

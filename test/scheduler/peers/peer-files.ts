@@ -1,4 +1,4 @@
-/** The peers' tables on disk. */
+/** Loads the test tables of other schedulers from the JSON files in this directory. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { PeerFile } from './peer-case.ts';

@@ -1,31 +1,31 @@
 /**
- * The nodes and tasks of a peer's case, written with Kubernetes' field names, as objects of ours. What a case
- * leaves out does not matter to it.
+ * Converts the nodes and tasks of another scheduler's test case, written with Kubernetes field names, to
+ * Gantry objects. Omitted fields are irrelevant to the case.
  */
 import { Node, Task } from '../../../api/kinds/resources.ts';
 import type { SpreadConstraint } from '../../../api/kinds/tasks/task-spec.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { ResourceList } from '../../../api/meta/quantity.ts';
 
-/** What there is before anybody asks for a node. */
+/** The cluster state before any task is scheduled. */
 export interface PeerCell {
   nodes?: PeerNode[];
   running?: PeerTask[];
-  /** Disruption budgets, priority classes, volumes and claims, as the API server has them. */
+  /** Disruption budgets, priority classes, volumes and claims, as API objects. */
   objects?: KubeObject[];
 }
 
 export interface PeerNode {
   name: string;
-  /** So many like it. */
+  /** The number of identical nodes to create. */
   count?: number;
   labels?: Record<string, string>;
   spec?: Node['spec'];
   allocatable?: ResourceList;
   images?: { names: string[]; sizeBytes: number }[];
-  /** By another plugin, before this one scores. */
+  /** Whether another plugin filters the node out before the plugin under test scores it. */
   refused?: boolean;
-  /** False: nobody hears from it. */
+  /** If false, the node is unreachable. */
   ready?: boolean;
 }
 
@@ -90,12 +90,12 @@ export function taskOf(words: PeerTask, fallbackName = ''): Task {
   };
 }
 
-/** Of a task here, as the peer calls it. */
+/** Returns a task's name as the test case writes it, without the default namespace. */
 export function nameOf({ key }: { key: string }): string {
   return key.replace('default/', '');
 }
 
-/** As the API server fills them in. */
+/** Applies the defaults that the API server would set. */
 function withDefaults(constraint: SpreadConstraint): SpreadConstraint {
   return { ...constraint, nodeAffinityPolicy: 'Honor', nodeTaintsPolicy: 'Ignore' };
 }

@@ -1,4 +1,7 @@
-/** Queues in the words of the peers' tables, of one resource; and what they come to have here. */
+/**
+ * Converts the single-resource queues of other schedulers' test tables, and computes the shares that Gantry
+ * gives them.
+ */
 import type { QueueTerms } from '../../../controllers/queue/ledger.ts';
 import { type Applicant, shareOut } from '../../../controllers/queue/share-out.ts';
 
@@ -7,13 +10,13 @@ export interface PeerQueue {
   guaranteed?: number;
   limit?: number;
   weight?: number;
-  /** The oldest first. */
+  /** The queue's jobs, oldest first. */
   jobs?: { size?: number; has?: number; wants: number; priority?: number }[];
 }
 
 const resource = 'memory';
 
-/** By queue, once all that was told to end has ended. */
+/** Returns each queue's allocation after all preempted tasks have terminated. */
 export function sharesOf(queues: readonly PeerQueue[]): Record<string, number> {
   const terms = queues.map(
     ({ name, guaranteed = 0, limit, weight = 1 }): QueueTerms => ({

@@ -1,6 +1,6 @@
 /**
- * A peer's case as a transcript: what happens to a scheduler, and in between what it answers. Played here, it has
- * our answers.
+ * Runs another scheduler's test case as a transcript of events and expected results. Replaying it fills in
+ * Gantry's results.
  */
 import { SchedulerCore } from '../../../scheduler/scheduler-core.ts';
 import {
@@ -14,26 +14,26 @@ import {
 } from './peer-objects.ts';
 
 export type Step =
-  /** A task comes, or is changed; one with a node runs there. */
+  /** Adds or updates a task. A task with a node is running on that node. */
   | { add: PeerTask }
   | { remove: string }
-  /** A node comes, or is changed. */
+  /** Adds or updates a node. */
   | { node: PeerNode }
   | { seconds: number }
-  /** Tasks that were handed out fit nowhere; absent `by`: for want of resources. */
+  /** Marks dequeued tasks as rejected by the filter `by`, which defaults to NodeResourcesFit. */
   | { refuse: string[]; by?: string }
-  /** What was decided on them came to nothing. */
+  /** Requeues tasks whose scheduling attempt failed. */
   | { retry: string[] }
-  /** Answer: the tasks handed out, in this order. */
+  /** Result: the tasks dequeued, in order. */
   | { handedOut: string[] }
-  /** Answer: where each task waits. */
+  /** Result: the part of the queue that holds each task. */
   | { places: Record<string, string> }
-  /** Answer: how often each task was handed out. */
+  /** Result: the number of scheduling attempts of each task. */
   | { attempts: Record<string, number> }
-  /** Answer: who has to end for the tasks decided on now, by node. */
+  /** Result: the victims that the next decisions preempt, by node. */
   | { displaced: Record<string, string[]> };
 
-/** A scheduler that knows all there is. */
+/** Creates a scheduler core that has observed all objects of the case. */
 export function coreOf(cell: PeerCell, monotonicMs = () => 0): SchedulerCore {
   const core = new SchedulerCore({ clock: { monotonicMs } });
   for (const object of objectsOf(cell)) core.set(object);
