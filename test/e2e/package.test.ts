@@ -1,6 +1,6 @@
 /**
- * The npm package as other projects and machines get it: packed, installed by npm in an empty folder, and used there.
- * The controller is README's, read from README, in a project that `tsc --init` made.
+ * Tests the npm package as users get it: packed, installed by npm in an empty folder, and used there. The
+ * controller is read from the README and compiled in a project created by `tsc --init`.
  */
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -35,11 +35,11 @@ beforeAll(async () => {
 });
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
-it('packing leaves the build where it is, for clusters that run it', () => {
+it('packing does not replace dist/, which running clusters use', () => {
   expect(build()).toBe(buildBefore);
 });
 
-/** This checkout with all its changes, as a repository that npm can clone. */
+/** Copies this checkout, including uncommitted changes, into a repository that npm can clone. */
 async function repository(): Promise<string> {
   const copy = folder('repository');
   const { stdout } = await execa('git', ['ls-files', '-co', '--exclude-standard'], { cwd: root });
@@ -104,7 +104,7 @@ describe.each([
   });
 });
 
-/** The first program of a document: its code from the first import on. */
+/** Returns the first TypeScript code block of a document that starts with an import. */
 const codeOf = (document: string): string => /```ts\n(import [\s\S]*?)```/.exec(textOf(document))?.[1] ?? '';
 
 const testOfController = `
@@ -128,7 +128,7 @@ await runtime.stop({ graceMs: 0 });
 await cluster.stop();
 `;
 
-describe("README's controller in a project made by tsc --init", () => {
+describe("the README's controller in a project created by tsc --init", () => {
   const project = folder('controller');
   const cluster = new LocalCluster('sdk');
   const compiler = join(root, 'node_modules/.bin/tsc');
@@ -173,7 +173,7 @@ describe("README's controller in a project made by tsc --init", () => {
     expect(stdout).toContain("Property 'replcas' does not exist");
   });
 
-  it('gives a job its settings, and again after they were deleted', async () => {
+  it("creates a job's ConfigMap, and recreates it after deletion", async () => {
     running = execa('node', ['built/main.js'], { cwd: project, reject: false, env: cluster.environment });
     await cluster.succeed('apply', '-f', 'manifests/01-service.yaml');
     const settings = async (path: string): Promise<string> => {

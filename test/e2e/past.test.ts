@@ -1,4 +1,4 @@
-/** The next morning: a job is gone with its tasks, and what they did and wrote is still known. */
+/** Checks that the history and logs of a job remain available after the job and its tasks are deleted. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -11,7 +11,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.remove());
 
-it('a deleted job has its logs, its timeline and its last version', async () => {
+it('a deleted job keeps its logs, its timeline and its last version', async () => {
   const container = { name: 'main', command: ['sh', '-c', 'echo at work; echo an error >&2; sleep 1000'] };
   const template = { spec: { terminationGracePeriodSeconds: 1, containers: [container] } };
   const file = join(cluster.directory, 'job.json');

@@ -1,4 +1,4 @@
-/** Somebody at a terminal of 41 rows and 133 columns, made by `script`: types, and reads what comes. */
+/** Simulates a user at a terminal of 41 rows and 133 columns, provided by `script`. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { eventually } from '../kit/eventually.ts';
@@ -7,12 +7,12 @@ export class PersonAtTerminal {
   readonly #script: ChildProcessWithoutNullStreams;
   #seen = '';
 
-  /** Runs the line in the terminal; when it is over, `code N` is to be seen. */
+  /** Runs the command line in the terminal, and prints `code N` when it exits. */
   constructor(line: string, env: Record<string, string>) {
     const inside = `stty rows 41 cols 133; ${line}; echo "code $?"`;
     const flags = ['-q', '-e', '-E', 'never', '-c', inside, '/dev/null'];
     this.#script = spawn('script', flags, { env: { ...process.env, ...env } });
-    // It may be over before all it printed was read.
+    // Ignore EPIPE: the process may exit before all of its output has been read.
     this.#script.stdin.on('error', () => {});
     this.#script.stdout.on('data', (chunk: Buffer) => {
       this.#seen += chunk;
@@ -23,7 +23,7 @@ export class PersonAtTerminal {
     this.#script.stdin.write(text);
   }
 
-  /** Waits until the text has come, `meanwhile` typing again and again what asks for it. */
+  /** Waits until the text appears, typing `meanwhile` on each poll. */
   async sees(text: string, meanwhile = ''): Promise<void> {
     const what = `${JSON.stringify(text)} in the terminal`;
     await eventually(what, () => {
@@ -33,7 +33,7 @@ export class PersonAtTerminal {
     });
   }
 
-  /** Waits until the line is over. */
+  /** Waits until the command exits with the given code. */
   async sawEnd(code: number): Promise<void> {
     await this.sees(`code ${code}`);
     this.#script.stdin.end();

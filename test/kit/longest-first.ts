@@ -17,7 +17,7 @@ const longest = [
   'test/e2e/several-machines.test.ts',
   'test/e2e/upgrade.test.ts',
   'test/e2e/scaling.test.ts',
-  'test/e2e/lent-room.test.ts',
+  'test/e2e/overcommit.test.ts',
 ];
 
 function rankOf({ moduleId }: TestSpecification): number {

@@ -1,4 +1,7 @@
-/** A registry that names the layers of somebody's private image, and has none of them. */
+/**
+ * Tests a malicious registry whose manifest references the layers of another tenant's private image without
+ * serving them.
+ */
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -55,7 +58,7 @@ function pull(image: string, logins: Credential[] = []): Promise<ImageAnswer> {
   });
 }
 
-it('gets nobody at them, whether it names them in the same manifest or in another', async () => {
+it('a registry cannot expose cached private layers by referencing them in a manifest', async () => {
   const own = await pull(`${registry.host}/team/app:1`, registry.logins());
   if (own.state !== 'ready') throw new Error(own.message);
   const refused = { reason: 'ErrImagePull', message: expect.stringContaining('404') };

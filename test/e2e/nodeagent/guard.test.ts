@@ -1,4 +1,7 @@
-/** The guard's script, on processes of the test's own: a file named cgroup.procs is all it needs. */
+/**
+ * Tests the fencing guard script on processes started by the test. The script needs only a file named
+ * cgroup.procs, not a real cgroup.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -29,7 +32,7 @@ afterEach(async () => {
 const guard = (): ProcessId => JSON.parse(readFileSync(join(directory, 'guard.json'), 'utf8'));
 const uptime = (): number => Number.parseFloat(readFileSync('/proc/uptime', 'utf8'));
 
-/** Which signal ended it; it may have ended already. */
+/** Returns the signal that killed the process, waiting for its exit if necessary. */
 async function endOf(child: ChildProcess): Promise<NodeJS.Signals | null> {
   if (child.exitCode === null && child.signalCode === null) await once(child, 'exit');
   return child.signalCode;
@@ -47,13 +50,13 @@ test.each([
   ['absent', undefined],
   ['garbage', 'soon\n'],
   ['empty', ''],
-])('a deadline that is %s has passed', async (_what, text) => {
+])('a deadline that is %s counts as passed', async (_what, text) => {
   if (text !== undefined) writeFileSync(join(directory, 'deadline'), text);
   await ensureGuard(directory);
   expect(await endOf(task)).toBe('SIGKILL');
 });
 
-test('there is one, found again by who starts it next, and it ends when nothing is listed', async () => {
+test('only one guard runs, and it exits when no task is listed', async () => {
   writeFileSync(join(directory, 'deadline'), `${Math.floor(uptime()) + 1000} boot now\n`);
   await ensureGuard(directory);
   const first = guard();

@@ -1,4 +1,4 @@
-/** Nodes give one another the layers of images; the registry gives each once. Real registry, real agents' servers. */
+/** Tests peer-to-peer sharing of image layers between nodes, with a real registry and real agent servers. */
 import { mkdtempSync, readFileSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -55,7 +55,7 @@ afterEach(async () => {
   await cluster.stop();
 });
 
-/** As much of an agent as has to do with images. */
+/** The parts of a node agent that handle images. */
 class Peer {
   readonly name: string;
   readonly directory: string;
@@ -123,7 +123,9 @@ class Peer {
     return new Peer(name, directory, { puller, server });
   }
 
-  /** Pulls as a task with these logins does, and tells the API server what the node has now. */
+  /**
+   * Pulls the image as a task with these credentials would, and reports the node's images to the API server.
+   */
   async pull(image: string, logins: Credential[] = []): Promise<void> {
     const request = {
       owner: `task-${pulls++}`,
@@ -161,14 +163,14 @@ async function blobsOf({ directory }: Peer): Promise<string[]> {
   return [config, ...layers].map(({ digest }) => digest);
 }
 
-it('the registry gives every blob once, however many nodes run the image', async () => {
+it('the registry serves each blob once, however many nodes run the image', async () => {
   for (const each of peers) await each.pull(`${open.host}/team/app:1`);
   await eventually('the registry has written its log', () => open.blobsServed > 0);
   expect(open.blobsServed).toBe((await blobsOf(peer(0))).length);
   expect(await listImages(peer(2).directory)).toEqual(await listImages(peer(0).directory));
 });
 
-it('a blob that was changed on its way, or a node that is gone, costs no more than a pull from the registry', async () => {
+it('a corrupt blob or an unreachable peer causes a fallback to the registry', async () => {
   await peer(0).pull(`${open.host}/team/app:1`);
   const served = (await blobsOf(peer(0))).length;
   for (const digest of await blobsOf(peer(0))) truncateSync(blobPath(peer(0).directory, digest), 10);
@@ -180,7 +182,7 @@ it('a blob that was changed on its way, or a node that is gone, costs no more th
   await eventually('the registry has written its log', () => open.blobsServed === 3 * served);
 });
 
-it("a tenant's image is given to no other node: each asks the registry, which asks for the login", async () => {
+it('a private image is not shared between nodes: each must authenticate to the registry', async () => {
   const logins = closed.logins();
   const image = `${closed.host}/team/app:1`;
   await peer(0).pull(image, logins);
@@ -193,7 +195,7 @@ it("a tenant's image is given to no other node: each asks the registry, which as
   expect((await server.inject(`/blobs/${blobs[0]}`)).statusCode).toBe(404);
 });
 
-it('a node learns who has an image of that digest, and nothing of a node it asks for in the name of another', async () => {
+it('a node can list the peers that have a digest, but not on behalf of another node', async () => {
   await peer(0).pull(`${open.host}/team/app:1`);
   const [image] = await listImages(peer(0).directory);
   const asNode = cluster.clientAs({

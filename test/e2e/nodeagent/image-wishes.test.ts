@@ -1,4 +1,4 @@
-/** What an image says of how its containers are to be run, beside what it is. */
+/** Tests the runtime settings in an image's configuration: its stop signal and volumes. */
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -40,13 +40,13 @@ describe.each(['oci', 'cri'] as const)('an image, with the driver %s,', (driver)
   const said = (task: Task): string =>
     readFileSync(agent.logOf(task, 'main'), 'utf8').replaceAll(/^\S+ std(out|err) [FP] /gm, '');
 
-  /** Waits for a file, and heeds whatever asks it to end. */
+  /** A script that creates a file once it is ready, and prints whichever stop signal it receives. */
   const patient =
     'for s in TERM QUIT USR1; do trap "echo $s; exit" $s; done; : > /data/up; while :; do sleep 0.1; done';
 
   it.each([
-    ['ends at the signal that it names', {}, 'QUIT'],
-    ['ends at the signal that the task names instead', { lifecycle: { stopSignal: 'SIGUSR1' } }, 'USR1'],
+    ['is stopped with the signal that it specifies', {}, 'QUIT'],
+    ['has its stop signal overridden by the task', { lifecycle: { stopSignal: 'SIGUSR1' } }, 'USR1'],
   ])('%s', async (_fact, container, signal) => {
     await agent.create('stop', { image, command: ['sh', '-c', patient], ...container });
     const task = await agent.running('stop');
@@ -61,7 +61,7 @@ describe.each(['oci', 'cri'] as const)('an image, with the driver %s,', (driver)
     expect(text).toMatch(new RegExp(`F ${signal}\n$`));
   });
 
-  it('has volumes to write to, though the root is read-only, which begin as it has them', async () => {
+  it('gets writable volumes, initialized from the image, even with a read-only root', async () => {
     const script =
       'read -r seed < /data/seed; echo "$seed"; echo new > /data/seed && echo wrote; (echo x > /x) 2> /dev/null || echo refused; echo x > /state/x && echo wrote';
     const container = {

@@ -35,7 +35,7 @@ describe('images on a node', () => {
     ['an OCI archive', () => oci, 'busybox:latest'],
     ['a Docker archive, in a file with a colon', () => docker, 'team/box:1'],
     ['an OCI layout directory', () => layout, 'box:2'],
-  ])('come from %s', async (_form, archive, name) => {
+  ])('are loaded from %s', async (_form, archive, name) => {
     const store = fresh();
     const [loaded] = await loadImage(store, archive());
     expect(loaded).toMatchObject({ names: [name], digest: expect.stringMatching(/^sha256:/) });
@@ -53,14 +53,14 @@ describe('images on a node', () => {
     expect(await findImage(store, '../../etc')).toBeUndefined();
   });
 
-  it('are unpacked once, whatever they are called and however many load them at once', async () => {
+  it('are unpacked once, even when loaded concurrently under several names', async () => {
     const store = fresh();
     await Promise.all(['a', 'b', 'b'].map((name) => loadImage(store, oci, { name })));
     expect(readdirSync(join(store, 'images'))).toHaveLength(1);
     expect((await listImages(store)).map(({ names }) => names)).toEqual([['a:latest', 'b:latest']]);
   });
 
-  it('are loaded again without writing into a blob that somebody may be reading', async () => {
+  it('are reloaded without overwriting a blob that may be open', async () => {
     const store = fresh();
     const [image] = await loadImage(store, oci);
     const manifest = blobPath(store, image?.digest ?? '');
@@ -73,7 +73,7 @@ describe('images on a node', () => {
   it.each([
     ['no archive', 'hello'],
     ['nothing', ''],
-  ])('do not come from %s, and nothing is left of the attempt', async (_case, text) => {
+  ])('are not loaded from %s, and the attempt leaves no files', async (_case, text) => {
     const store = fresh();
     const file = join(directory, 'broken.tar');
     writeFileSync(file, text);
@@ -83,7 +83,7 @@ describe('images on a node', () => {
     expect(await listImages(store)).toEqual([]);
   });
 
-  it.each(['gzip', 'zstd', 'xz', 'bzip2'])('come from an archive compressed with %s', async (tool) => {
+  it.each(['gzip', 'zstd', 'xz', 'bzip2'])('are loaded from an archive compressed with %s', async (tool) => {
     const packed = join(directory, `packed-${tool}`);
     await runCommand('cp', [oci, packed]);
     await runCommand(tool, [packed]);
@@ -93,7 +93,7 @@ describe('images on a node', () => {
     expect(await findImage(store, 'busybox')).toBeDefined();
   });
 
-  it('go in the order they were last used in, except those in use, preloaded or just used', async () => {
+  it('are collected least recently used first, except those in use, preloaded or just used', async () => {
     const store = fresh();
     const digests: string[] = [];
     for (const name of ['a', 'b', 'c', 'd']) {
@@ -121,7 +121,7 @@ describe('images on a node', () => {
     expect(await findImage(store, 'b')).toBeUndefined();
   });
 
-  it('stay while a container with users of its own runs from them', async () => {
+  it('are kept while a container with a user namespace runs from them', async () => {
     const store = fresh();
     const [image] = await loadImage(store, oci, { name: 'used' });
     const target = mkdtempSync(join(directory, 'mounted-'));
@@ -136,7 +136,7 @@ describe('images on a node', () => {
     expect((await prune()).removed.map(({ digest }) => digest)).toEqual([image?.digest]);
   });
 
-  it('stay when they are taken into use while others go', async () => {
+  it('are kept if they come into use during a collection', async () => {
     const store = fresh();
     for (const name of ['a', 'b']) {
       await buildBusyboxImage({ binary: '/bin/busybox', archive: oci, name });
@@ -152,7 +152,7 @@ describe('images on a node', () => {
     expect(removed.map(({ names }) => names)).toEqual([['a:latest']]);
   });
 
-  it('that a power failure has damaged are not there, and come again', async () => {
+  it('that a power failure has damaged count as missing and can be loaded again', async () => {
     const store = fresh();
     const [image] = await loadImage(store, oci, { name: 'damaged' });
     writeFileSync(join(store, 'images', image?.digest.slice(7) ?? '', 'meta.json'), '');
@@ -161,7 +161,7 @@ describe('images on a node', () => {
     expect((await listImages(store)).map(({ names }) => names)).toEqual([['damaged:latest']]);
   });
 
-  it('are preloaded again when a power failure has emptied the list of those that were', async () => {
+  it('are preloaded again if a power failure has emptied the list of preloaded images', async () => {
     const store = fresh();
     writeFileSync(join(store, 'preloaded.json'), '');
     const preload = mkdtempSync(join(directory, 'preload-'));
@@ -170,7 +170,7 @@ describe('images on a node', () => {
     expect(await findImage(store, 'p')).toBeDefined();
   });
 
-  it('leave no blob and no name behind, also when an earlier removal was cut short', async () => {
+  it('leave no blob or name behind, even after an interrupted removal', async () => {
     const store = fresh();
     const [image] = await loadImage(store, oci, { name: 'gone' });
     await runCommand('rm', ['-r', join(store, 'images', image?.digest.slice(7) ?? '')]);
@@ -180,7 +180,7 @@ describe('images on a node', () => {
       expect(readdirSync(join(store, kind))).toEqual([]);
   });
 
-  it('never leave their own directory when they are unpacked, by links or absolute paths', async () => {
+  it('cannot escape their directory through symlinks or absolute paths when unpacked', async () => {
     const outside = join(directory, 'outside');
     mkdirSync(outside);
     const file = (path: string, body: string): Buffer =>
@@ -202,7 +202,7 @@ describe('images on a node', () => {
     expect(readdirSync(join(rootfs, outside)).sort()).toEqual(['absolute', 'in']);
   });
 
-  it('with a device or a path that leads out are refused, and nothing is left of them', async () => {
+  it('with a device node or a path traversal are rejected and leave no files', async () => {
     const store = fresh();
     for (const bad of [{ type: '4' }, { path: '../../escaped' }]) {
       const header = { path: 'disk', type: '0', mode: 0o666, size: 0, mtime: 0, linkPath: '', ...bad };
@@ -216,12 +216,12 @@ describe('images on a node', () => {
     expect(readdirSync(join(store, 'tmp'))).toEqual([]);
   });
 
-  it('refuse a name that is none', async () => {
+  it('are rejected if their name is invalid', async () => {
     await expect(loadImage(fresh(), oci, { name: '--help' })).rejects.toMatchObject({ reason: 'BadRequest' });
   });
 });
 
-/** An OCI layout of one layer, written by hand. */
+/** Writes an OCI image layout with a single layer. */
 function writeLayout(path: string, layer: Buffer): string {
   const blobs = join(path, 'blobs', 'sha256');
   mkdirSync(blobs, { recursive: true });

@@ -1,4 +1,4 @@
-/** Init containers and sidecars as real containers: in order, once, and around the life of the task. */
+/** Tests the order and lifecycle of init containers and sidecars, with real containers. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -15,7 +15,9 @@ const init = (name: string, script: string, changes: Partial<InitContainer> = {}
   ...changes,
 });
 
-/** Supervisors and containers die at once, and nobody writes down how. */
+/**
+ * Simulates a power loss: kills all supervisors and containers at once, so that no exit status is recorded.
+ */
 function powerOff({ runDirectory }: LocalAgent): void {
   const directory = join(runDirectory, 'c');
   for (const file of ['conmon.pid', 'pidfile'])
@@ -28,7 +30,7 @@ describe('init containers', () => {
   beforeAll(() => agent.up());
   afterAll(() => agent.remove());
 
-  it('run one after another before the task does', async () => {
+  it('run in order before the main containers', async () => {
     const initContainers = [init('first', 'sleep 1'), init('second', 'true')];
     await agent.create('ordered', { command: ['true'] }, { initContainers, restartPolicy: 'Never' });
     const { status } = await agent.over('ordered');
@@ -41,7 +43,7 @@ describe('init containers', () => {
     await agent.delete('ordered');
   });
 
-  it('that fail for good fail the task, which never runs', async () => {
+  it('that fail under restartPolicy Never fail the task before it runs', async () => {
     const initContainers = [init('broken', 'exit 7')];
     await agent.create('broken', { command: ['true'] }, { initContainers, restartPolicy: 'Never' });
     const { status } = await agent.over('broken');
@@ -50,7 +52,7 @@ describe('init containers', () => {
     await agent.delete('broken');
   });
 
-  it('that fail are tried again otherwise', async () => {
+  it('that fail under other restart policies are retried', async () => {
     const initContainers = [init('flaky', 'exit 1')];
     await agent.create('flaky', { command: ['true'] }, { initContainers });
     const backingOff = await agent.until(
@@ -62,7 +64,7 @@ describe('init containers', () => {
     await agent.delete('flaky');
   });
 
-  it('that stay run beside the task and end after it, with time to finish', async () => {
+  it('that are sidecars run alongside the task and terminate gracefully after it', async () => {
     const script = 'trap "echo last words; exit 0" TERM; while :; do sleep 0.1; done';
     const initContainers = [init('log', script, { restartPolicy: 'Always' })];
     await agent.create(
@@ -79,7 +81,7 @@ describe('init containers', () => {
     await agent.delete('sidecar');
   });
 
-  it('go on under the next agent', async () => {
+  it('continue across an agent restart', async () => {
     const initContainers = [init('slow', 'sleep 3'), init('then', 'true')];
     await agent.create('adopted', { command: ['sleep', '1000'] }, { initContainers });
     await eventually('the first runs', async () =>
@@ -92,7 +94,7 @@ describe('init containers', () => {
     await agent.delete('adopted');
   });
 
-  it('run again after a reboot, in which the memory they had written to was lost', async () => {
+  it('run again after a reboot has erased the memory volume that they wrote to', async () => {
     const volumeMounts = [{ name: 'memory', mountPath: '/memory', readOnly: false }];
     const initContainers = [init('writes', 'echo ready > /memory/state', { volumeMounts })];
     const volumes = [{ name: 'memory', emptyDir: { medium: 'Memory' as const } }];

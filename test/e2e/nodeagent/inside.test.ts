@@ -1,4 +1,6 @@
-/** What programs in a container see of its limits, of control groups and of the container runtime: with every runc on the PATH. */
+/**
+ * Tests what programs in a container see of their limits, cgroups and runtime, with every runc on the PATH.
+ */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,7 +23,7 @@ const found = (process.env['PATH'] ?? '')
 const runcs = [...new Set(found.map((path) => realpathSync(path)))];
 
 const own = { base: 1_048_576 };
-/** The machine's, in an image that has none: of which Java and Node are there for certain. */
+/** Mounts the host's programs, which include Java and Node.js, into an otherwise empty image. */
 const programs = ['/usr', '/etc/alternatives'].map((path) => ({
   source: path,
   destination: path,
@@ -57,7 +59,7 @@ describe.each(runcs)('containers of %s', (runc) => {
     expect(tracesOf(marker)).toEqual([]);
   });
 
-  /** What the command says, or why it cannot be run. */
+  /** Runs the command in a container and returns its output, or the reason why it cannot start. */
   async function says(args: string[], changes: Partial<ContainerSpec> = {}): Promise<string | Refusal> {
     const cid = `c-${count++}`;
     const logPath = join(rootDirectory, `${cid}.log`);
@@ -88,18 +90,18 @@ describe.each(runcs)('containers of %s', (runc) => {
     { name: 'users of their own', with: { userRange: own } },
     { name: 'users and a network of their own', with: { userRange: own, networkNamespace: ownNetwork } },
   ])('with $name', ({ with: changes }) => {
-    it('have nothing in their log that they did not write', async () => {
+    it('have only their own output in their log', async () => {
       expect(await says(['echo', 'hello'], changes)).toBe('hello\n');
     });
 
-    it('that cannot start say why', async () => {
+    it('report why they cannot start', async () => {
       expect(await says(['/no/such'], changes)).toMatchObject({
         reason: 'ContainerCannotRun',
         message: expect.stringMatching(/^runc create failed: .*"\/no\/such".*no such file or directory$/),
       });
     });
 
-    it('see their own control group, as the root of all, and no other', async () => {
+    it('see only their own cgroup, as the root', async () => {
       const text = String(await says(['cat', '/proc/self/cgroup', '/proc/self/mountinfo'], changes));
       const groups = text.match(/^\d+:.*:.*$/gm) ?? [];
       expect(groups.filter((line) => !line.endsWith(':/'))).toEqual([]);
@@ -110,13 +112,13 @@ describe.each(runcs)('containers of %s', (runc) => {
       expect(places).toEqual([...new Set(places)]);
     });
 
-    it('tell Node of their limit of memory', async () => {
+    it('expose their memory limit to Node.js', async () => {
       const script =
         'console.log(process.constrainedMemory(), v8.getHeapStatistics().heap_size_limit < 2**29)';
       expect(await says(['node', '-e', script], changes)).toBe(`${memoryBytes} true\n`);
     });
 
-    it('tell Java of their limits', async () => {
+    it('expose their limits to Java', async () => {
       const text = await says(['java', '-XshowSettings:system', '-version'], changes);
       expect(text).toMatch(/Effective CPU Count: 1\n/);
       expect(text).toMatch(/Memory Limit: 256\.00M\n/);

@@ -1,4 +1,4 @@
-/** Lifecycle hooks and last words of real containers. */
+/** Tests lifecycle hooks and termination messages with real containers. */
 import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
@@ -13,7 +13,7 @@ describe('lifecycle hooks', () => {
   beforeAll(() => agent.up());
   afterAll(() => agent.remove());
 
-  it('hold a container back until postStart is done', async () => {
+  it('keep a container not ready until postStart finishes', async () => {
     const waits = 'until [ -e /tmp/go ]; do sleep 0.1; done; echo begun > /proc/1/fd/1';
     const lifecycle = { postStart: { exec: { command: sh(waits) } } };
     await agent.create('begun', { command: ['sleep', '1000'], lifecycle });
@@ -25,7 +25,7 @@ describe('lifecycle hooks', () => {
     await agent.delete('begun');
   });
 
-  it('end and restart a container whose postStart fails', async () => {
+  it('kill and restart a container whose postStart fails', async () => {
     const lifecycle = { postStart: { exec: { command: sh('echo no luck; exit 3') } } };
     await agent.create('failed', { command: ['sleep', '1000'], lifecycle });
     const restarted = await agent.until('failed', 'restarted', (task) => (main(task)?.restartCount ?? 0) > 0);
@@ -35,26 +35,26 @@ describe('lifecycle hooks', () => {
     await agent.delete('failed');
   });
 
-  it('do preStop before the stop signal, and within the grace', async () => {
+  it('run preStop before the stop signal, within the grace period', async () => {
     const script = 'trap "echo stopped; exit 0" TERM; while :; do sleep 0.1; done';
     const lifecycle = { preStop: { exec: { command: sh('sleep 1; echo prepared > /proc/1/fd/1') } } };
     await agent.create('polite', { command: sh(script), lifecycle });
     const task = await agent.running('polite');
-    // The log goes with the task, but not for who has it open.
+    // Open the log now: it is deleted with the task, but stays readable through the descriptor.
     const log = openSync(agent.logOf(task, 'main'), 'r');
     await agent.delete('polite', 30);
     expect(readFileSync(log, 'utf8')).toMatch(/prepared\n.*stopped\n/);
     closeSync(log);
   });
 
-  it('do not hold up the kill when preStop hangs', async () => {
+  it('do not delay the kill when preStop hangs', async () => {
     const lifecycle = { preStop: { exec: { command: ['sleep', '1000'] } } };
     await agent.create('hangs', { command: ['sleep', '1000'], lifecycle });
     await agent.running('hangs');
     await agent.delete('hangs', 1);
   });
 
-  it('do preStop again under the next agent when the last one died over it', async () => {
+  it('run preStop again if the agent restarts during it', async () => {
     const lifecycle = { preStop: { sleep: { seconds: 2 } } };
     await agent.create('orphan', {
       command: sh('trap "exit 0" TERM; while :; do sleep 0.1; done'),
@@ -69,13 +69,13 @@ describe('lifecycle hooks', () => {
   });
 });
 
-describe('last words', () => {
+describe('termination messages', () => {
   const agent = new LocalAgent();
   beforeAll(() => agent.up());
   afterAll(() => agent.remove());
   const messageOf = async (name: string) => main(await agent.over(name))?.state.terminated?.message;
 
-  it('are what stands in /dev/termination-log', async () => {
+  it('are read from /dev/termination-log', async () => {
     await agent.create(
       'words',
       { command: sh('echo farewell > /dev/termination-log') },
@@ -85,7 +85,7 @@ describe('last words', () => {
     await agent.delete('words');
   });
 
-  it('are the end of a file that is too long, wherever it is', async () => {
+  it('are truncated to the end of a long file, at a custom path too', async () => {
     const command = sh('yes x | head -c 100000 > /tmp/words; echo the end >> /tmp/words; exit 1');
     await agent.create('long', { command, terminationMessagePath: '/tmp/words' }, { restartPolicy: 'Never' });
     const message = await messageOf('long');
@@ -94,7 +94,7 @@ describe('last words', () => {
     await agent.delete('long');
   });
 
-  it('are the end of the log when asked for and nothing was written', async () => {
+  it('fall back to the end of the log with FallbackToLogsOnError', async () => {
     const terminationMessagePolicy = 'FallbackToLogsOnError' as const;
     await agent.create(
       'log',

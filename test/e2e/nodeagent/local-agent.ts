@@ -1,4 +1,4 @@
-/** One node agent on real containers, its API server reduced to what a client can tell; for tests of what tasks may ask of a node. */
+/** A single node agent with real containers and a fake API server, for tests of node features. */
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -99,7 +99,10 @@ export class LocalAgent {
     return this.#agent?.records ?? [];
   }
 
-  /** Measures, and evicts: the node has as much as `memory` says, and `flags` say when that is too little. */
+  /**
+   * Starts resource monitoring and eviction. `memory` is the node's capacity, and `flags` set the eviction
+   * thresholds.
+   */
   async watchOver(memory: string, flags: Partial<NodeResourcesOptions['flags']>): Promise<void> {
     const cgroups = await detectCgroups();
     const runtime = this.#runtime;
@@ -133,13 +136,13 @@ export class LocalAgent {
     this.resources.start();
   }
 
-  /** Lets go, as an agent that ends does: tasks run on. */
+  /** Stops the agent and leaves its tasks running. */
   async stop(): Promise<void> {
     await this.resources?.stop();
     await this.#agent?.stop();
   }
 
-  /** Removes all of it, and checks that nothing of it is left on the machine. */
+  /** Destroys the node, and checks that it leaves nothing on the machine. */
   async remove(): Promise<void> {
     await this.stop();
     const { rootDirectory, runDirectory, marker } = this;
@@ -149,7 +152,7 @@ export class LocalAgent {
     rmSync(runDirectory, { recursive: true, force: true });
   }
 
-  /** `spec.containers` are those beside it. */
+  /** Creates a task whose first container is `container`. Any `spec.containers` are added after it. */
   async create(
     name: string,
     container: Partial<Container>,
@@ -184,7 +187,7 @@ export class LocalAgent {
     return this.until(name, 'it is over', ({ status }) => status.finishTime !== undefined);
   }
 
-  /** Marks the task deleted, as the API server does, and waits until the agent has let go of it. */
+  /** Marks the task as deleted, as the API server does, and waits until the agent has removed it. */
   async delete(name: string, graceSeconds = 1): Promise<void> {
     const key = { namespace: 'default', name };
     const metadata = { deletionTimestamp: '2030-01-01T00:00:00Z', deletionGracePeriodSeconds: graceSeconds };
@@ -197,12 +200,15 @@ export class LocalAgent {
     );
   }
 
-  /** Where a file of the first container is for this process: scripts wait for one, instead of for a time. */
+  /**
+   * Returns the host path of a file in the task's first container. Tests create such files to signal scripts
+   * instead of sleeping.
+   */
   inside({ status }: Task, path: string): string {
     return `/proc/${status.containerStatuses?.[0]?.pid}/root${path}`;
   }
 
-  /** Where the log of one start of a container is. */
+  /** Returns the path of the log of one run of a container. */
   logOf({ metadata }: Task, container: string, start = 0): string {
     return logPaths(join(this.rootDirectory, 'logs'), metadata.uid ?? '', container).current(start);
   }

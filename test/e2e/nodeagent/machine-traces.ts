@@ -1,8 +1,8 @@
-/** What containers leave on a machine: mounts, groups, processes. Empty after every deletion. */
+/** Finds the mounts, cgroups and processes that containers leave on the machine, in order to detect leaks. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Every mount, control group and command line with `marker` in it. */
+/** Returns every mount, cgroup and command line that contains `marker`. */
 export function tracesOf(marker: string): string[] {
   const mounts = readFileSync('/proc/self/mounts', 'utf8').split('\n');
   return [...mounts, ...groups('/sys/fs/cgroup', 3), ...commandLines()].filter((line) =>

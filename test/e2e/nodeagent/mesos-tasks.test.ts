@@ -1,4 +1,6 @@
-/** Tasks as frameworks of Mesos launch them, in real containers: their files, their output, and what becomes of them. */
+/**
+ * Tests tasks launched by Mesos frameworks in real containers: their fetched files, output and final state.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -22,7 +24,7 @@ const busybox: ContainerInfo = {
   mesos: { image: { type: 'DOCKER', docker: { name: 'busybox' } } },
 };
 
-describe('tasks of Mesos', () => {
+describe('Mesos tasks', () => {
   const agent = new LocalAgent();
   const programs = { node: process.execPath, directory: join(import.meta.dirname, '../../../dist') };
   let server: Server;
@@ -62,7 +64,7 @@ describe('tasks of Mesos', () => {
     ['their node', undefined],
     ['an image', busybox],
   ])(
-    'have what was fetched for them, and what they write, in their sandbox, with the programs of %s',
+    'have their fetched files and output in their sandbox, with the programs of %s',
     async (of, container) => {
       const name = of.replace(' ', '-');
       const uris = [{ value: `${address}/words.gz`, cache: true }];
@@ -80,7 +82,7 @@ describe('tasks of Mesos', () => {
     },
   );
 
-  it('fail before they run when something cannot be fetched, and say what', async () => {
+  it('fail before they start if a URI cannot be fetched, and name it', async () => {
     await run('missing', { command: { value: 'true', uris: [{ value: `${address}/nothing` }] } });
     expect(statusOf(await agent.over('missing'))).toMatchObject({
       state: 'TASK_FAILED',

@@ -1,6 +1,7 @@
 /**
- * `node-networks.ts DIRECTORY`, run in namespaces of its own: two nodes on one link, a third behind a router that knows nothing of
- * tasks. Prints who is seen by whom, and what is left when the nodes leave.
+ * `node-networks.ts DIRECTORY` runs in its own namespaces and builds two nodes on one link and a third behind
+ * a router that has no routes to tasks. Prints the source address seen on each connection, and what remains
+ * after the nodes leave.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -65,7 +66,7 @@ async function ask(network: string, address: string, port = 80): Promise<string>
   return stdout.trim() || stderr.trim();
 }
 
-/** By who asks and who is asked: as whom the first is seen. */
+/** The source address that the server sees, for each pair of client and server. */
 const seen: Record<string, string> = {};
 const bytes: Record<string, string> = {};
 for (const from of ['n1', 'far']) {
@@ -77,7 +78,7 @@ for (const from of ['n1', 'far']) {
   seen[`task ${from} → outside`] = await ask(taskOf(from), from === 'far' ? '198.51.100.1' : '192.0.2.1');
 }
 const look = 'ip route show; ip link show; nft list ruleset; iptables-save';
-// As the rules of services lead: who asks has chosen an address by then.
+// Imitate a Service's DNAT rule, which applies after the client has chosen its source address.
 const lead = `add table ip services
 add chain ip services output { type nat hook output priority -100; }
 add rule ip services output ip daddr 10.96.0.7 dnat to ${addresses['far']}

@@ -1,4 +1,4 @@
-/** The ways between tasks of several machines, on a real kernel. */
+/** Tests routing between tasks on several machines, on a real kernel. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -32,15 +32,15 @@ describe('two nodes on one link, and a third behind a router', () => {
     ['node n1 → service on far', '10.64.0.1'],
     ['task n1 → outside', '192.0.2.2'],
     ['task far → outside', '198.51.100.2'],
-  ])('%s: it comes as %s', (who, address) => {
+  ])('%s has the source address %s', (who, address) => {
     expect(report.seen[who]).toBe(address);
   });
 
-  it('long answers come whole, on links with short packets', () => {
+  it('large responses arrive intact over links with a small MTU', () => {
     expect(Object.values(report.bytes)).toEqual(['1000000', '1000000', '1000000', '1000000']);
   });
 
-  it('nothing of it is left when a node leaves, and routes of others stay', () => {
+  it('a node that leaves removes its network configuration and keeps unrelated routes', () => {
     for (const left of report.left) {
       expect(left).not.toMatch(/gantry|CNI|vxlan|10\.64\.\d+\.\d+\//);
       expect(left).toContain('203.0.113.0/24');

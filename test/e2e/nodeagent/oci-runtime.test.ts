@@ -1,4 +1,4 @@
-/** What is between the steps of runc and conmon, where an agent may end and the next one look. */
+/** Tests the intermediate states of runc and conmon that a restarted agent may find. */
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -54,20 +54,20 @@ async function createUnderFrozenConmon(...args: string[]): Promise<{ place: stri
   return { place, conmon };
 }
 
-test('a container that has run is not taken for one half made, and its end is known though its conmon was frozen', async () => {
+test('a container that ran is not mistaken for a half-created one, and reports its exit even if conmon was frozen', async () => {
   const { place } = await createUnderFrozenConmon('sh', '-c', 'exit 3');
   await runtime.start(cid);
   const known = join(place, 'process.json');
   const first: ProcessId = JSON.parse(readFileSync(known, 'utf8'));
   await eventually('it has ended', () => !isRunning(first));
-  // The agent was killed before it could write down which process it is.
+  // Simulate an agent that was killed before it recorded the container's process.
   rmSync(known);
   expect((await runtime.state(cid)).status).toMatch(/running|exited/);
   await eventually('its end is known', async () => (await runtime.state(cid)).status === 'exited');
   expect(await runtime.state(cid)).toMatchObject({ exitCode: 3 });
 });
 
-test('a frozen conmon goes with its container', async () => {
+test('a frozen conmon is killed when its container is deleted', async () => {
   const { conmon } = await createUnderFrozenConmon('sleep', '600');
   await runtime.start(cid);
   await runtime.delete(cid);

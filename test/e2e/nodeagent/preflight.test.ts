@@ -1,4 +1,4 @@
-/** What an agent tries of its machine before it takes tasks. */
+/** Tests the checks that an agent runs on its machine before it accepts tasks. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,7 +9,7 @@ import { runCommand } from '../../../nodeagent/command.ts';
 import { preflight } from '../../../nodeagent/node/preflight.ts';
 import { removeTaskDirectory } from '../../../nodeagent/volumes/task-directory.ts';
 
-it('an agent starts where one before it was killed while it tried an overlay', async () => {
+it('preflight succeeds after an earlier agent was killed during its overlay check', async () => {
   const cgroupParent = `/gantry-test-${randomBytes(3).toString('hex')}`;
   const rootDirectory = mkdtempSync(join(tmpdir(), 'gantry-preflight-'));
   const left = ['lower', 'upper', 'work', 'merged'].map((name) => join(rootDirectory, 'preflight', name));

@@ -1,4 +1,6 @@
-/** Probes of real containers: what they find out is in the task's status, and what is dead is restarted. */
+/**
+ * Tests probes on real containers: results appear in the task status, and unhealthy containers are restarted.
+ */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
@@ -25,7 +27,7 @@ describe('probes', () => {
   beforeAll(() => agent.up());
   afterAll(() => agent.remove());
 
-  it('by exec make a task ready, and not ready, and never restart it', async () => {
+  it('for readiness mark a task ready or not ready, and never restart it', async () => {
     const script = 'touch /ok; exec sleep 1000';
     const readinessProbe = probe({ exec: { command: ['cat', '/ok'] } });
     await agent.create('readiness', { command: ['sh', '-c', script], readinessProbe });
@@ -40,7 +42,7 @@ describe('probes', () => {
     await agent.delete('readiness');
   });
 
-  it('by exec kill what does not answer in time, and restart a container that is dead', async () => {
+  it('for liveness kill a command that times out, and restart the container', async () => {
     const livenessProbe = probe({
       exec: { command: ['sleep', '54321'] },
       initialDelaySeconds: 1,
@@ -61,7 +63,7 @@ describe('probes', () => {
     expect(sleepers('54321')).toEqual([]);
   });
 
-  it('by http hold liveness back until the startup probe passes', async () => {
+  it('for liveness wait until the startup probe passes', async () => {
     const [port = 0] = await freePorts(1);
     const httpGet = { path: '/index', port: 'web', scheme: 'HTTP' as const };
     const script = `until [ -e /tmp/index ]; do sleep 0.1; done; exec httpd -f -h /tmp -p ${port}`;
@@ -79,7 +81,7 @@ describe('probes', () => {
     await agent.delete('startup');
   });
 
-  it('go on under the next agent from where the last one left off', async () => {
+  it('resume with their previous state after an agent restart', async () => {
     const [port = 0] = await freePorts(1);
     const readinessProbe = probe({ tcpSocket: { port }, periodSeconds: 2 });
     await agent.create('adopted', {

@@ -1,4 +1,4 @@
-/** Images pulled from a real registry with TLS and a login. */
+/** Tests pulling images from a real registry with TLS and authentication. */
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -46,7 +46,7 @@ const pullerFor = (options: Partial<PullerOptions> = {}): ImagePuller =>
   new ImagePuller({ directory: store(), clock: systemClock, registries: registry.registries, ...options });
 const app = (tag: string): string => `${registry.host}/team/app:${tag}`;
 
-/** Asks until it is no longer being pulled. */
+/** Polls the puller until the pull has succeeded or failed. */
 async function outcome(puller: ImagePuller, request: Partial<ImageRequest>): Promise<ImageAnswer> {
   const events: string[] = [];
   const asked: ImageRequest = {
@@ -70,7 +70,7 @@ async function ready(puller: ImagePuller, request: Partial<ImageRequest> = {}) {
 }
 
 describe('pulling', () => {
-  it('resolves a tag to its digest, and keeps the image under both', async () => {
+  it('resolves a tag to its digest, and stores the image under both', async () => {
     const at = store();
     const { image, imageID } = await ready(pullerFor({ directory: at }));
     expect(imageID).toBe(`${registry.host}/team/app@${image.digest}`);
@@ -79,14 +79,14 @@ describe('pulling', () => {
     expect(readdirSync(join(at, 'tmp'))).toEqual([]);
   });
 
-  it('gets what a Docker manifest and an index of several machines name', async () => {
+  it('supports Docker manifests', async () => {
     const docker = join(directory, 'docker');
     await runCommand('skopeo', ['copy', '--format', 'v2s2', `oci-archive:${archive}`, `dir:${docker}`]);
     const image = await registry.push(`dir:${docker}`, 'team/docker:1');
     expect((await ready(pullerFor(), { image })).image.config.Cmd).toEqual(['sh']);
   });
 
-  it('gets layers compressed with zstd', async () => {
+  it('supports layers compressed with zstd', async () => {
     const [docker, plain, zstd] = ['docker.tar', 'plain', 'zstd'].map((name) => join(directory, name));
     const copy = (...words: string[]) => runCommand('skopeo', ['copy', '--quiet', ...words]);
     await copy(`oci-archive:${archive}`, `docker-archive:${docker}:a:1`);
@@ -101,7 +101,7 @@ describe('pulling', () => {
     });
   });
 
-  it('says meanwhile how much has come', async () => {
+  it('reports its progress', async () => {
     const puller = pullerFor();
     const said: string[] = [];
     await puller.pull(app('1'), (progress) => said.push(progress)).catch(() => {});
@@ -116,13 +116,13 @@ describe('pulling', () => {
   it.each([
     ['no login', '', '401 UNAUTHORIZED'],
     ['a wrong password', 'user:wrong', '401 UNAUTHORIZED'],
-  ])('with %s is refused in the words of the registry', async (_case, user, said) => {
+  ])("with %s fails with the registry's error", async (_case, user, said) => {
     const own = user === '' ? [] : registry.logins(user);
     const answer = await outcome(pullerFor(), { logins: async () => own });
     expect(answer).toMatchObject({ reason: 'ErrImagePull', message: expect.stringContaining(said) });
   });
 
-  it('takes the login of the node itself', async () => {
+  it("uses the node's own credentials", async () => {
     const authFile = join(directory, 'auth.json');
     writeFileSync(authFile, registry.dockerConfig());
     const puller = pullerFor({ authFile });
@@ -130,7 +130,7 @@ describe('pulling', () => {
     await ready(puller, { logins: async () => [], policy: 'Never' });
   });
 
-  it('takes the login that a program of the node keeps', async () => {
+  it('uses a credential helper of the node', async () => {
     const helper = '/usr/local/bin/docker-credential-gantry-test';
     const answer = JSON.stringify({ ServerURL: registry.host, Username: 'user', Secret: 'secret' });
     writeFileSync(helper, `#!/bin/sh\n[ "$1 $(cat)" = "get ${registry.host}" ] && echo '${answer}'\n`, {
@@ -157,19 +157,19 @@ describe('pulling', () => {
       '404 MANIFEST_UNKNOWN',
     ],
   ])(
-    'says what is wrong with %s',
+    'reports the error for %s',
     async (_case, options, { image = 'team/app:1' }: { image?: string }, said) => {
       const answer = await outcome(pullerFor(options), { image: `${registry.host}/${image}` });
       expect(answer).toMatchObject({ reason: 'ErrImagePull', message: expect.stringContaining(said) });
     },
   );
 
-  it('reaches no registry over plain HTTP unless told so', async () => {
+  it('reports a registry that refuses connections', async () => {
     const answer = await outcome(pullerFor(), { image: '127.0.0.1:1/team/app:1' });
     expect(answer).toMatchObject({ message: expect.stringContaining('ECONNREFUSED') });
   });
 
-  it('asks mirrors first, and shows them no login of the registry they stand for', async () => {
+  it('tries mirrors first, and does not send them the credentials of the upstream registry', async () => {
     const registries = registriesOf({
       mirrors: { 'far.invalid': { endpoint: ['https://127.0.0.1:1', `https://${registry.host}`] } },
       configs: { [registry.host]: { tls: { ca_file: registry.caFile } } },
@@ -182,7 +182,7 @@ describe('pulling', () => {
     await ready(pullerFor({ registries }), { image });
   });
 
-  it('gets from the registry what a mirror has not', async () => {
+  it('falls back to the registry for blobs that a mirror lacks', async () => {
     const { image } = await ready(pullerFor());
     const manifest = readFileSync(registry.blobFile(image.digest));
     const mirror = await listening(({ url = '' }, response) => {
@@ -196,7 +196,7 @@ describe('pulling', () => {
   it.each([
     ['other content', (file: string, size: number) => writeFileSync(file, Buffer.alloc(size, 1))],
     ['half of it', (file: string, size: number) => truncateSync(file, size >> 1)],
-  ])('refuses a layer with %s, and leaves nothing', async (_case, spoil) => {
+  ])('rejects a layer with %s, and leaves no files', async (_case, spoil) => {
     const image = await registry.push(`oci-archive:${archive}`, `team/spoilt-${spoil.length}:1`);
     const raw = join(directory, 'raw');
     await runCommand('skopeo', ['copy', `oci-archive:${archive}`, `dir:${raw}`]);
@@ -218,7 +218,7 @@ describe('pulling', () => {
     }
   });
 
-  it('fetches what an older image had of it anew when that makes room', async () => {
+  it('downloads shared layers again if the older image is collected to free disk space', async () => {
     const layout = join(directory, 'layout');
     await runCommand('skopeo', ['copy', `oci-archive:${archive}`, `oci:${layout}:2`]);
     writeFileSync(join(directory, 'more'), randomBytes(8 * 1024 ** 2));
@@ -240,7 +240,7 @@ describe('pulling', () => {
     }
   });
 
-  it('fetches one digest once, however many want it at once', async () => {
+  it('downloads a digest once, however many tasks request it concurrently', async () => {
     const puller = pullerFor();
     const owners = ['a', 'b', 'c', 'd', 'e'];
     const answers = await Promise.all(
@@ -249,7 +249,7 @@ describe('pulling', () => {
     expect(new Set(answers.map(({ image }) => image.digest)).size).toBe(1);
   });
 
-  it('backs off 10 s, 20 s, … 5 min, and says so', async () => {
+  it('backs off from 10 s to 5 min, and reports the back-off', async () => {
     const clock = new VirtualClock();
     const puller = pullerFor({ clock });
     const request = { image: app('none') };
@@ -268,7 +268,7 @@ describe('pulling', () => {
 });
 
 describe('an image on the node', () => {
-  it('that is missing and may not be pulled is told in an event', async () => {
+  it('that is missing and may not be pulled produces an event', async () => {
     const told: string[] = [];
     await outcome(pullerFor(), {
       policy: 'Never',
@@ -277,7 +277,7 @@ describe('an image on the node', () => {
     expect(told).toEqual(['Warning ErrImageNeverPull']);
   });
 
-  it('that is private is used by no task that shows no login for it', async () => {
+  it('that is private cannot be used by a task without credentials', async () => {
     const puller = pullerFor();
     const none = async (): Promise<Credential[]> => [];
     await ready(puller);
@@ -292,7 +292,7 @@ describe('an image on the node', () => {
     await ready(puller, { owner: 'third/main', policy: 'Never' });
   });
 
-  it('is asked for again when its policy is Always, or its tag latest', async () => {
+  it('is checked with the registry again if its policy is Always or its tag is latest', async () => {
     const puller = pullerFor();
     for (const image of [app('1'), app('latest')]) await ready(puller, { image });
     await registry.down();
@@ -307,7 +307,7 @@ describe('an image on the node', () => {
     }
   });
 
-  it('is asked for again by its digest alone, which costs none of the pulls that a registry allows', async () => {
+  it('is checked again with a HEAD request, which does not count against pull limits', async () => {
     const puller = pullerFor();
     await ready(puller, { image: app('latest') });
     const manifests = () =>
@@ -324,20 +324,20 @@ describe('an image on the node', () => {
     expect(after.slice(before)).toEqual([expect.stringContaining('HEAD')]);
   });
 
-  it('that was loaded by hand is run without asking anybody, also as latest', async () => {
+  it('that was loaded manually runs without contacting a registry, even as latest', async () => {
     const at = store();
     await loadImage(at, archive, { name: app('latest') });
     await ready(pullerFor({ directory: at, registries: registriesOf({}) }), { image: app('latest') });
   });
 });
 
-describe('a disk that is full', () => {
+describe('a full disk', () => {
   const mounts: string[] = [];
   afterAll(async () => {
     for (const path of mounts) await tryCommand('umount', [path]);
   });
 
-  it('refuses the pull with a clear reason, and keeps nothing of it', async () => {
+  it('fails the pull with a clear reason, and keeps no partial files', async () => {
     const at = store();
     await runCommand('mount', ['-t', 'tmpfs', '-o', 'size=2m', 'tmpfs', at]);
     mounts.push(at);
@@ -364,7 +364,7 @@ describe('a task', () => {
   });
   afterAll(() => agent.remove());
 
-  it('runs an image its secret may pull, and tells which', async () => {
+  it('runs an image that its pull secret allows, and reports the image ID', async () => {
     await agent.create(
       'pulls',
       { image: app('1'), command: ['sleep', '1000'] },
@@ -376,7 +376,7 @@ describe('a task', () => {
     await agent.delete('pulls');
   });
 
-  it('without one waits with the reason of the registry, and is deleted at once', async () => {
+  it("without a pull secret waits with the registry's error, and can be deleted immediately", async () => {
     await agent.create('refused', { image: app('1'), command: ['true'] });
     const waiting = (reason: string) =>
       agent.until('refused', reason, ({ status }) => {

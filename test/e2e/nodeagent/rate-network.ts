@@ -1,6 +1,7 @@
 /**
- * `rate-network.ts DIRECTORY`, run in namespaces of its own, of which it makes a node with two tasks: one is limited, and
- * then again otherwise. Prints what the kernel was told, how fast the other heard it, and what was left in the end.
+ * `rate-network.ts DIRECTORY` runs in its own namespaces and builds a node with two tasks. It limits the
+ * bandwidth of one task and then changes the limit. Prints the configured rates, the measured throughput, and
+ * the links that remain at the end.
  */
 import { runCommand } from '../../../nodeagent/command.ts';
 import { TaskNetworks } from '../../../nodeagent/network/task-networks.ts';
@@ -17,7 +18,10 @@ interface Queue {
   options: { rate?: number };
 }
 
-/** Bytes a second that each device of the node lets through, by what it is. */
+/**
+ * Returns the rate limit of each network device on the node in bytes per second, keyed by the prefix of its
+ * name.
+ */
 async function rates(): Promise<Record<string, number>> {
   const queues = JSON.parse(await runCommand('tc', ['-json', 'qdisc', 'show'])) as Queue[];
   return Object.fromEntries(
@@ -34,7 +38,7 @@ const limited = await networks.ensure('limited', {
   rates: { ingress: 80_000_000, egress: 16_000_000 },
 });
 
-/** Bytes a second from one task to another, over two seconds. */
+/** Measures the throughput from one task to another over two seconds, in bytes per second. */
 async function speed(from: typeof free, to: typeof free): Promise<number> {
   const sink = runCommand('nsenter', [
     `--net=${to.namespace.path}`,

@@ -13,7 +13,7 @@ describe('a running task', () => {
   beforeAll(() => agent.up());
   afterAll(() => agent.remove());
 
-  /** As the API server does: the spec changes, and with it the generation. */
+  /** Changes the task's resources and increments its generation, as the API server does. */
   async function resize(name: string, wanted: Container['resources'], conditions: object[] = []) {
     const { spec } = await agent.get(name);
     const containers = spec.containers.map((each) => ({ ...each, resources: wanted }));
@@ -24,7 +24,7 @@ describe('a running task', () => {
 
   const containerOf = ({ status }: Task) => status.containerStatuses?.[0];
 
-  /** The limits of memory of the container's own group and of its task's, whichever version these are of. */
+  /** Returns the memory limits of the container's cgroup and of the task's cgroup, on cgroup v1 or v2. */
   function memoryLimits({ status }: Task): number[] {
     const pid = status.containerStatuses?.[0]?.pid;
     const lines = readFileSync(`/proc/${pid}/cgroup`, 'utf8').split('\n');
@@ -36,7 +36,7 @@ describe('a running task', () => {
     );
   }
 
-  it('gets more, and less, without a restart', async () => {
+  it('is resized up and down without a restart', async () => {
     await agent.create('grows', { command: ['sleep', '1000'], resources });
     const before = await agent.running('grows');
     expect(containerOf(before)).toMatchObject({ resources, allocatedResources: resources.requests });
@@ -59,7 +59,7 @@ describe('a running task', () => {
     }
   });
 
-  it('keeps the memory it uses, and says why', async () => {
+  it('is not shrunk below its memory usage, and reports why', async () => {
     const eat = 'head -c 40m /dev/zero > /dev/shm/x && touch /tmp/full && exec sleep 1000';
     const thresholds = {
       initialDelaySeconds: 0,
@@ -86,7 +86,7 @@ describe('a running task', () => {
     expect(containerOf(waits)).toMatchObject({ resources, restartCount: 0 });
   });
 
-  it('goes on as before while there is no room for what is wanted', async () => {
+  it('keeps its resources while a resize is deferred for lack of capacity', async () => {
     await agent.create('waits', { command: ['sleep', '1000'], resources });
     await agent.running('waits');
     const more = { ...resources, limits: { cpu: '900m', memory: '512Mi' } };
@@ -109,7 +109,7 @@ describe('a running task', () => {
     );
   });
 
-  it('is restarted where its policy says so', async () => {
+  it('is restarted if its resize policy requires it', async () => {
     const resizePolicy = [{ resourceName: 'memory' as const, restartPolicy: 'RestartContainer' as const }];
     await agent.create('restarts', { command: ['sleep', '1000'], resources, resizePolicy });
     await agent.running('restarts');

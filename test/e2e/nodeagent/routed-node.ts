@@ -1,6 +1,7 @@
 /**
- * `routed-node.ts DIRECTORY NAME`, run in the network of a node that node-networks.ts has made: lays the ways to the others, as an
- * agent does, and starts a task that answers who asks it. `routed-node.ts DIRECTORY NAME leave`: takes out all of it.
+ * `routed-node.ts DIRECTORY NAME` runs in the network namespace of a node created by node-networks.ts. It
+ * installs routes to the other nodes, as an agent does, and starts a task that responds with the client's
+ * address. `routed-node.ts DIRECTORY NAME leave` removes the node's network configuration.
  */
 import { join } from 'node:path';
 import type { NodeRange } from '../../../api/kinds/nodes/node-ranges.ts';

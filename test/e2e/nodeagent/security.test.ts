@@ -1,4 +1,4 @@
-/** What a task cannot do to its node, tried from inside. */
+/** Tests the isolation of a task from its node, from inside the container. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -16,7 +16,7 @@ describe('a task', () => {
   });
   afterAll(() => agent.remove());
 
-  /** What a script says. */
+  /** Runs the script in a task and returns its output. */
   async function says(
     name: string,
     script: string,
@@ -31,7 +31,7 @@ describe('a task', () => {
     return text.replaceAll(/^\S+ std(out|err) [FP] /gm, '');
   }
 
-  it('has root that is not root of the node, and files of its own all the same', async () => {
+  it("runs as a root that is not the node's root, and still owns its files", async () => {
     const text = await says(
       'users',
       'id -u; cat /proc/self/uid_map; touch /data/new /root/own && stat -c %u /data/new; cat /secret/key; echo; echo done > /dev/termination-log',
@@ -55,7 +55,7 @@ describe('a task', () => {
     expect(secret).toBe('for me alone');
   });
 
-  it('with hostUsers: true has those of the node', async () => {
+  it("with hostUsers: true shares the node's user namespace", async () => {
     expect(await says('hostusers', 'cat /proc/self/uid_map', {}, { hostUsers: true })).toMatch(
       /0 +0 +4294967295/,
     );
@@ -65,7 +65,7 @@ describe('a task', () => {
     ['own users', undefined],
     ['the users of the node', true],
   ])(
-    'with %s cannot mount, make namespaces, load modules, write to /proc/sys, or see processes of others',
+    'with %s cannot mount, create namespaces, load modules, write to /proc/sys, or see other processes',
     async (_users, hostUsers) => {
       const tries = [
         'mount -t tmpfs none /home',
@@ -95,14 +95,14 @@ describe('a task', () => {
     },
   );
 
-  it('gains nothing by a set-user-id program, unless it may', async () => {
+  it('gains no privileges from a setuid program unless escalation is allowed', async () => {
     const script = 'cp /bin/busybox /tmp/id; chmod 4755 /tmp/id; grep NoNewPrivs /proc/self/status';
     expect(await says('suid', script)).toMatch(/NoNewPrivs:\s+1/);
     const may = { securityContext: { allowPrivilegeEscalation: true } };
     expect(await says('may', script, may)).toMatch(/NoNewPrivs:\s+0/);
   });
 
-  it('runs as whom it says, in the groups it says, and not as root where that is forbidden', async () => {
+  it('runs with its configured user and groups, and honours runAsNonRoot', async () => {
     const spec = { securityContext: { runAsUser: 7, fsGroup: 20, supplementalGroups: [30] } };
     expect(await says('groups', 'id -u; id -G', {}, spec)).toMatch(/^7\n0 20 30/);
     await agent.create('root', { command: ['true'], securityContext: { runAsNonRoot: true } });
@@ -113,7 +113,7 @@ describe('a task', () => {
     await agent.delete('root');
   });
 
-  it('may be filtered by a profile of the node, or by none', async () => {
+  it('can use a seccomp profile from the node, or none', async () => {
     const directory = join(agent.rootDirectory, 'seccomp');
     mkdirSync(directory, { recursive: true });
     const rules = [{ names: ['mkdir', 'mkdirat'], action: 'SCMP_ACT_ERRNO' }];
@@ -134,7 +134,7 @@ describe('a task', () => {
     await agent.delete('missing');
   });
 
-  it('that runs the programs of the node cannot change them, on whatever file system they are', async () => {
+  it("that runs the node's programs cannot modify them, on any file system", async () => {
     await runCommand('mount', ['-t', 'tmpfs', 'gantry-test', '/usr/games']);
     try {
       const script = 'for place in /usr /usr/games; do echo x > $place/gantry-test; done';
@@ -145,7 +145,7 @@ describe('a task', () => {
     }
   });
 
-  it('that is privileged sees the node as it is', async () => {
+  it('that is privileged can mount file systems', async () => {
     const container = { securityContext: { privileged: true } };
     const text = await says(
       'privileged',

@@ -1,6 +1,6 @@
 /**
- * `service-network.ts DIRECTORY`, run in namespaces of its own, of which it makes a node with tasks, and somebody outside.
- * Prints who answered whom at the addresses of services.
+ * `service-network.ts DIRECTORY` runs in its own namespaces and builds a node with tasks and an external
+ * client. Prints which endpoint responded to each client at the Service addresses.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,7 +20,7 @@ import { service, slice } from '../../nodeagent/dns/names.ts';
 const nodeAddress = '192.0.2.1';
 const taskRange = '10.88.1.0/24';
 const [web, sticky, nobody] = ['10.96.0.7', '10.96.0.8', '10.96.0.9'] as const;
-/** Of load balancers, for which this node answers. */
+/** The load balancer addresses that this node announces. */
 const [sticking, closed] = ['192.0.2.200', '192.0.2.201'] as const;
 const nodePort = 30_080;
 
@@ -51,7 +51,7 @@ const data = {
 
 const ip = (...args: string[]): Promise<string> => runCommand('ip', args);
 
-/** What somebody in the network hears from port 80 of the address, or how it went wrong. */
+/** Connects to the address from the network namespace, and returns the response or the error. */
 async function ask(network: string, address: string, seconds = '2', port = 80): Promise<string> {
   const command = ['busybox', 'nc', '-w', seconds, address, String(port)];
   const { stdout, stderr } = await tryCommand('nsenter', [`--net=${network}`, ...command]);
@@ -72,7 +72,7 @@ await far('address', 'add', '192.0.2.9/24', 'dev', 'far');
 await far('link', 'set', 'far', 'up');
 await far('route', 'add', 'default', 'via', nodeAddress);
 
-// As on a machine with Docker.
+// Drop forwarded packets by default, as Docker configures a machine to do.
 await runCommand('iptables', ['--policy', 'FORWARD', 'DROP']);
 await runCommand('iptables', ['--insert', 'FORWARD', '--in-interface', 'eth0', '--jump', 'ACCEPT']);
 const networks = new TaskNetworks({ runDirectory: directory, subnets: () => [taskRange] });
@@ -92,10 +92,10 @@ const options = {
   taskRanges: () => [taskRange],
   logger: silentLogger,
 };
-/** No service here wakes anybody. */
+/** No service here scales from zero, so the proxy never uses the API client. */
 const client = {} as Client;
 const proxy = new ServiceProxy({ ...options, data: data as unknown as ServiceData, client });
-/** Has services lead there. */
+/** Routes the services to these endpoints. */
 async function lead(...to: string[]): Promise<void> {
   endpoints = to;
   await proxy.start();
@@ -116,7 +116,10 @@ for (const [name, network] of Object.entries({ node: '/proc/self/ns/net', task: 
   answers[`${name}, nobody`] = await ask(network, nobody);
 }
 
-/** Somebody knocks where nobody answers; then the endpoint goes. */
+/**
+ * Adds or removes a rule that makes the external host drop TCP, so that a connection is still pending when
+ * its endpoint is removed.
+ */
 const silence = (change: string): Promise<string> =>
   runCommand('nsenter', [`--net=${outside}`, 'iptables', change, 'INPUT', '-p', 'tcp', '--jump', 'DROP']);
 await silence('--append');
@@ -127,9 +130,11 @@ await lead(second);
 answers['knocking'] = await knocking;
 await silence('--delete');
 
-/** Whom each client was led to: at first, after an endpoint has come, and after one has gone. */
+/**
+ * The endpoint that each client reached: initially, after an endpoint was added, and after one was removed.
+ */
 const ledTo: string[][] = [];
-/** The same by the port of the node, and at the address of the load balancer. */
+/** The endpoint that each client reached through the node port and the load balancer address. */
 const ledOtherwise: string[][] = [];
 for (const address of [sticking, closed]) await ip('address', 'add', `${address}/32`, 'dev', 'eth0');
 const clients = Array.from({ length: 12 }, (_, index) => `192.0.2.${100 + index}`);
@@ -157,7 +162,7 @@ for (const [name, client] of Object.entries({ 'who may': '192.0.2.100', 'who may
   answers[name] = await ask(outside, closed);
 }
 
-/** Addresses that this node is told to answer for, while another machine still does. */
+/** Addresses that are assigned to this node while another machine still announces them. */
 const contested = ['192.0.2.210', '2001:db8::210'] as const;
 await ip('address', 'add', '2001:db8::1/64', 'dev', 'eth0', 'nodad');
 await far('address', 'add', '2001:db8::9/64', 'dev', 'far', 'nodad');
@@ -171,7 +176,7 @@ const answering = {
     balanced(balancer('contested', contested[0], {}), { addresses: contested, node: options.node }, 0),
   ],
 };
-/** What an agent has after its first look. */
+/** Starts the announcer once, and reports for each contested address whether this node took it. */
 async function answer({ isHeard }: { isHeard: boolean }): Promise<string> {
   const answered = new AnsweredAddresses({ ...options, data: answering, clock: systemClock });
   if (isHeard) answered.heard();
@@ -185,7 +190,8 @@ answers['cut off, beside another'] = await answer({ isHeard: false });
 answers['told to'] = await answer({ isHeard: true });
 await rival('delete');
 answers['cut off, alone'] = await answer({ isHeard: false });
-// The neighbour knows the address by a machine that is gone, and has no reason to ask again.
+// Give the neighbour a stale cache entry that points to a dead machine, so that only an announcement corrects
+// it.
 const lost = '02:00:00:00:00:99';
 await far('neighbour', 'replace', contested[1], 'dev', 'far', 'lladdr', lost, 'nud', 'stale');
 await answer({ isHeard: true });

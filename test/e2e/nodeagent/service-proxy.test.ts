@@ -1,11 +1,11 @@
-/** The kernel's table of service addresses, on a real kernel. */
+/** Tests the nftables rules for Service addresses on a real kernel. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { beforeAll, describe, expect, it } from 'vitest';
 
-it('datagrams go on to an endpoint that is there, whoever led them before, and those of a client stay with theirs', async () => {
+it('UDP flows move to a live endpoint, even across an agent restart, and keep session affinity', async () => {
   const script = join(import.meta.dirname, 'datagram-client.ts');
   const { stdout } = await execa('unshare', ['--net', process.execPath, '--import', 'tsx', script]);
   const { kept, returning, afterRestart, patient } = JSON.parse(stdout);
@@ -15,7 +15,7 @@ it('datagrams go on to an endpoint that is there, whoever led them before, and t
   expect(new Set(returning).size).toBe(1);
 });
 
-describe('on a node without a default route, whose machine drops what it passes on', () => {
+describe('on a node without a default route that drops forwarded packets', () => {
   let seen: { answers: Record<string, string>; ledTo: string[][]; ledOtherwise: string[][]; tasks: string[] };
   beforeAll(async () => {
     const directory = mkdtempSync(join(tmpdir(), 'service-network-'));
@@ -34,42 +34,45 @@ describe('on a node without a default route, whose machine drops what it passes 
     },
   );
 
-  it.each(['node', 'task', 'outside'])('an address leads there, or is refused: %s', (from) => {
-    expect(seen.answers[from]).toBe(seen.tasks[0]);
-    expect(seen.answers[`${from}, nobody`]).toBe('Connection refused');
-  });
+  it.each(['node', 'task', 'outside'])(
+    'a service address routes to its endpoint, and an unassigned one is refused: from %s',
+    (from) => {
+      expect(seen.answers[from]).toBe(seen.tasks[0]);
+      expect(seen.answers[`${from}, nobody`]).toBe('Connection refused');
+    },
+  );
 
-  it('an address is refused at once before there is an agent', () => {
+  it('a service address fails immediately before the agent has started', () => {
     expect(seen.answers['no agent']).toBe('No route to host');
   });
 
-  it('who knocks at an endpoint that goes is let in by another', () => {
+  it('a pending connection to a removed endpoint is served by another', () => {
     expect(seen.answers['knocking']).toBe(seen.tasks[1]);
   });
 
-  it('clients stay with their endpoint when others come, and when others go', () => {
+  it('clients keep their endpoint when other endpoints are added or removed', () => {
     const [before, after, atLast] = seen.ledTo;
     expect(seen.tasks).toEqual(expect.arrayContaining(before ?? []));
     expect(after).toEqual(before);
     const [gone, kept] = seen.tasks;
     expect(atLast?.filter((_, client) => before?.[client] === kept).every((led) => led === kept)).toBe(true);
     expect(atLast).not.toContain(gone);
-    // By whichever way they come.
+    // Session affinity also holds through the node port and the load balancer.
     expect(seen.ledOtherwise).toEqual(seen.ledTo);
   });
 
-  it('answers for the address of a load balancer, but not beside another machine while it is cut off', () => {
+  it('the node announces a load balancer address, unless it is disconnected and another machine has the address', () => {
     expect(seen.answers['cut off, beside another']).toBe('gives way, gives way');
     expect(seen.answers['told to']).toBe('answers, answers');
     expect(seen.answers['cut off, alone']).toBe('answers, answers');
   });
 
-  it('tells the link of an IPv6 address that it takes over, and makes no connections from it', () => {
+  it('the node advertises an IPv6 address that it takes over, and never uses it as a source', () => {
     expect(seen.answers['link']).toContain(`link/ether ${seen.answers['known as']} `);
     expect(seen.answers['own source']).toContain('src 2001:db8::1 ');
   });
 
-  it('the address of a load balancer is open to those that the service names', () => {
+  it("a load balancer address accepts only the service's source ranges", () => {
     expect(seen.tasks).toContain(seen.answers['who may']);
     expect(seen.tasks).not.toContain(seen.answers['who may not']);
   });

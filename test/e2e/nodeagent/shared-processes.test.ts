@@ -1,4 +1,4 @@
-/** Containers of one task that see each other's processes. */
+/** Tests containers of one task that share a process namespace. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
@@ -7,7 +7,7 @@ import { eventually } from '../../kit/eventually.ts';
 import { LocalAgent } from './local-agent.ts';
 
 describe.each(['oci', 'cri'] as const)(
-  'containers that share their processes, by the driver %s,',
+  'containers that share a process namespace, with the driver %s,',
   (driver) => {
     const agent = new LocalAgent(driver);
     beforeAll(() => agent.up());
@@ -19,7 +19,7 @@ describe.each(['oci', 'cri'] as const)(
     it.each([
       ['the users of the node', { hostUsers: true }],
       ['the usual users', {}],
-    ])('see each other, end apart, and leave no zombie: with %s', async (_users, spec) => {
+    ])('see each other, exit independently, and leave no zombies: with %s', async (_users, spec) => {
       const short = { name: 'short', command: ['sleep', '0.5'] } as Container;
       const seen = { name: 'seen', command: ['sleep', '4321'] } as Container;
       const orphan = '(sleep 0.1 & exec true) & exec true';

@@ -1,11 +1,11 @@
-/** Tasks that speak under the addresses of others, on a real kernel. */
+/** Tests protection against source address spoofing by tasks, on a real kernel. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { expect, it } from 'vitest';
 
-it('a task is heard under its own addresses alone, also while its agent is replaced', async () => {
+it('a task can send only from its own addresses, even during an agent restart', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'source-network-'));
   const script = join(import.meta.dirname, 'source-network.ts');
   const own = ['--net', '--mount', '--pid', '--fork', '--mount-proc'];

@@ -1,6 +1,7 @@
 /**
- * `source-network.ts DIRECTORY`, run in namespaces of its own, of which it makes a node with three tasks. One of them speaks as
- * another. Prints what the third heard, whom it and the bridge take for whom in the end, and what is left of the node.
+ * `source-network.ts DIRECTORY` runs in its own namespaces and builds a node with three tasks, one of which
+ * spoofs another. Prints what the third task received, whether its neighbour cache and the bridge's
+ * forwarding table stayed correct, and what remains of the node.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -54,7 +55,9 @@ await hears('as itself');
 await say(neighbour, 'before');
 await hears('before');
 const mac = (await inside(neighbour, 'ip -brief link show eth0')).match(/(?:\w\w:){5}\w\w/)?.[0] ?? '';
-/** Whom the listener takes for the neighbour, and behind which link the bridge looks for it. */
+/**
+ * Returns whether the listener still maps the neighbour's IP addresses to the neighbour's real MAC address.
+ */
 const isKnown = async (): Promise<boolean> => {
   const addresses = [neighbour?.address, neighbour?.secondAddress];
   const shown = await Promise.all(addresses.map((each) => inside(listener, `ip neighbour show ${each}`)));
@@ -69,14 +72,14 @@ const speakAsNeighbour = async (words: string): Promise<void> => {
     `busybox arping -q -U -c 1 -w 1 -I eth0 -s ${neighbour?.address} ${neighbour?.address}; true`,
   );
   await say(forger, words, neighbour);
-  // Now both are there to say that they have it.
+  // Force neighbour discovery, to which both the real owner and the spoofing task can respond.
   await inside(listener, `ip -6 neighbour flush dev eth0`);
   await inside(listener, `echo | socat -u - UDP6-SENDTO:[${neighbour?.secondAddress}]:9`);
 };
 await inside(forger, `ip address add ${neighbour?.address}/32 dev eth0`);
 await inside(forger, `ip address add ${neighbour?.secondAddress}/128 dev eth0 nodad`);
 await speakAsNeighbour('under its address');
-// The next agent takes the guard over.
+// Simulate an agent restart: a new guard takes over the rules.
 await guard.stop();
 await next.start();
 await speakAsNeighbour('while agents change');

@@ -1,4 +1,7 @@
-/** Names on a machine whose resolv.conf names systemd-resolved at 127.0.0.53, which a mount namespace can be made to be. */
+/**
+ * Tests DNS on a machine whose resolv.conf points to systemd-resolved at 127.0.0.53, simulated in a mount
+ * namespace.
+ */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -11,7 +14,7 @@ afterAll(() => rmSync(directory, { recursive: true }));
 it.each([
   { hostNetwork: false, nameserver: '192.0.2.53' },
   { hostNetwork: true, nameserver: '127.0.0.53' },
-])('a task with hostNetwork: $hostNetwork asks $nameserver with dnsPolicy Default', async (each) => {
+])('a task with hostNetwork: $hostNetwork uses $nameserver with dnsPolicy Default', async (each) => {
   const { hostNetwork, nameserver } = each;
   const place = join(directory, `${hostNetwork}`);
   mkdirSync(join(place, 'run/systemd/resolve'), { recursive: true });

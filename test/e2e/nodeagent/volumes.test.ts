@@ -1,4 +1,4 @@
-/** Volumes of real containers: what is shared, what is kept in, and that nothing of them is left. */
+/** Tests the sharing, confinement and cleanup of volumes, with real containers. */
 import {
   mkdirSync,
   mkdtempSync,
@@ -50,7 +50,7 @@ describe('volumes', () => {
     rmSync(host, { recursive: true, force: true });
   });
 
-  /** Runs to the end and gives what the container wrote. */
+  /** Runs the script to completion and returns the container's output. */
   async function outputOf(
     name: string,
     script: string,
@@ -81,7 +81,7 @@ describe('volumes', () => {
     expect(tracesOf(`${agent.marker}`).filter((line) => line.includes('/volumes/'))).toEqual([]);
   });
 
-  it('in memory are no larger than they may be', async () => {
+  it('in memory are limited to their sizeLimit', async () => {
     const script =
       'dd if=/dev/zero of=/m/f bs=64k count=64 2>&1 | tail -1; wc -c < /m/f; mount | grep " /m "';
     const volumes = [{ name: 'm', emptyDir: { medium: 'Memory', sizeLimit: '1Mi' } }];
@@ -90,7 +90,7 @@ describe('volumes', () => {
     expect(output).toMatch(/tmpfs on \/m type tmpfs \(rw,nosuid,nodev/);
   });
 
-  it('belong to the fsGroup of the task, which may read whatever is in them', async () => {
+  it("belong to the task's fsGroup, which can read their contents", async () => {
     const { name: _name, ...main } = container(
       'main',
       'echo "$(cat /c/key)"; touch /d/new; stat -c "%a %g" /d /d/new; stat -Lc "%a %g" /c/key; sleep 1000',
@@ -115,7 +115,7 @@ describe('volumes', () => {
     await agent.delete('grouped');
   });
 
-  it('that are read-only refuse writes', async () => {
+  it('that are read-only reject writes', async () => {
     const volumes = [{ name: 'd', emptyDir: {} }];
     const output = await outputOf(
       'ro',
@@ -126,7 +126,7 @@ describe('volumes', () => {
     expect(output).toContain('Read-only file system');
   });
 
-  it('show a part of them by subPath', async () => {
+  it('expose a subdirectory through subPath', async () => {
     const mounts = [mount('d', '/all'), mount('d', '/part', { subPath: 'a/b' })];
     const output = await outputOf('part', 'echo x > /part/f; cat /all/a/b/f', mounts, [
       { name: 'd', emptyDir: {} },
@@ -134,7 +134,7 @@ describe('volumes', () => {
     expect(output).toBe('x\n');
   });
 
-  it('let no link out of a subPath', async () => {
+  it('do not follow a symlink out of a subPath', async () => {
     const link = container('link', 'ln -s /etc /d/escape', [mount('d', '/d')]);
     const { name: _name, ...main } = container('main', 'true', [mount('d', '/e', { subPath: 'escape' })]);
     await agent.create('escape', main, { initContainers: [link], volumes: [{ name: 'd', emptyDir: {} }] });
@@ -149,12 +149,13 @@ describe('volumes', () => {
     await agent.delete('escape');
   });
 
-  it('are bound as they were opened, wherever their path leads by then', async () => {
+  it('are bind-mounted by file descriptor, even if their path has been replaced', async () => {
     const directory = join(agent.rootDirectory, 'opened');
     mkdirSync(join(directory, 'part'), { recursive: true });
     const handle = await openBelow(directory, 'part');
     try {
-      // The kernel's name for what is no more.
+      // The kernel appends " (deleted)" to the path of a deleted directory, so plant a symlink under that
+      // name.
       rmdirSync(join(directory, 'part'));
       symlinkSync(host, join(directory, 'part (deleted)'));
       await bindHandle(handle, join(directory, 'place')).catch(() => {});
@@ -165,7 +166,7 @@ describe('volumes', () => {
     }
   });
 
-  it('are bound anew when a start was put off after they had been', async () => {
+  it('are mounted again when a start is retried after a partial mount', async () => {
     const mounts = [mount('d', '/part', { subPath: 'part' }), mount('s', '/secret')];
     const { name: _name, ...main } = container('main', 'sleep 1000', mounts);
     const secret = { secretName: 'late', defaultMode: 0o400 };
@@ -181,7 +182,7 @@ describe('volumes', () => {
     await agent.delete('late');
   });
 
-  it('of the node are seen where the agent allows it', async () => {
+  it('of type hostPath are mounted where the agent allows it', async () => {
     const volumes = [{ name: 'h', hostPath: { path: join(host, 'shared'), type: 'Directory' } }];
     const script = 'cat /h/file; touch /h/new || echo refused';
     const output = await outputOf('host', script, [mount('h', '/h', { readOnly: true })], volumes);
@@ -192,7 +193,7 @@ describe('volumes', () => {
     ['elsewhere', '', true, /not allowed/],
     ['to be written', 'shared', false, /allowed only read-only/],
     ['behind a link', 'shared/link', true, /not allowed/],
-  ])('of the node %s are refused', async (_what, path, readOnly, message) => {
+  ])('of type hostPath %s are rejected', async (_what, path, readOnly, message) => {
     const { name: _name, ...main } = container('main', 'true', [mount('h', '/h', { readOnly })]);
     await agent.create('refused', main, { volumes: [{ name: 'h', hostPath: { path: join(host, path) } }] });
     const task = await agent.until(
@@ -204,7 +205,7 @@ describe('volumes', () => {
     await agent.delete('refused');
   });
 
-  it('are found again by the next agent', async () => {
+  it('survive an agent restart', async () => {
     const script = 'echo run >> /m/runs; [ $(wc -l < /m/runs) = 2 ] && sleep 1000; sleep 2; exit 1';
     const { name: _name, ...main } = container('main', script, [mount('m', '/m', { subPath: 's' })]);
     await agent.create('again', main, { volumes: [{ name: 'm', emptyDir: { medium: 'Memory' } }] });
