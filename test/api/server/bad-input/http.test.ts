@@ -76,9 +76,7 @@ describe('a single unusual request gets the expected status:', () => {
   });
 
   test('CONNECT does not open a tunnel', async () => {
-    expect(await server.answerTo('CONNECT 169.254.169.254:80 HTTP/1.1\r\nHost: a\r\n\r\n')).not.toMatch(
-      / 2\d\d /,
-    );
+    expect(await server.answerTo('CONNECT 127.0.0.1:1 HTTP/1.1\r\nHost: a\r\n\r\n')).not.toMatch(/ 2\d\d /);
   });
 
   test('pipelined requests get their responses in order', async () => {
@@ -98,7 +96,7 @@ describe('a client that', () => {
     const drip = setInterval(() => socket.write('X: a\r\n'), 50);
     const answer = await ended(socket);
     clearInterval(drip);
-    expect(answer).toMatch(/^(HTTP\/1\.1 408 .*)?/);
+    expect(answer).toMatch(/^(HTTP\/1\.1 408 |$)/);
     expect(socket.destroyed).toBe(true);
   });
 
