@@ -1,9 +1,11 @@
 /**
- * Builds what runs: type-stripped, bundled ES modules under dist/, one entry per process. Bundling keeps
- * process start short (hundreds of small files become a few). The dashboard's pages go to dist/web. Type checking is `npm run typecheck`.
+ * Builds Gantry into bundled ES modules under dist/, with one entry point per process. Bundling keeps startup
+ * fast by turning hundreds of small files into a few. The dashboard's pages go to dist/web. Types are
+ * stripped, not checked; use `npm run typecheck` for that.
  *
- * Dependencies are installed first where node_modules is not what package-lock.json says. Clusters, tests and
- * other builds may be using this checkout meanwhile, so node_modules and dist/ are made aside and swapped in whole.
+ * Installs dependencies first if node_modules does not match package-lock.json. Clusters, tests and other
+ * builds may be using this checkout concurrently, so node_modules and dist/ are built in temporary
+ * directories and then renamed into place.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -55,14 +57,16 @@ const sharedRxjs = {
   },
 };
 
-/** Files of earlier builds that stay in dist/chunks: about ten builds. */
+/**
+ * The maximum number of chunks from earlier builds to retain in dist/chunks, which covers about ten builds.
+ */
 const maximumOldChunks = 1000;
 
-/** For the npm package: declarations for the compilers of its users, made by the developers' own. */
+/** Whether to also generate type declarations for the npm package. This requires the dev dependencies. */
 const withTypes = process.argv.includes('--types');
 const hasDevelopersTools = existsSync('node_modules/vitest');
 
-/** Whether every package that runs has the version of the lockfile; optional ones may be for other platforms. */
+/** Returns whether the installed packages match the lockfile. Optional and dev packages may be missing. */
 function dependenciesAreInstalled() {
   const installed = packagesOf('node_modules/.package-lock.json');
   return Object.entries(packagesOf('package-lock.json')).every(([path, { version, optional, dev }]) => {
@@ -82,7 +86,7 @@ async function installDependencies() {
     mkdirSync(draft);
     for (const file of ['package.json', 'package-lock.json']) copyFileSync(file, `${draft}/${file}`);
     const flags = ['--ignore-scripts', '--no-audit', '--no-fund', '--no-update-notifier', '--loglevel=error'];
-    // Who only runs a cluster does without the developers' tools: half as many packages.
+    // Running a cluster does not need the dev dependencies, and omitting them halves the number of packages.
     if (!hasDevelopersTools && !withTypes) flags.push('--omit=dev');
     const npm = spawn('npm', ['ci', ...flags], {
       cwd: draft,
@@ -90,14 +94,17 @@ async function installDependencies() {
       env: ownEnvironment(),
     });
     if ((await endOf(npm)) !== 0)
-      throw new Error('npm could not install the dependencies; its message is above');
+      throw new Error('npm could not install the dependencies; see its output above');
     replaceDirectory(`${draft}/node_modules`, 'node_modules');
   } finally {
     rmSync(draft, { recursive: true, force: true });
   }
 }
 
-/** Its exit code. Says now and then that it still works: npm itself is silent unless it writes to a terminal. */
+/**
+ * Waits for npm and returns its exit code. Prints progress periodically, because npm is silent when its
+ * output is not a terminal.
+ */
 async function endOf(npm) {
   const startMs = Date.now();
   const seconds = () => Math.round((Date.now() - startMs) / 1000);
@@ -106,13 +113,16 @@ async function endOf(npm) {
     return await new Promise((resolve, reject) => npm.once('error', reject).once('close', resolve));
   } catch (error) {
     if (error.code !== 'ENOENT') throw error;
-    throw new Error('npm is needed to install dependencies; install it and try again');
+    throw new Error('npm is required to install dependencies but was not found; install it and try again');
   } finally {
     clearInterval(telling);
   }
 }
 
-/** `npm install -g .` asks for this build, and what it was told (global, prefix) is not meant for ours. */
+/**
+ * Returns the environment without npm's global and prefix settings. `npm install -g .` runs this build, and
+ * its settings must not apply to the nested `npm ci`.
+ */
 function ownEnvironment() {
   return Object.fromEntries(
     Object.entries(process.env).filter(
@@ -125,10 +135,10 @@ function declareTypes() {
   const { status } = spawnSync(process.execPath, ['node_modules/typescript/bin/tsc', '-p', 'client'], {
     stdio: 'inherit',
   });
-  if (status !== 0) throw new Error('the types of the package could not be made; the compiler has said why');
+  if (status !== 0) throw new Error('failed to generate type declarations; see the compiler output above');
 }
 
-/** What a build is known by: the same sources give the same one, with git or without. */
+/** Returns the build ID: a hash of the sources that does not depend on git. */
 function digestOfSources() {
   const digest = createHash('sha256');
   const isSource = (path) => /\.(tsx?|css|html|json)$/.test(path) && !path.includes('node_modules');
@@ -151,11 +161,15 @@ function digestOfSources() {
   return digest.digest('hex').slice(0, 7);
 }
 
-/** Who runs it meanwhile does not notice, and it takes no time. `rm -r dist` has all built anew. */
+/**
+ * Builds only if the sources have changed, so an up-to-date dist/ is left untouched. Run `rm -r dist` to
+ * force a rebuild.
+ */
 async function buildWhatChanged() {
   const digest = digestOfSources();
   if (existsSync('dist/.built') && readFileSync('dist/.built', 'utf8') === digest)
-    // Touched files with the same text are no reason for `gantry` to ask again.
+    // Refresh the timestamp, so that the `gantry` script does not start another build for files that were
+    // touched but not changed.
     writeFileSync('dist/.built', digest);
   else await buildAll(digest);
 }
@@ -173,14 +187,14 @@ async function buildAll(digest) {
       platform: 'node',
       format: 'esm',
       target: 'node20',
-      // ES modules where a package has them: their named exports survive bundling.
+      // Prefer a package's ES module build, whose named exports survive bundling.
       mainFields: ['module', 'main'],
       sourcemap: true,
       define: { GANTRY_BUILD: JSON.stringify(digest) },
       // The ES modules of rxjs, of which the bundle keeps only the operators in use. Its CommonJS build takes 100 ms to load.
       alias: { rxjs: './node_modules/rxjs/dist/esm/index.js' },
       plugins: [sharedRxjs],
-      // Native code and packages that read files beside themselves stay where they are.
+      // Do not bundle native modules or packages that read files from their own directory.
       external: [
         'classic-level',
         'esbuild',
@@ -190,7 +204,7 @@ async function buildAll(digest) {
         'pino',
         'fast-check',
         'vitest',
-        // Large, and only for servers whose routes have schemas.
+        // These are large, and fastify needs them only for routes with schemas.
         '@fastify/ajv-compiler',
         '@fastify/fast-json-stringify-compiler',
       ],
@@ -221,7 +235,7 @@ async function buildAll(digest) {
   }
 }
 
-/** A process that runs since an earlier build still loads that build's chunks when it first needs them. */
+/** Retains chunks from earlier builds, because processes that are still running may load them lazily. */
 function keepOldChunks(draft) {
   if (!existsSync('dist/chunks')) return;
   const ageOf = (name) => -statSync(`dist/chunks/${name}`).mtimeMs;
@@ -231,11 +245,11 @@ function keepOldChunks(draft) {
   old.sort((left, right) => ageOf(left) - ageOf(right));
   const kept = old.slice(0, maximumOldChunks);
   for (const name of kept) linkSync(`dist/chunks/${name}`, `${draft}/chunks/${name}`);
-  // They are of use to this checkout alone.
+  // Exclude the old chunks from the npm package; only this checkout needs them.
   writeFileSync(`${draft}/chunks/.npmignore`, kept.join('\n'));
 }
 
-/** `draft` takes the place of `target`, even if another process does the same at this moment. */
+/** Replaces the directory `target` with `draft`. Safe even if another process replaces it concurrently. */
 function replaceDirectory(draft, target) {
   const old = `${target}-${process.pid}-old.tmp`;
   const attempt = (from, to, expected) => {
@@ -259,7 +273,7 @@ try {
   await buildWhatChanged();
   if (withTypes) declareTypes();
 } catch (error) {
-  // esbuild has printed what is wrong with the code itself.
+  // esbuild has already printed its own compile errors.
   if (!error.errors) console.error(`gantry: ${error.message}`);
   process.exitCode = 1;
 }

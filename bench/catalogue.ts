@@ -1,8 +1,8 @@
-/** The benchmarks that there are: each file in a folder beside this one is one, but for those of `kit`. */
+/** Lists the benchmarks. Every file in a subdirectory of bench/ is a benchmark, except those in `kit`. */
 import { readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 
-/** By name: its file. */
+/** The path of each benchmark, by name. */
 export const benchmarks: ReadonlyMap<string, string> = new Map(
   readdirSync(import.meta.dirname, { withFileTypes: true })
     .filter((entry) => entry.isDirectory() && entry.name !== 'kit')

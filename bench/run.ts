@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- <name> [what of it …] [--json]`: runs one benchmark and prints its table.
- * GANTRY_PROFILES=<directory>: each process of the cell leaves a CPU profile there.
+ * `npm run bench -- <name> [args…] [--json]` runs one benchmark and prints its table. With
+ * GANTRY_PROFILES=<directory>, each cluster process writes a CPU profile to that directory.
  */
 import { cpus, loadavg } from 'node:os';
 import { benchmarks } from './catalogue.ts';
@@ -11,7 +11,7 @@ const asJson = rest.includes('--json');
 const file = benchmarks.get(name);
 if (file === undefined) {
   const names = [...benchmarks.keys()].sort();
-  console.error(`usage: npm run bench -- <name> [what of it …] [--json]\nbenchmarks: ${names.join(', ')}`);
+  console.error(`usage: npm run bench -- <name> [args…] [--json]\nbenchmarks: ${names.join(', ')}`);
   process.exit(2);
 }
 

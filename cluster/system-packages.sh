@@ -1,15 +1,15 @@
 #!/bin/sh
-# Installs the system packages that Gantry's parts need, or names the one line that does.
+# Installs the system packages that Gantry's components need. Without root or apt-get, prints the install command.
 #
 #   system-packages.sh [node] [cri] [etcd] [test]      default: all of them
 #
-#   node  real containers: runc and conmon, and what sets up their images, networks and cgroups
+#   node  the container runtime: runc, conmon, and the tools for images, networking and cgroups
 #   cri   containerd, for `gantry up --driver cri`
 #   etcd  the etcd server, for `gantry up --etcd`
-#   test  what only the tests need: kubectl (any version that is there is taken), user-mode Linux (for cgroup v2
-#         and systemd), an image registry, curl, a browser, a Java machine, an ACME server
+#   test  test dependencies: kubectl (any installed version is accepted), user-mode Linux (for cgroup v2
+#         and systemd), an image registry, curl, a browser, a Java runtime, an ACME server
 #
-# Used by `gantry up`, by `npm test` and by CI alike. Silent and quick when nothing is missing.
+# Used by `gantry up`, `npm test` and CI. Exits immediately and prints nothing if all packages are installed.
 set -eu
 [ $# -gt 0 ] || set -- node cri etcd test
 
@@ -62,7 +62,7 @@ if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null 2>&1; then
   echo "gantry: installing Debian packages, which can take a minute:$missing" >&2
   export DEBIAN_FRONTEND=noninteractive
   log=$(mktemp)
-  # A fresh machine has no package lists yet, so the first try may fail for that reason alone.
+  # A fresh machine has no package lists yet, so if the first attempt fails, update them and retry.
   # shellcheck disable=SC2086
   if ! apt-get install -y -qq --no-install-recommends $missing >"$log" 2>&1; then
     if ! { apt-get update -qq && apt-get install -y -qq --no-install-recommends $missing; } >"$log" 2>&1; then

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs the programs that the integration and end-to-end tests run. Quick when nothing is missing.
-# Debian's packages need root. The programs that Debian lacks, or has only in old versions, come from conda-forge through
+# Installs the programs that the integration and end-to-end tests run. Exits quickly if all are installed.
+# Installing Debian packages requires root. Programs that are missing or outdated in Debian are installed from conda-forge with
 # micromamba, into a directory that vitest.config.ts appends to the PATH.
 set -eu
 cd "$(dirname "$0")/.."

@@ -1,6 +1,6 @@
 /**
- * Tasks created and bound, round after round, and what each process takes for it: what several benchmarks
- * measure alike.
+ * Shared benchmark code that creates and binds tasks in repeated rounds and measures the CPU time of each
+ * process.
  */
 import { type Resource, Task } from '../../api/kinds/resources.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
@@ -11,16 +11,17 @@ import { collectionPath, withQuery } from '../../client/resource-path.ts';
 import type { Cell } from './cell.ts';
 import { requestRate } from './raw-load.ts';
 
-/** Of a round. */
+/** The number of tasks per round. */
 export const taskCount = 3000;
 export const inFlight = 64;
 /**
- * Node compiles what runs often while it runs: a task costs twice the processor time in the first thousands as
- * after them. So the first round is one figure, and the median of the last ones another.
+ * The number of measured rounds after warm-up. Because of JIT compilation, the first few thousand tasks cost
+ * twice as much CPU as later ones. So the first round and the median of the warm rounds are reported
+ * separately.
  */
 export const warmRounds = 3;
 
-/** Milliseconds of each process. On a busy machine it says more than the time on the wall. */
+/** CPU milliseconds per task, by process. On a busy machine this is more reliable than wall-clock time. */
 export type CpuPerTask = ReadonlyMap<string, number>;
 
 export interface Measured {
@@ -28,7 +29,10 @@ export interface Measured {
   cpu: CpuPerTask;
 }
 
-/** The first round, and the median of those in which the code is compiled; between them `unmeasured` more. */
+/**
+ * Returns the results of the first (cold) round and of the median warm round. `unmeasured` warm-up rounds run
+ * in between.
+ */
 export async function rounds(
   cell: Cell,
   work: (round: number) => Promise<number>,
@@ -43,7 +47,7 @@ export async function rounds(
   return { first, warm: warm[Math.floor(warmRounds / 2)]! };
 }
 
-/** What `work`, on `taskCount` tasks, gives, and what it takes of the processors. */
+/** Runs `work`, which processes `taskCount` tasks, and returns its result and the CPU time per task. */
 export async function metered(cell: Cell, work: () => Promise<number>): Promise<Measured> {
   const before = cell.cpuMs();
   const result = await work();
@@ -53,7 +57,7 @@ export async function metered(cell: Cell, work: () => Promise<number>): Promise<
   return { result, cpu: new Map(cpu) };
 }
 
-/** scheduler_perf's task: 100m and 500Mi. */
+/** The pod size that scheduler_perf uses: 100m CPU and 500Mi of memory. */
 export const containers = [
   { name: 'main', image: 'pause', resources: { requests: { cpu: '100m', memory: '500Mi' } } },
 ];
@@ -65,7 +69,10 @@ export function taskOf(prefix: string, index: number, schedulerName: string): Dr
   };
 }
 
-/** Creates a round of tasks by prepared requests whose answers are not parsed; gives how many per second. */
+/**
+ * Creates one round of tasks with pre-serialized requests, without parsing the responses. Returns tasks per
+ * second.
+ */
 export function createRawTasks(
   servers: readonly ClusterConfig[],
   prefix: string,
@@ -83,14 +90,17 @@ export function createRawTasks(
   });
 }
 
-/** A round of tasks, created through these servers and bound by the scheduler; per second. */
+/**
+ * Creates one round of tasks through these servers and waits for the scheduler to bind them. Returns tasks
+ * per second.
+ */
 export function createScheduled(cell: Cell, servers: readonly ClusterConfig[], app: string): Promise<number> {
   return boundRate(cell, app, () => createRawTasks(servers, app, 'default-scheduler'));
 }
 
 /**
- * Tasks, or pods, per second from the beginning of `create` until a watch has seen the last of a round bound. `app`: their
- * label.
+ * Returns tasks (or pods) per second, from the start of `create` until a watch has seen the whole round
+ * bound. `app` is the value of their `app` label.
  */
 export async function boundRate(
   { client }: { client: HttpClient },
@@ -106,14 +116,17 @@ export async function boundRate(
   const startMs = performance.now();
   const signal = AbortSignal.timeout(180_000);
   const allBound = async (): Promise<void> => {
-    // Kubernetes ends the watch of one who cannot keep up; the next begins with all that are bound.
+    // Kubernetes closes the watch of a slow client. A new watch starts with all pods that are already bound.
     while (!(await linesArrived(client.stream(path, signal), taskCount))) signal.throwIfAborted();
   };
   await Promise.all([allBound(), create()]);
   return taskCount / ((performance.now() - startMs) / 1000);
 }
 
-/** Each task comes to match once; what happens to it later would be another line, but nothing does. */
+/**
+ * Returns whether `count` lines arrived before the stream closed. Each task produces one watch event, because
+ * it does not change after it is bound.
+ */
 export async function linesArrived(chunks: AsyncIterable<Buffer>, count: number): Promise<boolean> {
   let lines = 0;
   for await (const chunk of chunks) {

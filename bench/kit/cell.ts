@@ -1,6 +1,7 @@
 /**
- * A control plane for benchmarks: the built API server (and scheduler) as processes of their own over
- * TLS, with simulated nodes that are objects only. The load comes from the benchmark's process.
+ * A control plane for benchmarks: the built API server, and optionally the scheduler, as separate processes
+ * that use TLS. Nodes are simulated and exist only as objects. The benchmark's own process generates the
+ * load.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -35,7 +36,7 @@ export class Cell {
   readonly #scratch: string;
   readonly #home: ClusterHome;
   readonly #record: ClusterRecord;
-  /** By the name of the part. */
+  /** The child processes, by component name. */
   readonly #children = new Map<string, ChildProcess>();
 
   private constructor(scratch: string, home: ClusterHome, record: ClusterRecord, client: HttpClient) {
@@ -90,13 +91,13 @@ export class Cell {
     this.#children.set(part.name, spawn(part.command, profiled(part), { stdio: 'ignore' }));
   }
 
-  /** Starts a program of another make beside the parts, to be metered and ended with them. */
+  /** Starts an additional program that is measured and stopped together with the components. */
   startProgram(name: string, command: string, args: readonly string[]): void {
     const options = { stdio: 'ignore', cwd: this.#scratch } as const;
     this.#children.set(name, spawn(command, profiled({ name, command, args }), options));
   }
 
-  /** One more API server over the same store; gives how to reach it. */
+  /** Starts another API server on the same store and returns its client configuration. */
   async addApiServer(): Promise<ClusterConfig> {
     const [apiPort = 0] = await freePorts(1);
     const home = { ...this.#home, logs: mkdtempSync(join(this.#scratch, 'logs-')) };
@@ -116,39 +117,42 @@ export class Cell {
     return residentBytes(this.#children.get(name)?.pid);
   }
 
-  /** What the API server has used of the CPU so far, in seconds. */
+  /** Returns the API server's total CPU time so far, in seconds. */
   apiServerCpuSeconds(): number {
     return cpuSeconds(this.#apiServer.pid);
   }
 
-  /** Where its certificates are. */
+  /** The directory that holds the cluster's certificates. */
   get pkiDirectory(): string {
     return this.#home.pki;
   }
 
-  /** Of its etcd, if it has one. */
+  /** The client URLs of the cluster's etcd. Empty if it uses another store. */
   get etcdUrls(): string[] {
     return this.#record.etcd.map(({ clientPort }) => `https://127.0.0.1:${clientPort}`);
   }
 
-  /** Of the administrator. */
+  /** The path of the administrator's kubeconfig. */
   get kubeconfigFile(): string {
     return this.#home.kubeconfigFile;
   }
 
-  /** Time each process has had a processor, in ms; the benchmark's own is `load`. */
+  /** Returns each process's CPU time so far, in ms. The benchmark's own process is named `load`. */
   cpuMs(): Map<string, number> {
     const { user, system } = process.cpuUsage();
     const parts = [...this.#children].map(([name, { pid }]) => [name, cpuSeconds(pid) * 1000] as const);
     return new Map([...parts, ['load', (user + system) / 1000]]);
   }
 
-  /** How to connect as the administrator, for clients of another make. */
+  /** Returns the administrator's connection settings, for clients other than the SDK. */
   clusterConfig(): Promise<ClusterConfig> {
     return loadClusterConfig([this.#home.kubeconfigFile]);
   }
 
-  /** A client with the identity of the scheduler, for binds, or of the controllers, for what agents would do. */
+  /**
+   * Returns a client that authenticates as the scheduler (to bind tasks) or as the controllers (to simulate
+   * node agents).
+   */
   async clientOf(part: 'scheduler' | 'controllers'): Promise<Client> {
     return connect(await loadClusterConfig([kubeconfigOf(this.#home, part)]));
   }
@@ -187,7 +191,9 @@ interface Program {
   args: readonly string[];
 }
 
-/** The arguments of a program, with a CPU profile when GANTRY_PROFILES names a directory for them. */
+/**
+ * Returns a program's arguments, with CPU profiling flags added if GANTRY_PROFILES names an output directory.
+ */
 function profiled({ name, command, args }: Program): string[] {
   const directory = process.env['GANTRY_PROFILES'];
   if (directory === undefined || command !== process.execPath) return [...args];
@@ -199,7 +205,7 @@ function profiled({ name, command, args }: Program): string[] {
   ];
 }
 
-/** kube-scheduler's scheduler_perf node: 4 CPU, 32Gi, 110 pods. */
+/** Creates nodes of the size that kube-scheduler's scheduler_perf uses: 4 CPU, 32Gi, 110 pods. */
 export async function createNodes(client: Client, count: number): Promise<void> {
   const resources = { cpu: '4', memory: '32Gi', pods: '110' };
   await parallel(count, 32, (index) =>
@@ -231,7 +237,10 @@ export async function createNodes(client: Client, count: number): Promise<void> 
   );
 }
 
-/** Creates it; once more where nobody could say whether it was done, as when a busy machine holds etcd up. */
+/**
+ * Creates an object, and retries if the outcome is unknown, for example when etcd times out on a busy
+ * machine.
+ */
 export async function createSurely<T extends KubeObject>(
   client: Client,
   resource: Resource<T>,
@@ -247,7 +256,10 @@ export async function createSurely<T extends KubeObject>(
   }
 }
 
-/** Runs `work(0 … count-1)` with so many in flight; resolves with the seconds it took. */
+/**
+ * Runs `work` for each index from 0 to `count - 1`, at most `inFlight` at a time. Resolves with the elapsed
+ * seconds.
+ */
 export async function parallel(
   count: number,
   inFlight: number,

@@ -1,6 +1,7 @@
 /**
- * What it costs tasks to come through a framework: many at once on simulated nodes, beside plans that create and bind as many
- * in the same portions; and one at a time on a real node, beside tasks that the cluster's own scheduler places.
+ * Measures the overhead of launching tasks through a Mesos framework. Throughput on simulated nodes is
+ * compared with creating and binding the same batches directly. Start latency on a real node is compared with
+ * the default scheduler.
  */
 import { join, resolve } from 'node:path';
 import { execa } from 'execa';
@@ -19,12 +20,12 @@ import { percentile, type Table } from './table.ts';
 
 const root = resolve(import.meta.dirname, '../..');
 const tasksPerNode = 10;
-/** Nodes that are filled at a time. */
+/** The number of nodes that are filled concurrently. */
 const inFlight = 8;
 const starts = 20;
 
 const scalar = (name: string, value: number) => ({ name, type: 'SCALAR', scalar: { value } }) as const;
-/** There is room for all rounds on a node. */
+/** The task size, small enough that the tasks of all rounds fit on a node. */
 const size = { cpus: 0.05, mem: 64 };
 
 function infoOf(id: string): Partial<TaskInfo> {
@@ -44,8 +45,8 @@ const spec = {
 };
 
 /**
- * Each way in a cell of its own, in turns: what others do on the machine meanwhile befalls both. The first round of each
- * does not count: what runs often is compiled then.
+ * Runs each launch method in its own cluster, in alternating rounds, so that background load affects both
+ * equally. The first round is JIT warm-up and is not counted.
  */
 export async function launches(nodes: number): Promise<Table> {
   const ways = [await Plans.start(nodes), await Launches.start(nodes)] as const;
@@ -66,12 +67,12 @@ export async function launches(nodes: number): Promise<Table> {
     };
     return {
       title: `${(nodes * tasksPerNode).toLocaleString('en-US')} tasks, ${tasksPerNode} on each node, created and bound`,
-      columns: ['', 'tasks/s', 'in each round', 'CPU ms each: API server', 'master', 'load'],
-      rows: [row('by plans', plans), row('through a framework', offers)],
+      columns: ['', 'tasks/s', 'per round', 'CPU ms per task: API server', 'master', 'load'],
+      rows: [row('direct create and bind', plans), row('through a framework', offers)],
       notes: [
-        `Through a framework, of the rate of plans: ${median(ratios).toFixed(2)}; in each round: ${ratios.map((ratio) => ratio.toFixed(2)).join(', ')}.`,
+        `Framework rate relative to direct create and bind: ${median(ratios).toFixed(2)}; per round: ${ratios.map((ratio) => ratio.toFixed(2)).join(', ')}.`,
         'Goal: at least 0.8.',
-        'CPU ms: processor time, for machines that others use as well; rates vary with what is left of it.',
+        'On a shared machine, compare CPU time: rates vary with background load.',
       ],
     };
   } finally {
@@ -87,16 +88,16 @@ interface Round {
   nodes: number;
 }
 
-/** A way in which tasks come to their nodes. */
+/** A method of creating tasks and binding them to nodes. */
 interface Way {
   cell: Cell;
   run(round: Round): Promise<void>;
 }
 
 interface Measured {
-  /** Tasks a second, until a watch has seen the last of them bound. */
+  /** Tasks per second, measured until a watch has seen the last task bound. */
   rate: number;
-  /** What a task has cost each of the parts. */
+  /** The CPU milliseconds per task for each process in `parts`. */
   cpuMs: number[];
 }
 
@@ -174,7 +175,7 @@ class Launches implements Way {
     return new Launches(cell, framework, offered);
   }
 
-  /** What is left of a node is refused until the next round. */
+  /** Runs one round. Each node's leftover resources are declined until the next round. */
   run = async ({ prefix, nodes }: Round): Promise<void> => {
     await this.#framework.revive();
     await parallel(nodes, inFlight, async (node) => {
@@ -215,10 +216,10 @@ export function startTimes(): Promise<Table> {
         percentile(samples, 0.99),
       ];
       return {
-        title: `Task start on a real node, one at a time, ${starts} tasks, ms`,
+        title: `Task start latency in ms on a real node (${starts} tasks, one at a time)`,
         columns: ['', 'p50', 'p99'],
         rows: [row('created → Running', ordinary), row('offer accepted → TASK_RUNNING', accepted)],
-        notes: ['Goal: 50 ms more at most.'],
+        notes: ['Goal: a framework adds at most 50 ms.'],
       };
     } finally {
       master.kill();
@@ -243,7 +244,7 @@ async function startOrdinary(client: HttpClient): Promise<number[]> {
         event.object.status.phase === 'Running'
       )
         break;
-    // The first one finds nothing prepared.
+    // Skip the first task, which is a cold start.
     if (at > 0) samples.push(performance.now() - startMs);
     await client.delete(Task, key);
   }

@@ -1,6 +1,6 @@
 /**
- * Kubernetes' own API server and scheduler beside Gantry's: over the same etcd, with the same certificates, for the same
- * clients. They are found on the PATH.
+ * Runs kube-apiserver and kube-scheduler from the PATH next to Gantry, with the same etcd, certificates and
+ * clients.
  */
 import { createPublicKey } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -14,7 +14,7 @@ import { type Cell, ready } from './cell.ts';
 export const kubernetesApiServer = 'kube-apiserver';
 export const kubernetesScheduler = 'kube-scheduler';
 
-/** Gives the way to its API server, once that is ready. */
+/** Starts Kubernetes and returns a client and configuration for its API server once that is ready. */
 export async function startKubernetes(cell: Cell): Promise<{ client: HttpClient; config: ClusterConfig }> {
   const [apiPort = 0, schedulerPort = 0] = await freePorts(2);
   const pki = (file: string): string => join(cell.pkiDirectory, file);
@@ -35,7 +35,8 @@ export async function startKubernetes(cell: Cell): Promise<{ client: HttpClient;
     `--service-account-key-file=${pki('sa.pub')}`,
     `--service-account-signing-key-file=${pki('sa.key')}`,
     '--service-cluster-ip-range=10.96.0.0/16',
-    // The first wants accounts that a controller makes, the second taints that one takes away.
+    // Both plugins depend on controllers that are not running: one to create ServiceAccounts and one to
+    // remove taints.
     '--disable-admission-plugins=ServiceAccount,TaintNodesByCondition',
   ]);
   const config = { ...(await cell.clusterConfig()), server: `https://127.0.0.1:${apiPort}` };

@@ -1,4 +1,4 @@
-/** A real cluster on this machine, as `gantry up` makes it, for as long as something is measured. */
+/** Runs a real local cluster with `gantry up` for the duration of a measurement. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -12,14 +12,14 @@ export const gantry = resolve(import.meta.dirname, '../../gantry');
 
 export interface LocalCluster {
   client: HttpClient;
-  /** A file. */
+  /** The path of the kubeconfig file. */
   kubeconfig: string;
   home: ClusterHome;
-  /** For `gantry` commands. */
+  /** The environment variables that point `gantry` commands at this cluster. */
   env: Record<string, string>;
 }
 
-/** `flags` are those of `gantry up`. */
+/** Starts a cluster with `gantry up` and the given `flags`, runs `measure`, and deletes the cluster. */
 export async function onLocalCluster<T>(
   measure: (cluster: LocalCluster) => Promise<T>,
   flags: readonly string[] = [],
@@ -41,7 +41,7 @@ export async function onLocalCluster<T>(
   }
 }
 
-/** Its processes. */
+/** Returns the record of the cluster's running component processes. */
 export function partsOf({ partsFile }: ClusterHome): PartsRecord {
   return JSON.parse(readFileSync(partsFile, 'utf8'));
 }

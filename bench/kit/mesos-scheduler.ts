@@ -1,4 +1,4 @@
-/** A scheduler that speaks Mesos' API, for what benchmarks launch through a master. */
+/** A minimal Mesos framework scheduler that benchmarks use to launch tasks through a master. */
 import type { Offer, SchedulerEvent, TaskInfo } from '../../client/mesos/messages.ts';
 import { RecordReader } from '../../client/mesos/record-io.ts';
 
@@ -16,7 +16,10 @@ export class MesosScheduler {
     this.#onEvent = onEvent;
   }
 
-  /** Resolves when the master leads and knows it; updates are acknowledged before `onEvent` hears of them. */
+  /**
+   * Resolves once the master has confirmed the subscription. Status updates are acknowledged before `onEvent`
+   * is called.
+   */
   static async subscribe(url: string, onEvent: (event: SchedulerEvent) => void): Promise<MesosScheduler> {
     const scheduler = new MesosScheduler(url, onEvent);
     await scheduler.#subscribe();
@@ -33,7 +36,7 @@ export class MesosScheduler {
     await this.#call('ACCEPT', { offer_ids: [id], operations, filters: { refuse_seconds } });
   }
 
-  /** Asks for offers of all that there is, refused or not. */
+  /** Sends REVIVE, which clears decline filters so that all free resources are offered again. */
   async revive(): Promise<void> {
     await this.#call('REVIVE', {});
   }

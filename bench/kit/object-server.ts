@@ -1,6 +1,6 @@
 /**
- * The process of a server that has one object, over TLS: its parent sends an ObjectServing, and gets the port. It answers by a
- * function of Node.js alone, or by a route of fastify.
+ * A child process that serves a single object over TLS, using either plain Node.js or a fastify route. The
+ * parent sends an ObjectServing message and receives the port.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:https';
@@ -20,7 +20,7 @@ async function serve({ by, tls, path, body }: ObjectServing): Promise<number> {
   const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) };
   if (by === 'fastify') {
     const server = httpServer({ tls });
-    // Any object of the collection by its name, as the API server has it.
+    // Use a `:name` route parameter, as the API server does.
     server.get(path.replace(/[^/]+$/, ':name'), async (_request, reply) => reply.headers(headers).send(body));
     return listenOn(server, { host, port: 0 });
   }

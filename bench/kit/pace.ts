@@ -1,14 +1,17 @@
-/** Load at an even rate, whatever the answers take. */
+/** Generates load at a constant rate, independent of response times. */
 import { sleep, systemClock } from '../../lib/clock.ts';
 
 export interface Pace {
   perSecond: number;
   seconds: number;
-  /** Calls under way at most: a server that does not keep up is not buried. */
+  /** The maximum number of concurrent calls, which keeps a slow server from being overwhelmed. */
   inFlight: number;
 }
 
-/** Calls `act` at an even rate, as far as it keeps up. Resolves, when all have ended, with how many there were. */
+/**
+ * Calls `act` at a constant rate, subject to `inFlight`. Resolves with the number of calls once all have
+ * finished.
+ */
 export async function paced(
   { perSecond, seconds, inFlight }: Pace,
   act: (index: number) => Promise<unknown>,

@@ -1,4 +1,7 @@
-/** Weeks of a cluster's journal, written in a minute by the code that writes it, and what the past takes in the store. */
+/**
+ * Generates weeks of history journal entries in about a minute, using the production code, and measures their
+ * size in the store.
+ */
 import { names } from '../../api/kinds/names.ts';
 import { builtinKinds } from '../../api/kinds/registry.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
@@ -20,10 +23,13 @@ export interface PastDays {
 }
 
 const dayMs = 86_400_000;
-/** Few enough for its readers, who look no further than ten minutes back for a bundle. */
+/**
+ * The time span of one journal bundle. It must stay below ten minutes, which is how far back readers search
+ * for a bundle.
+ */
 const bundleMs = 300_000;
 
-/** What tasks of `jobs` leave there that end all the time, until now. */
+/** Fills the journal with task terminations, spread evenly over `jobs` jobs and the last `days` days. */
 export async function fillJournal(storeUrl: string, { days, jobs, endsPerDay }: PastDays): Promise<void> {
   await onStore(storeUrl, async (store) => {
     const untilMs = systemClock.now();
@@ -67,7 +73,7 @@ function endOfTask(serial: number, job: number, nowMs: number): Write {
 
 export interface StoredPast {
   journalBytes: number;
-  /** How far back it reaches. */
+  /** The age of the oldest journal entry, in days. */
   journalDays: number;
   versions: number;
   versionBytes: number;

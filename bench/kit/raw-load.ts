@@ -1,26 +1,27 @@
 /**
- * Requests at the lowest price: prepared bytes over kept TLS connections, answers counted by their
- * Content-Length and not parsed, so that what is measured is the server and not its client.
+ * A low-overhead load generator, so that benchmarks measure the server and not the client. It sends
+ * pre-serialized requests over persistent TLS connections and delimits responses by Content-Length without
+ * parsing them.
  */
 import { connect, type TLSSocket } from 'node:tls';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 
 export interface RawRequest {
   path: string;
-  /** POSTed as JSON; without it, the request is a GET. */
+  /** The JSON body of a POST request. If unset, the request is a GET. */
   body?: object;
 }
 
 export interface RawLoad {
-  /** The connections are spread over them. */
+  /** The servers to send requests to. Connections are distributed evenly across them. */
   servers: readonly ClusterConfig[];
   request: (index: number) => RawRequest;
   count: number;
-  /** Each has one request in flight. */
+  /** The number of connections, each with one request in flight. */
   connections: number;
 }
 
-/** Requests answered with 2xx per second; throws on any other answer. */
+/** Returns the number of requests per second. Throws on any response other than 2xx. */
 export async function requestRate({ servers, request, count, connections }: RawLoad): Promise<number> {
   const { host } = new URL(servers[0]!.server);
   const messages = Array.from({ length: count }, (_, index) => messageOf(host, request(index))).values();
@@ -48,7 +49,7 @@ function open({ server, ca, clientCertificate: cert, clientKey: key }: ClusterCo
   });
 }
 
-/** Sends one message after another, each when the one before is answered, until none is left. */
+/** Sends requests one at a time on a socket, each after the previous response, until none remain. */
 function drive(socket: TLSSocket, messages: Iterator<string>): Promise<void> {
   return new Promise((resolve, reject) => {
     let answer: Buffer = Buffer.alloc(0);
@@ -74,7 +75,7 @@ function drive(socket: TLSSocket, messages: Iterator<string>): Promise<void> {
 const success = Buffer.from('HTTP/1.1 2');
 const endOfHead = Buffer.from('\r\n\r\n');
 
-/** Of the whole answer, in bytes; undefined while its head is not there. */
+/** Returns the length of the whole response in bytes, or undefined if its headers are incomplete. */
 function lengthOf(answer: Buffer): number | undefined {
   const head = answer.indexOf(endOfHead);
   if (head < 0) return undefined;

@@ -1,13 +1,14 @@
 /**
- * A program that asks an address 200 times a second, each time on a new connection; a first line says that it has begun. Its input names
- * a time and ends: it says as JSON how the requests ended that began after that time.
+ * A load generator that requests a URL 200 times per second, each time on a new connection. It prints one
+ * line when it has started. When stdin provides a timestamp and closes, it prints as JSON the results of the
+ * requests that started after that time.
  */
 import { get } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { sleep, systemClock } from '../../lib/clock.ts';
 
 export interface Ending {
-  /** Of the answer, or the code of an error. */
+  /** The HTTP status code, or the error code if the request failed. */
   status: number | string;
   tookMs: number;
 }
@@ -36,5 +37,5 @@ for (const startMs = performance.now(); fromMs === undefined; await sleep(system
   while (asked.length < ((performance.now() - startMs) * perSecond) / 1000)
     asked.push({ atMs: systemClock.now(), ending: ask() });
 const endings = await Promise.all(asked.filter(({ atMs }) => atMs > fromMs!).map(({ ending }) => ending));
-// Earlier ones may still hang.
+// Exit explicitly, because earlier requests may still be hanging.
 process.stdout.write(JSON.stringify(endings), () => process.exit());

@@ -1,10 +1,10 @@
-/** What a benchmark gives: a table for people, and the same as data for machines. */
+/** A benchmark result, which is printed as a text table or as JSON. */
 
 export interface Table {
   title: string;
   columns: readonly string[];
   rows: (string | number)[][];
-  /** Conditions of the run, and what to compare with. */
+  /** Notes on the conditions of the run and on reference values. */
   notes?: readonly string[];
 }
 
@@ -29,7 +29,7 @@ function formatCell(cell: string | number): string {
   return cell >= 100 ? Math.round(cell).toLocaleString('en-US') : String(Math.round(cell * 100) / 100);
 }
 
-/** The value below which a share `p` of the samples lies. */
+/** Returns the percentile `p` (0 to 1) of the samples. */
 export function percentile(samples: readonly number[], p: number): number {
   const sorted = [...samples].sort((left, right) => left - right);
   return sorted[Math.min(sorted.length - 1, Math.ceil(p * sorted.length) - 1)] ?? Number.NaN;

@@ -1,6 +1,6 @@
 /**
- * Three servers of one cluster, each an etcd member and an API server in a network namespace of its own, that can be killed,
- * frozen and unplugged. Needs root on Linux.
+ * Runs a cluster of three servers, each with an etcd member and an API server in its own network namespace.
+ * Servers can be killed, frozen and disconnected. Requires root on Linux.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -37,7 +37,7 @@ class Server implements StoreMember {
     this.address = `${network}.${number}`;
   }
 
-  /** The end of its cable at the bridge. */
+  /** The name of the server's veth interface on the bridge. */
   get cable(): string {
     return `${this.name}-link`;
   }
@@ -66,7 +66,7 @@ export class ThreeServers {
     }
   }
 
-  /** One for each server, which is asked first. */
+  /** Returns one client configuration per server, each of which tries that server first. */
   configs(): ClusterConfig[] {
     const servers = this.#servers.map(({ address }) => urlOf(address));
     return servers.map((server) => ({ ...this.#identity, server, servers, namespace: 'default' }));
@@ -159,7 +159,9 @@ export class ThreeServers {
   }
 }
 
-/** `nsenter` becomes the program: signals reach it. */
+/**
+ * Runs a program in a server's network namespace. `nsenter` execs the program, so signals reach it directly.
+ */
 function inside({ name }: Server, command: string, args: readonly string[]): ChildProcess {
   return spawn('nsenter', [`--net=/run/netns/${name}`, command, ...args], { stdio: 'ignore' });
 }
@@ -179,11 +181,11 @@ function ip(...args: string[]): void {
   execFileSync('ip', args, { stdio: ['ignore', 'ignore', 'inherit'] });
 }
 
-/** For what may not be there. */
+/** Runs `ip` and ignores errors, for cleaning up resources that may not exist. */
 function tryIp(...args: string[]): void {
   try {
     execFileSync('ip', args, { stdio: 'ignore' });
   } catch {
-    // Nor is it then.
+    // The resource does not exist, so there is nothing to clean up.
   }
 }

@@ -1,7 +1,7 @@
 /**
- * The process of the watchers: `watcher-process.ts KUBECONFIG COUNT` over TLS sockets of its own, at the lowest
- * price: events are counted by their line ends, and only a few watchers look into them, for how late they are.
- * Tells its parent every few milliseconds what it has heard.
+ * The child process that runs the watchers: `watcher-process.ts KUBECONFIG COUNT`. To keep overhead low, it
+ * uses raw TLS sockets and counts events by newlines. Only a few watchers parse events to measure latency. It
+ * reports to its parent every few milliseconds.
  */
 import { connect, type TLSSocket } from 'node:tls';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
@@ -11,11 +11,11 @@ import { silentLogger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 
 export interface Heard {
-  /** Events of all watchers together, since they opened. */
+  /** The total number of events that all watchers have received. */
   delivered: number;
-  /** Events of the watcher that has had fewest. */
+  /** The number of events that the slowest watcher has received. */
   fewest: number;
-  /** How late events were that came since the last message, in milliseconds. */
+  /** The latencies, in milliseconds, of the events received since the last report. */
   lateMs: number[];
 }
 
@@ -52,7 +52,7 @@ new Loop({
 }).start();
 process.once('disconnect', () => process.exit(0));
 
-/** Resolves when the head of the answer is there. */
+/** Opens a watch and resolves when the response headers arrive. */
 function open({ server, ca, clientCertificate: cert, clientKey: key }: ClusterConfig): Promise<TLSSocket> {
   const { hostname, port, host } = new URL(server);
   return new Promise((resolve, reject) => {
@@ -76,7 +76,10 @@ function listen(socket: TLSSocket, index: number): void {
   });
 }
 
-/** Lines of chunked coding end in a carriage return before the newline, events in a brace. */
+/**
+ * Counts the events in a chunk. An event ends with a closing brace and a newline, whereas chunked-encoding
+ * lines end with CRLF.
+ */
 function eventsIn(chunk: Buffer, last: number): number {
   let events = 0;
   for (let at = chunk.indexOf(newline); at >= 0; at = chunk.indexOf(newline, at + 1)) {
@@ -85,7 +88,7 @@ function eventsIn(chunk: Buffer, last: number): number {
   return events;
 }
 
-/** Gives what comes after the last event. */
+/** Records the latency of each complete event and returns the remaining partial text. */
 function look(text: string): string {
   const end = text.lastIndexOf('}\n') + 1;
   const nowMs = performance.timeOrigin + performance.now();

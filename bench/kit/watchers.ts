@@ -1,6 +1,6 @@
 /**
- * Many watches at once, in a process of their own (watcher-process.ts): on the cores they share with the API
- * server, what reading costs must not be counted as what serving costs.
+ * Runs many concurrent watches in a separate process (watcher-process.ts), so that the CPU cost of reading
+ * events is measured separately from the cost of serving them.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { join } from 'node:path';
@@ -23,23 +23,23 @@ export class Watchers {
     });
   }
 
-  /** Resolves when all of them have joined; `kubeconfig` says where. */
+  /** Starts `count` watchers against the cluster in `kubeconfig`, and resolves when all are connected. */
   static async open(kubeconfig: string, count: number): Promise<Watchers> {
     const child = fork(join(import.meta.dirname, 'watcher-process.ts'), [kubeconfig, `${count}`]);
     const watchers = new Watchers(child);
     await new Promise((resolve, reject) => {
       child.once('message', resolve);
-      child.once('exit', (code) => reject(new Error(`the watchers ended with ${code}`)));
+      child.once('exit', (code) => reject(new Error(`the watcher process exited with code ${code}`)));
     });
     return watchers;
   }
 
-  /** How many events all of them have had together. */
+  /** The total number of events that all watchers have received. */
   get delivered(): number {
     return this.#heard.delivered;
   }
 
-  /** How many events the one that has had fewest has had. */
+  /** The number of events that the slowest watcher has received. */
   get fewest(): number {
     return this.#heard.fewest;
   }
@@ -48,7 +48,7 @@ export class Watchers {
     return cpuSeconds(this.#process.pid);
   }
 
-  /** Resolves when each has had `expected` events, or nothing more is to be hoped for. */
+  /** Resolves when every watcher has received `expected` events, or on timeout. */
   async caughtUp(expected: number): Promise<void> {
     const startMs = performance.now();
     while (this.fewest < expected && performance.now() - startMs < patienceMs) await sleep(systemClock, 20);

@@ -1,4 +1,4 @@
-/** What writing down the past takes of an API server's time while it writes, by its CPU profile. */
+/** Uses a CPU profile to measure the share of API server time that recording history takes during writes. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,17 +11,20 @@ const tasks = 5000;
 const jobs = 200;
 const inFlight = 32;
 
-/** A task's life, and jobs changed by people: nobody does that a tenth as often. */
+/**
+ * Measures two workloads: task lifecycles, and job edits by users, which in practice are less than a tenth as
+ * frequent.
+ */
 export async function shareOfWrites(): Promise<Table> {
   const rows = [
-    ['tasks: created, bound, running, ended, deleted', await share(liveAndDie)],
-    ['jobs: created and changed ten times', await share(changeJobs)],
+    ['tasks: created, bound, running, succeeded, deleted', await share(liveAndDie)],
+    ['jobs: created and updated ten times', await share(changeJobs)],
   ];
   return {
-    title: 'What the journal and versions take of the API server’s processor time during writes',
+    title: 'Share of API server CPU time spent on the journal and object versions during writes',
     columns: ['', '%'],
     rows,
-    notes: ['Goal: at most 3 % of the path of a write.'],
+    notes: ['Goal: at most 3 % of the write path.'],
   };
 }
 
@@ -90,10 +93,10 @@ interface Profile {
   timeDeltas: readonly number[];
 }
 
-/** What the past is written down by: journal.ts and versions.ts of the API server. */
+/** The names of the API server functions that record history, in journal.ts and versions.ts. */
 const ofThePast = new Set(['note', 'bundleOf', 'versionOperation']);
 
-/** Of the time in which the server did anything at all. */
+/** Returns the share of non-idle CPU time that was spent recording history. */
 function shareIn({ nodes: calls, samples, timeDeltas }: Profile): number {
   const callOf = new Map(calls.map((call) => [call.id, call]));
   const past = new Set<number>();

@@ -1,6 +1,7 @@
 /**
- * What the ways in cost: requests by way of an Ingress and of a Gateway beside HAProxy as somebody configures it by hand for this one service, and
- * beside the service itself, in turns on one local cluster; and how soon a change acts among 5,000 Ingresses. Wants `wrk`.
+ * Measures ingress overhead. Compares requests through an Ingress and a Gateway with a hand-configured
+ * HAProxy and with direct requests, in alternating rounds on one local cluster. Also measures how quickly a
+ * change takes effect with 5,000 Ingresses. Requires `wrk`.
  */
 import { execa } from 'execa';
 import {
@@ -33,10 +34,10 @@ const patienceMs = 120_000;
 const origin = { name: 'origin', port: 8081 };
 const bare = { name: 'bare', port: 8082 };
 const alike = { name: 'alike', port: 8083 };
-/** As the proxies of a Gateway are: in a network of its own, behind the address of a load balancer. */
+/** A proxy deployed like a Gateway's: in its own network namespace, behind a load balancer address. */
 const balanced = { name: 'balanced', port: 8084, hostNetwork: false };
 
-/** What docs/networking.md promises of every request, in the words of HAProxy's manual. */
+/** HAProxy rules for the request processing that docs/networking.md guarantees. */
 const sameWork = `http-request set-header X-Forwarded-For %[src]
   http-request set-header X-Real-IP %[src]
   http-request set-header X-Forwarded-Host %[req.hdr(host)]
@@ -52,20 +53,20 @@ const sameWork = `http-request set-header X-Forwarded-For %[src]
   retry-on conn-failure empty-response
   `;
 
-const passing = 'HAProxy by hand, which only passes on';
-const sameByHand = 'HAProxy by hand, which does the same';
+const passing = 'manual HAProxy, forwarding only';
+const sameByHand = 'manual HAProxy, equivalent rules';
 
 export async function run(): Promise<Table[]> {
   return onLocalCluster(async ({ client }) => {
     const at = await startServers(client);
     const targets = {
-      'the service itself': `http://${at.origin}:${origin.port}/`,
+      'direct to the service': `http://${at.origin}:${origin.port}/`,
       [passing]: `http://${at.proxy}:${bare.port}/`,
       [sameByHand]: `http://${at.proxy}:${alike.port}/`,
       'an Ingress': `http://${at.proxy}/`,
-      'the same by hand, behind a load balancer': `http://${at.balanced}/`,
+      'manual HAProxy, equivalent rules, behind a load balancer': `http://${at.balanced}/`,
       'a Gateway': `http://${at.gateway}/`,
-      'a Gateway, parted by weight': `http://${at.gateway}/parted`,
+      'a Gateway with weighted backends': `http://${at.gateway}/parted`,
     };
     for (const url of Object.values(targets)) await untilAnswered(url);
     const loads = await inTurns(targets);
@@ -74,7 +75,7 @@ export async function run(): Promise<Table[]> {
   });
 }
 
-/** Proxies on one node, the service on another. */
+/** Starts the proxies on one node and the backend service on another. */
 async function startServers(
   client: HttpClient,
 ): Promise<Record<'origin' | 'proxy' | 'balanced' | 'gateway', string>> {
@@ -83,7 +84,7 @@ async function startServers(
     name: metadata.name,
     address: status.addresses?.find(({ type }) => type === 'InternalIP')?.address ?? '',
   }));
-  if (!first || !second) throw new Error('two nodes are needed');
+  if (!first || !second) throw new Error('this benchmark requires at least two nodes');
   await startHaproxy(
     client,
     { ...origin, node: second.name },
@@ -102,7 +103,7 @@ async function startServers(
   return { origin: second.address, proxy: first.address, balanced: ofBalancer, gateway };
 }
 
-/** Its address. */
+/** Creates the LoadBalancer Service and returns its address. */
 async function startBalancer(client: HttpClient): Promise<string> {
   const metadata = { namespace, name: balanced.name };
   const ports = [{ port: 80, targetPort: balanced.port }];
@@ -119,7 +120,7 @@ async function startBalancer(client: HttpClient): Promise<string> {
   return address!;
 }
 
-/** Its address. */
+/** Creates the Gateway and its route, and returns the Gateway's address. */
 async function startGateway(client: HttpClient): Promise<string> {
   const metadata = { namespace, name: 'bench' };
   const listeners = [{ name: 'http', port: 80, protocol: 'HTTP' }];
@@ -153,7 +154,7 @@ interface Proxy {
   hostNetwork?: boolean;
 }
 
-/** With the access log that the way in has, too. */
+/** Starts an HAProxy job. Access logging is enabled, as it is in the ingress proxy. */
 async function startHaproxy(client: HttpClient, proxy: Proxy, line: string): Promise<void> {
   const { name, port, node, hostNetwork = true } = proxy;
   const text = `global
@@ -197,7 +198,8 @@ listen ${name}
 async function until(what: string, probe: () => Promise<boolean>): Promise<void> {
   const endMs = systemClock.monotonicMs() + patienceMs;
   while (!(await probe().catch(() => false))) {
-    if (systemClock.monotonicMs() > endMs) throw new Error(`not within ${patienceMs / 1000} s: ${what}`);
+    if (systemClock.monotonicMs() > endMs)
+      throw new Error(`timed out after ${patienceMs / 1000} s waiting until ${what}`);
     await sleep(systemClock, 10);
   }
 }
@@ -217,7 +219,7 @@ async function isAnswered(url: string, name = host): Promise<boolean> {
 }
 
 const untilAnswered = (url: string, name = host): Promise<void> =>
-  until(`${url} answers for ${name}`, () => isAnswered(url, name));
+  until(`${url} responds for host ${name}`, () => isAnswered(url, name));
 
 interface Load {
   perSecond: number;
@@ -255,8 +257,8 @@ async function load(url: string): Promise<Load> {
 function loadTable(loads: ReadonlyMap<string, Load[]>): Table {
   const median = (values: number[]): number => percentile(values, 0.5);
   return {
-    title: `Requests over ${connections} connections, ${rounds} rounds of ${roundSeconds} s in turns`,
-    columns: ['by way of', 'requests/s', 'p99, ms', 'beside who passes on', 'beside who does the same'],
+    title: `Requests over ${connections} connections, ${rounds} alternating rounds of ${roundSeconds} s`,
+    columns: ['path', 'requests/s', 'p99, ms', 'vs. forwarding only', 'vs. equivalent rules'],
     rows: [...loads].map(([name, all]) => [
       name,
       median(all.map(({ perSecond }) => perSecond)),
@@ -265,11 +267,11 @@ function loadTable(loads: ReadonlyMap<string, Load[]>): Table {
         median(all.map(({ perSecond }, round) => perSecond / (loads.get(other)?.[round]?.perSecond ?? 1))),
       ),
     ]),
-    notes: ['medians; the generator, the proxies and the service share the machine'],
+    notes: ['Values are medians. The load generator, the proxies and the service share one machine.'],
   };
 }
 
-/** From the request that makes an Ingress until its host is answered. */
+/** Measures the time from creating an Ingress until requests for its host succeed. */
 async function changesAmongMany(client: HttpClient, proxy: string): Promise<number[]> {
   await parallel(ingresses, writers, async (index) => {
     await client.create(Ingress, ingressFor(`many-${index}`, `many-${index}.example`));
@@ -287,7 +289,7 @@ async function changesAmongMany(client: HttpClient, proxy: string): Promise<numb
 
 function changeTable(delays: number[]): Table {
   return {
-    title: `One more Ingress beside ${ingresses}: until it answers`,
+    title: `Time until a new Ingress serves requests, with ${ingresses} existing Ingresses`,
     columns: ['', 'ms', 'goal'],
     rows: [
       ['median', percentile(delays, 0.5), '≤ 1000'],

@@ -1,7 +1,7 @@
 /**
- * What network policies cost a node of a cluster with 10,000 pods: to put in its rules, to change them when a pod comes, and for each
- * packet, beside the same node without them. In network namespaces of its own, as root; packets are those of `ping`, in turns, so that
- * all see the same machine.
+ * Measures the cost of network policies on one node of a 10,000-pod cluster: installing the rules, updating
+ * them when a pod is added, and per-packet latency compared with no policies. Runs as root in dedicated
+ * network namespaces. The `ping` rounds alternate, so that background load affects all variants equally.
  */
 import { execa } from 'execa';
 import type { PeerGroup } from '../../api/kinds/networking/policies/peer-groups.ts';
@@ -24,7 +24,10 @@ const [node, client, server] = ['node', 'client', 'server'].map((end) => `${pref
   string,
 ];
 
-/** Pod 7 of each namespace is on node 7. The first ten namespaces are those that may look at everybody. */
+/**
+ * The simulated namespaces. Pod N of each namespace runs on node N. The first ten are monitoring namespaces,
+ * which may connect to every pod.
+ */
 const namespaces = Array.from(
   { length: places },
   (_, place) =>
@@ -47,7 +50,10 @@ function podOf(namespace: string, index: number, address: string): Task {
   } as unknown as Task;
 }
 
-/** For each app of each namespace: who comes before it may connect, everybody to another port, and monitoring to all. */
+/**
+ * One policy per app and namespace. It allows the previous app on port 80, all namespaces on port 443, and
+ * monitoring on all ports.
+ */
 const policies = new Map(
   namespaces.map(({ metadata: { name: namespace } }) => [
     namespace,
@@ -106,7 +112,10 @@ interface Loaded {
   put: number;
 }
 
-/** A pod of monitoring comes and goes elsewhere: what the node does about it, from the look at its policies on. */
+/**
+ * Measures the time to recompute and apply the node's rules when a monitoring pod on another node is added or
+ * removed.
+ */
 async function changing(
   first: PolicyTable,
   tableFor: (local: Loaded['local']) => PolicyTable,
@@ -131,12 +140,12 @@ async function changing(
   }
   const elements = [...first.sets.values()].reduce((sum, set) => sum + set.elements.size, 0);
   return {
-    title: `Rules of a node with ${local.length} pods, in a cluster of ${places * places} with ${places * appsInPlace} policies, ms`,
+    title: `Time in ms to apply the rules on a node with ${local.length} pods, in a cluster with ${places * places} pods and ${places * appsInPlace} policies`,
     columns: ['', 'p50', 'p99'],
     rows: [
-      ['all of them, as when an agent starts', put, put],
+      ['all rules, as at agent startup', put, put],
       [
-        `one pod more or less in a group of ${group.size.toLocaleString('en-US')}`,
+        `add or remove one pod in a peer group of ${group.size.toLocaleString('en-US')}`,
         percentile(samples, 0.5),
         percentile(samples, 0.99),
       ],
@@ -151,7 +160,7 @@ async function perPacket(address: string, whole: PolicyTable, single: PolicyTabl
   const kinds: [string, string][] = [
     ['no policies', `add table ip ${policyTableName}\ndelete table ip ${policyTableName}\n`],
     ['policies for one pod', wholeTable(single)],
-    ['policies for all', wholeTable(whole)],
+    ['policies for all pods', wholeTable(whole)],
   ];
   const samples = kinds.map((): number[] => []);
   for (let turn = 0; turn < turns; turn++)
@@ -161,8 +170,8 @@ async function perPacket(address: string, whole: PolicyTable, single: PolicyTabl
     }
   const best = samples.map((each) => Math.min(...each));
   return {
-    title: `There and back through the node, ${packets.toLocaleString('en-US')} packets in each of ${turns} turns, µs`,
-    columns: ['', 'best turn', 'median turn', 'to none'],
+    title: `Round-trip time through the node in µs, ${turns} rounds of ${packets.toLocaleString('en-US')} packets`,
+    columns: ['', 'best round', 'median round', 'vs. no policies'],
     rows: kinds.map(([label], index) => [
       label,
       best[index] ?? 0,
@@ -177,7 +186,7 @@ async function roundTripUs(address: string): Promise<number> {
   return Number(/= [\d.]+\/([\d.]+)\//.exec(stdout)?.[1]) * 1000;
 }
 
-/** The client is a pod of monitoring on another node. */
+/** Creates the network namespaces and links. The client acts as a monitoring pod on another node. */
 async function layOut(target: string, from: string): Promise<void> {
   for (const end of [node, client, server]) await execa('ip', ['netns', 'add', end]);
   for (const [end, address] of [
@@ -208,7 +217,7 @@ async function layOut(target: string, from: string): Promise<void> {
     await inside(node, 'ip', 'route', 'add', address, 'dev', link);
   }
   await inside(node, 'sysctl', '-qw', 'net.ipv4.ip_forward=1');
-  // As every node has them: connections are tracked anyway.
+  // Install the rules that every node has, so that the baseline also includes connection tracking.
   await nft(crossingTable('10.64.0.0/24', [], ['10.64.0.0/16']));
 }
 

@@ -1,6 +1,7 @@
 /**
- * Requests from a machine beside a cluster of three, each a network namespace, by way of a Gateway and of an Ingress: how many fail
- * while tasks are replaced or become fewer, a node is drained, or the one with the Gateway's address drops off the link. As root.
+ * Counts failed requests through a Gateway and an Ingress during a rolling update, a scale-down, a node
+ * drain, and the loss of the node that announces the Gateway's address. The three nodes and the external
+ * client are network namespaces. Requires root.
  */
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -18,7 +19,7 @@ type Machines = Record<'n1' | 'n2' | 'n3' | 'visitor', SeparateMachine>;
 const address = '198.51.100.200';
 const afterwardsMs = 5000;
 
-/** It ends at once when it is told to. */
+/** The backend's script. The server exits immediately on SIGTERM, without draining connections. */
 const serve = `printf 'defaults\\n mode http\\n timeout client 60s\\nfrontend web\\n bind :8080\\n http-request return status 200 content-type text/plain string ok\\n' > /tmp/cfg
 exec haproxy -db -f /tmp/cfg`;
 const readinessProbe = { tcpSocket: { port: 8080 }, periodSeconds: 1 };
@@ -49,24 +50,29 @@ const items = [
   }),
 ];
 
-/** Each says from when requests count, if not from its beginning. Nothing goes to n1, whose Ingress proxy is the one that is asked. */
+/**
+ * The disruptions to test. Each may return the time from which requests are counted. None affects n1, whose
+ * Ingress proxy receives the requests.
+ */
 const events: Record<string, (machines: Machines) => Promise<number | undefined>> = {
-  'an update': async ({ n1 }) => {
+  'a rolling update': async ({ n1 }) => {
     await n1.gantry('rollout', 'restart', 'job/web');
     await n1.gantry('rollout', 'status', 'job/web');
     return undefined;
   },
-  "the node with the Gateway's address is cut off": async (machines) => {
+  "the node with the Gateway's address is disconnected": async (machines) => {
     const lost = await answeringNode(machines);
     await lost.plug('down');
     const lostMs = systemClock.now();
-    await eventually('another node answers', async () => (await answeringNode(machines)) !== lost).finally(
-      () => sleep(systemClock, afterwardsMs),
-    );
+    await eventually(
+      'another node announces the address',
+      async () => (await answeringNode(machines)) !== lost,
+    ).finally(() => sleep(systemClock, afterwardsMs));
     await lost.plug('up');
     return lostMs;
   },
-  'three tasks of four stay': async ({ n1 }) => void (await n1.gantry('scale', 'job/web', '--replicas', '3')),
+  'scale-down from four tasks to three': async ({ n1 }) =>
+    void (await n1.gantry('scale', 'job/web', '--replicas', '3')),
   "the node with the Gateway's address is drained": async (machines) =>
     void (await machines.n1.gantry('drain', (await answeringNode(machines)).name)),
 };
@@ -86,10 +92,10 @@ export async function run(): Promise<Table> {
       rows.push(...Object.keys(ways).map((way, at) => [name, way, ...cellsOf(endings[at]!)]));
     }
     return {
-      title: '200 requests a second on each way in, each on a new connection',
-      columns: ['while', 'by way of', 'requests', 'failed', 'slowest, s'],
+      title: '200 requests per second through each of Gateway and Ingress, one connection per request',
+      columns: ['disruption', 'path', 'requests', 'failed', 'slowest, s'],
       rows,
-      notes: ['Requests that began before the node was cut off are not counted. Goal: none fails.'],
+      notes: ['Requests that started before the node was disconnected are not counted. Goal: no failures.'],
     };
   } finally {
     for (const machine of Object.values(machines)) await machine.plug('up');
@@ -112,7 +118,7 @@ async function list<T>({ n1 }: Machines, ...words: string[]): Promise<T[]> {
 }
 
 function untilReady(machines: Machines, urls: readonly string[]): Promise<boolean> {
-  return eventually('all tasks are ready, and answer', async () => {
+  return eventually('all tasks are ready and respond', async () => {
     const tasks = await list<Task>(machines, 'tasks', '-A');
     const answers = await Promise.all(urls.map((url) => machines.visitor.ask(url)));
     const areReady = tasks.every(({ status }) => isConditionTrue(status.conditions, 'Ready'));
@@ -121,7 +127,7 @@ function untilReady(machines: Machines, urls: readonly string[]): Promise<boolea
 }
 
 function answeringNode(machines: Machines): Promise<SeparateMachine> {
-  return eventually('a node answers', async () => {
+  return eventually('a node announces the address', async () => {
     const [service] = await list<Service>(
       machines,
       'services',
@@ -135,7 +141,7 @@ function answeringNode(machines: Machines): Promise<SeparateMachine> {
   });
 }
 
-/** Resolves when it has begun, with the way to end it. */
+/** Starts the load generator. Resolves with a function that stops it and returns the results. */
 async function startLoad(from: SeparateMachine, url: string): Promise<(fromMs: number) => Promise<Ending[]>> {
   const running = from.start(
     process.execPath,

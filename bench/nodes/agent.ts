@@ -1,6 +1,6 @@
 /**
- * One node agent on a real local cluster with 100 tasks: how fast they start, what the agent itself needs while
- * nothing happens, and how many tasks notice when it is killed again and again.
+ * Benchmarks one node agent with 100 tasks on a real local cluster: task start time, the agent's idle
+ * resource usage, and how many tasks are disrupted when the agent is killed repeatedly.
  */
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
@@ -15,10 +15,10 @@ import type { Table } from '../kit/table.ts';
 const tasks = 100;
 const kills = 100;
 const idleMs = 60_000;
-/** So long V8 goes on compiling what the start has made hot. */
+/** How long to wait before measuring idle CPU, because V8 keeps optimizing hot code after the tasks start. */
 const settleMs = 60_000;
 const supervisorGraceMs = 10_000;
-/** Linux counts in hundredths of a second. */
+/** Linux reports CPU time in hundredths of a second. */
 const tickMs = 10;
 
 export function run(): Promise<Table> {
@@ -44,13 +44,17 @@ async function measure({ client, home }: LocalCluster): Promise<Table> {
       columns: ['', 'measured', 'goal'],
       rows: [
         [`create → all ${tasks} Running, s`, started.wallMs / 1000, '≤ 5'],
-        ['cpu of that, ms per task: agent and its tools', started.cpuMs.agent / tasks, ''],
-        ['API server, controllers, scheduler', started.cpuMs.others / tasks, ''],
-        ['the whole machine', started.cpuMs.machine / tasks, ''],
-        ['memory of the agent, MiB', memory, '≤ 120'],
-        ['the same after the kills, MiB', residentBytes(agent) / 2 ** 20, '≤ 120'],
-        ['cpu while nothing happens, % of a core', idle, '≤ 2'],
-        [`tasks disturbed by ${kills} kills`, disturbed, '0'],
+        ['CPU ms per task start: agent and its subprocesses', started.cpuMs.agent / tasks, ''],
+        [
+          'CPU ms per task start: CPU ms per task start: API server, controllers, scheduler',
+          started.cpuMs.others / tasks,
+          '',
+        ],
+        ['CPU ms per task start: whole machine', started.cpuMs.machine / tasks, ''],
+        ['agent memory, MiB', memory, '≤ 120'],
+        ['agent memory after the kills, MiB', residentBytes(agent) / 2 ** 20, '≤ 120'],
+        ['idle agent CPU, % of a core', idle, '≤ 2'],
+        [`tasks disrupted by ${kills} agent kills`, disturbed, '0'],
       ],
     };
   } finally {
@@ -60,7 +64,7 @@ async function measure({ client, home }: LocalCluster): Promise<Table> {
 
 type CpuOf = Record<'machine' | 'agent' | 'others', () => number>;
 
-/** A job of all tasks, until a watch has said of each of them that it runs. */
+/** Creates a job with all the tasks and measures until a watch has seen each of them Running. */
 async function startAll(client: HttpClient, cpu: CpuOf) {
   const { metadata } = await client.list(Task, { namespace: 'default' });
   const from = { namespace: 'default', resourceVersion: metadata.resourceVersion };
@@ -97,7 +101,7 @@ async function startAll(client: HttpClient, cpu: CpuOf) {
   };
 }
 
-/** What the agent takes of a core while nothing happens. */
+/** Returns the idle agent's CPU usage as a percentage of one core. */
 async function idlePercent(agent: number): Promise<number> {
   await sleep(systemClock, settleMs);
   const [cpuBefore, beganMs] = [cpuMs(agent), systemClock.monotonicMs()];
@@ -105,7 +109,10 @@ async function idlePercent(agent: number): Promise<number> {
   return (100 * (cpuMs(agent) - cpuBefore)) / (systemClock.monotonicMs() - beganMs);
 }
 
-/** Pid and restarts of every task that runs, by name: what tells that one was disturbed. */
+/**
+ * Returns the PID and restart count of each running task, by name. A change in either means that the task was
+ * disrupted.
+ */
 async function running(client: HttpClient): Promise<Map<string, string>> {
   const { items } = await client.list(Task, { namespace: 'default' });
   const live = items.filter(({ status }) => status.phase === 'Running');
@@ -118,8 +125,8 @@ async function running(client: HttpClient): Promise<Map<string, string>> {
 }
 
 /**
- * Kills the agent at ever other moments of its life; gives the pid of the last one. The supervisor would wait longer
- * and longer for an agent that dies so often: it must have ended, and here the agent is started again at once.
+ * Repeatedly kills the agent at varying times after its start, restarts it immediately, and returns the last
+ * PID. The supervisor must be stopped first, because it would apply restart backoff.
  */
 async function killAgain(first: number): Promise<number> {
   const [command = '', ...args] = readFileSync(`/proc/${first}/cmdline`, 'utf8').split('\0').slice(0, -1);
@@ -138,7 +145,7 @@ async function killAgain(first: number): Promise<number> {
   return pid;
 }
 
-/** What all processors have done, for whomever. */
+/** Returns the total non-idle CPU time of the machine, in ms. */
 function machineCpuMs(): number {
   const [all = ''] = readFileSync('/proc/stat', 'utf8').split('\n');
   const [user = 0, nice = 0, system = 0, _idle, _wait, interrupts = 0, soft = 0] = all
@@ -152,7 +159,7 @@ function sum(numbers: readonly number[]): number {
   return numbers.reduce((total, each) => total + each, 0);
 }
 
-/** Own time and that of the children it has waited for. */
+/** Returns the CPU time of a process and of the children that it has reaped, in ms. */
 function cpuMs(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   const fields = stat

@@ -1,6 +1,7 @@
 /**
- * How long a command in a container takes, from the asking to its exit code: raw `runc exec` on the node, and through
- * API server and agent. On a real local cluster, one after the other in turns, so that both see the same machine.
+ * Measures exec latency from request to exit code on a real local cluster: plain `runc exec` on the node
+ * versus exec through the API server and agent. The two alternate, so that background load affects both
+ * equally.
  */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -41,7 +42,7 @@ export function run(): Promise<Table> {
         percentile(samples, 0.99),
       ];
       return {
-        title: `A command in a container, from the asking to its exit code, ${rounds} times, ms`,
+        title: `Exec latency in ms, from request to exit code (${rounds} runs)`,
         columns: ['', 'p50', 'p99'],
         rows: [row('runc exec', raw), row('through the API', through)],
         notes: ['Goal: 100 ms through the API.'],

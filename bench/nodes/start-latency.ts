@@ -21,7 +21,7 @@ export function run(): Promise<Table> {
       for (const image of [undefined, 'busybox']) {
         const samples = await startTasks(client, `${prefix}-${image ?? 'host'}`, tasks, inFlight, image);
         rows.push([
-          `${label}, ${image ?? 'host root'}`,
+          `${label}, ${image ?? 'no image'}`,
           percentile(samples, 0.5),
           percentile(samples, 0.99),
           Math.max(...samples),
@@ -29,7 +29,7 @@ export function run(): Promise<Table> {
       }
     }
     return {
-      title: `Task start, create → Running seen by a watch, ${tasks} tasks, three nodes, ms`,
+      title: `Task start latency in ms, from create until a watch sees Running (${tasks} tasks, three nodes)`,
       columns: ['', 'p50', 'p99', 'worst'],
       rows,
       notes: ['Goal: p50 ≤ 300 ms, p99 ≤ 1,000 ms.'],
@@ -37,7 +37,7 @@ export function run(): Promise<Table> {
   });
 }
 
-/** Milliseconds of each start. The tasks are deleted again. */
+/** Starts tasks and returns each start latency in milliseconds. Deletes the tasks afterwards. */
 async function startTasks(
   client: HttpClient,
   prefix: string,

@@ -1,4 +1,4 @@
-/** How long `gantry up` takes to three Ready nodes, once built; and again on what is left by `down --keep-data`. */
+/** Measures how long `gantry up` takes to reach three Ready nodes, excluding the build. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -21,7 +21,7 @@ export async function run(): Promise<Table> {
     ]);
   }
   return {
-    title: `gantry up, three nodes, ${runs} runs, seconds until all are Ready`,
+    title: `Seconds from gantry up until all three nodes are Ready (${runs} runs)`,
     columns: ['store', 'best', 'median', 'worst'],
     rows,
     notes: ['Goal: ≤ 3 s.'],

@@ -1,6 +1,7 @@
 /**
- * Cell compaction (Borg, EuroSys'15) on the openb lists: how many of the cell's GPU nodes each policy needs
- * for tasks that ask for 70 % of its GPUs. Needs the traces: GANTRY_DATA, or ../shared/data beside the repository.
+ * The cell compaction metric from the Borg paper (EuroSys'15) on the openb traces: how many GPU nodes each
+ * policy needs for tasks that request 70 % of the cluster's GPUs. Reads the traces from GANTRY_DATA, or from
+ * ../shared/data next to the repository.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -32,7 +33,7 @@ export async function run(): Promise<Table> {
   }
   const nodes = openbNodes(read('openb_node_list_gpu_node.csv'), 'nodes');
   return {
-    title: `Cell compaction: nodes needed of ${nodes.length}, 90th percentile of ${trials} orders of removal`,
+    title: `Cluster compaction: nodes needed out of ${nodes.length} (90th percentile of ${trials} node removal orders)`,
     columns: ['list', ...Object.keys(schedulers)],
     rows: lists.map((list) => {
       const workload = openbTasks(read(`openb_pod_list_${list}.csv`), list);
@@ -40,9 +41,9 @@ export async function run(): Promise<Table> {
       return [list, ...Object.values(schedulers).map((make) => nodesNeeded(nodes, tasks, make))];
     }),
     notes: [
-      `tasks drawn from the list until they ask for ${100 * share} % of all GPUs; ${100 * mayStayPending} % may stay pending`,
-      'Gantry is the production core with its default profile, which knows of the workload what it has placed so far',
-      'all nodes needed: more tasks than may stay pending name a GPU model that is full',
+      `Tasks are sampled from the trace until they request ${100 * share} % of all GPUs; ${100 * mayStayPending} % may stay pending.`,
+      'Gantry is the production scheduler with its default profile. It knows only the tasks that it has placed so far.',
+      'If all nodes are needed, too many tasks require a GPU model that has no capacity left.',
     ],
   };
 }

@@ -1,6 +1,6 @@
 /**
- * What an allocation to frameworks takes: who is offered which of the room that is free. Then what their tasks cost beside
- * those of others (kit/framework-launches.ts).
+ * Measures the duration of a Mesos allocation cycle, and the launch overhead of framework tasks compared with
+ * native tasks (kit/framework-launches.ts).
  */
 import { parseArgs } from 'node:util';
 import { type Random, seededRandom } from '../../lib/random.ts';
@@ -13,16 +13,16 @@ const agents = 1000;
 const frameworks = 200;
 const cycles = 50;
 
-/** What becomes of an offer: for how long it is refused. */
+/** A simulated framework's response to an offer: the number of seconds for which it declines it. */
 type Answer = (random: Random) => number;
 
 const answers: Readonly<Record<string, Answer>> = {
-  'all refuse for no time': () => 0,
-  'all refuse for 5 s': () => 5,
-  'half refuse for an hour': (random) => (random.next() < 0.5 ? 3600 : 0),
+  'all decline for 0 s': () => 0,
+  'all decline for 5 s': () => 5,
+  'half decline for an hour': (random) => (random.next() < 0.5 ? 3600 : 0),
 };
 
-/** `[allocation launches starts] [--cycles 50] [--nodes 1000]` */
+/** Runs the benchmark. Arguments: `[allocation launches starts] [--cycles 50] [--nodes 1000]`. */
 export async function run(args: string[]): Promise<Table[]> {
   const options = { cycles: { type: 'string' }, nodes: { type: 'string' } } as const;
   const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
@@ -36,13 +36,13 @@ export async function run(args: string[]): Promise<Table[]> {
 
 function allocations(count: number): Table {
   return {
-    title: `An allocation: ${agents.toLocaleString('en-US')} agents, ${frameworks} frameworks in 50 roles`,
-    columns: ['frameworks', 'offers in each', 'p50 ms', 'p99 ms', 'CPU ms'],
+    title: `Allocation cycle: ${agents.toLocaleString('en-US')} agents, ${frameworks} frameworks in 50 roles`,
+    columns: ['frameworks', 'offers per cycle', 'p50 ms', 'p99 ms', 'CPU ms'],
     rows: [
       ...Object.entries(answers).map(([name, answer]) => [name, ...measure(answer, count)]),
-      ['all have refused all', ...measureRefused(count)],
+      ['all have declined every node', ...measureRefused(count)],
     ],
-    notes: ['CPU ms: processor time of one allocation, for machines that others use as well'],
+    notes: ['CPU ms: CPU time per allocation cycle, which is more reliable on a shared machine'],
   };
 }
 
@@ -82,20 +82,20 @@ function measure(answer: Answer, count: number): number[] {
   });
 }
 
-/** Each node has to be asked for with every framework, and nobody wants it. */
+/** Measures the case in which every framework has a decline filter for every node. */
 function measureRefused(count: number): number[] {
   const cell = new Cell();
   cell.allocator.setQueues([]);
   const ids = Array.from({ length: frameworks }, (_, at) => `f${at}`);
   for (const id of ids) cell.allocator.suppress(id);
-  // One after the other, each is offered everything.
+  // Offer all nodes to each framework in turn, so that it can decline them.
   for (const id of ids) {
     cell.allocator.setFramework(id, { roles: [cell.roleOf(id)] });
     giveBack(cell, cell.allocator.allocate(), () => 3_600_000);
     cell.allocator.suppress(id);
   }
   for (const id of ids) cell.allocator.setFramework(id, { roles: [cell.roleOf(id)] });
-  // Each that has changed is asked once more.
+  // Run one untimed cycle, because the allocator reconsiders every framework that was just updated.
   cell.allocator.allocate();
   return timed(count, () => {
     const offers = cell.allocator.allocate();
@@ -108,7 +108,10 @@ function giveBack({ allocator, random }: Cell, offers: readonly OfferedRoom[], a
   return offers.length;
 }
 
-/** `allocate` gives what is to be done after it, which is not timed and tells how many offers there were. */
+/**
+ * Times `count` allocation cycles. `allocate` returns an untimed cleanup function, which returns the number
+ * of offers.
+ */
 function timed(count: number, allocate: () => () => number): number[] {
   const times: number[] = [];
   let offers = 0;

@@ -1,8 +1,8 @@
 /**
- * What lending gains, and what it costs: the same cell for some days with and without it. Services fill it by what
- * they request and use a part of that, by day more than by night, and now and then all of it. Beside them runs as much
- * batch work as finds room. The forecasts, the margin, the ends and the placements are those of production, on a clock of
- * their own; usage is made up.
+ * Simulates a cluster for several days with and without overcommit, to measure the throughput gained and the
+ * evictions caused. Services fill the cluster with their requests but use only part of them, with daily
+ * cycles and occasional bursts. Batch tasks use any remaining capacity. Forecasting, safety margins, eviction
+ * and placement use the production code on a virtual clock; usage is synthetic.
  */
 import type { Node } from '../../api/kinds/nodes/node.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
@@ -28,12 +28,12 @@ interface Running {
   node: number;
   cpuMilli: number;
   memoryBytes: number;
-  /** Of what it requests, now. */
+  /** The current usage as a fraction of the task's requests. */
   use: number;
-  /** Of a service: its usual use. */
+  /** For a service: its typical usage as a fraction of its requests. */
   usual: number;
   burstsUntil: number;
-  /** Of batch work: core minutes still to do, and done. */
+  /** For a batch task: the total work required (`work`) and completed (`done`), in core-minutes. */
   work: number;
   done: number;
 }
@@ -42,30 +42,30 @@ interface Result {
   coreHours: number;
   guestDays: number;
   ends: number;
-  /** Batch tasks that ran to their end. */
+  /** The number of batch tasks that completed. */
   finished: number;
 }
 
-/** What services use of what they request, 0 to 1. */
+/** A load pattern: returns a service's usage as a fraction (0 to 1) of its requests. */
 type Load = (service: Running, at: { step: number; random: Random }) => number;
 
 const byDay = (step: number, swing: number): number =>
   1 + swing * Math.sin((2 * Math.PI * step) / stepsPerDay);
 
 const loads: Readonly<Record<string, Load>> = {
-  'each wants all for ten minutes a day': (one, { step, random }) => {
+  'each bursts to its full request for ten minutes a day': (one, { step, random }) => {
     if (random.next() < 1 / stepsPerDay) one.burstsUntil = step + 10;
     if (step < one.burstsUntil) return one.use + 0.2;
     return one.usual * byDay(step, 0.5) * (0.9 + random.next() * 0.2);
   },
-  'much by day, little by night': (one, { step, random }) =>
+  'high by day, low by night': (one, { step, random }) =>
     one.usual * byDay(step, 0.9) * (0.8 + random.next() * 0.4),
-  'all want twice as much for an hour, every 30 hours': (one, { step, random }) => {
+  'all double their usage for an hour, every 30 hours': (one, { step, random }) => {
     const isCrowded = step % 1800 >= 1740;
     const wanted = one.usual * (isCrowded ? 2 : 1) * (0.9 + random.next() * 0.2);
     return Math.min(wanted, one.use + 0.2);
   },
-  'they leak, twice as much after a day, and begin anew': (one, { step, random }) => {
+  'usage leaks, doubles in a day, then resets': (one, { step, random }) => {
     const begunAt = one.usual * 100 * stepsPerDay;
     return one.usual * (1 + ((step + begunAt) % stepsPerDay) / stepsPerDay) * (0.95 + random.next() * 0.1);
   },
@@ -88,17 +88,17 @@ export async function run(args: string[]): Promise<Table[]> {
   }
   return [
     {
-      title: `Batch work beside services that reserve 85 % of ${nodes} nodes, for ${days} days`,
+      title: `Batch throughput next to services that request 85 % of ${nodes} nodes, over ${days} days`,
       columns: [
         'services',
-        'core hours without lending',
+        'core hours without overcommit',
         'with',
         'more',
-        'ended, of 100 tasks',
-        'of lent tasks end a day',
+        'evicted per 100 tasks',
+        'overcommitted tasks evicted per day',
       ],
       rows,
-      notes: ['work of tasks that were ended is not counted'],
+      notes: ['Work done by evicted tasks is not counted.'],
     },
   ];
 }
@@ -111,7 +111,7 @@ class LendingCell {
   readonly #lends: boolean;
   readonly #lenders: Lender[];
   readonly #running = new Map<string, Running>();
-  /** The same by node. */
+  /** The running tasks, by node index. */
   readonly #nodes: Set<Running>[];
   readonly #waiting = new Map<string, Task>();
   readonly #result: Result = { coreHours: 0, guestDays: 0, ends: 0, finished: 0 };
@@ -211,7 +211,10 @@ class LendingCell {
     return [...this.#nodes[node]!];
   }
 
-  /** Lent tasks share what the others leave. */
+  /**
+   * Advances a node's batch tasks by one step. Tasks on reclaimed resources share the CPU that the other
+   * tasks leave unused.
+   */
   #work(node: number): void {
     const tasks = this.#on(node);
     const isGuest = ({ record }: Running): boolean => record.task.spec.lent === true;

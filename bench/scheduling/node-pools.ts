@@ -1,4 +1,4 @@
-/** What a look at the pools of machines takes: a hundred of them, a thousand nodes that are full, ten thousand tasks that wait. */
+/** Measures one autoscaler iteration with 100 node pools, 1,000 full nodes and 10,000 pending tasks. */
 import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
 import type { Node, NodePool } from '../../api/kinds/resources.ts';
 import { CellFork } from '../../scheduler/cluster-autoscaler/cell-fork.ts';
@@ -13,8 +13,8 @@ const [poolCount, nodeCount, taskCount, looks] = [100, 1000, 10_000, 5];
 
 export function run(): Table {
   return {
-    title: `${poolCount} pools, ${nodeCount} full nodes, ${taskCount} waiting tasks: processor time of a look`,
-    columns: ['kinds of tasks', 'machines fetched', 'first look, ms', 'next looks, ms'],
+    title: `CPU time per autoscaler iteration: ${poolCount} pools, ${nodeCount} full nodes, ${taskCount} pending tasks`,
+    columns: ['task shapes', 'machines provisioned', 'first iteration, ms', 'later iterations, ms'],
     rows: [1, 20, 200].map(measure),
   };
 }

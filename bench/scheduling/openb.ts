@@ -1,7 +1,7 @@
 /**
- * The table of "Beware of Fragmentation" (Weng et al., USENIX ATC'23) again: GPU allocation on the openb traces
- * for six placement policies beside the published values. Needs the traces: GANTRY_DATA, or ../shared/data
- * beside the repository.
+ * Reproduces the table from "Beware of Fragmentation" (Weng et al., USENIX ATC'23): GPU allocation on the
+ * openb traces for six placement policies, compared with the published values. Reads the traces from
+ * GANTRY_DATA, or from ../shared/data next to the repository.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -21,7 +21,7 @@ const directory = join(
   'openb',
 );
 
-/** `names`: of lists and of policies; all of them where there are none. */
+/** Runs the benchmark. `names` selects traces and policies; the default is all of them. */
 export async function run(names: readonly string[] = []): Promise<Table | Table[]> {
   if (!existsSync(directory)) {
     return {
@@ -83,7 +83,7 @@ function tableOf(list: string, names: readonly string[]): Table {
     return [[name, ...cells, seconds.toFixed(2), runs[0]?.decisionHash ?? '']];
   });
   return {
-    title: `openb ${list}: GPU allocation in % of capacity, mean of seeds 42 to 51, when 100 % and 130 % have arrived`,
+    title: `openb ${list}: % of GPU capacity allocated when submitted demand reaches 100 % and 130 % of capacity (mean of seeds 42 to 51)`,
     columns: [
       'policy',
       '@100',
@@ -93,14 +93,14 @@ function tableOf(list: string, names: readonly string[]): Table {
       'published',
       'difference',
       's/run',
-      'hash of 42',
+      'decision hash, seed 42',
     ],
     rows,
     notes: [
       `${nodes.length} nodes, ${capacity / 1000} GPUs, ${workload.length} tasks before inflation`,
-      "Gantry is the production core with its default profile, beside FGD's published values: it knows of the workload",
-      'only what it has placed so far; chosen on default and gpuspec10 (docs/design/0005-ties-of-fragmentation.md)',
-      'ties go to the first node in an order drawn for each seed, as in the published runs',
+      "Gantry is the production scheduler with its default profile, compared with FGD's published values. It knows only",
+      'the tasks that it has placed so far. Its profile was tuned on default and gpuspec10 (docs/design/0005-ties-of-fragmentation.md).',
+      'Ties go to the first node in a random order per seed, as in the published runs.',
     ],
   };
 }

@@ -1,6 +1,6 @@
 /**
- * How the scheduler answers the tables of its peers: cases, how many it answers as they do, and where it does not,
- * deliberately or by mistake, with the reason. The tables are data under test/scheduler/peers.
+ * Runs the test cases of other schedulers against Gantry's scheduler. Reports how many results match, and
+ * which differ intentionally or because of a bug, with the reason. The cases are in test/scheduler/peers.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { comparable, outcomeOf, type PeerTable } from '../../test/scheduler/peers/peer-case.ts';
@@ -12,7 +12,7 @@ export async function run(): Promise<Table> {
   const rows = tables.map(({ peer, table }) => [peer, table.name, ...countsOf(table)]);
   const sum = (column: number) => rows.reduce((total, row) => total + Number(row[column]), 0);
   return {
-    title: "Peers' fixtures: the same question, the same answer?",
+    title: "Agreement with other schedulers' test cases",
     columns: ['peer', 'table', 'cases', 'same', 'deliberately different', 'wrong'],
     rows: [...rows, ['', 'all', sum(2), sum(3), sum(4), sum(5)]],
     notes: tables.flatMap(({ table }) =>

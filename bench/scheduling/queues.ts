@@ -1,6 +1,6 @@
 /**
- * What a decision of the queue controller takes: all queues and all jobs in them, from nothing and when little has
- * changed since the last one.
+ * Measures one admission decision of the queue controller over all queues and jobs, both from an empty state
+ * and after a small change.
  */
 import type { QueueTerms } from '../../controllers/queue/ledger.ts';
 import { type Applicant, shareOut } from '../../controllers/queue/share-out.ts';
@@ -16,18 +16,18 @@ const decisions = 50;
 
 export function run(): Table {
   return {
-    title: 'Sharing out a cell: one decision on all jobs in queues',
+    title: 'Queue admission: time for one decision over all queued jobs',
     columns: [
       'queues',
       'jobs',
-      'tasks wanted',
+      'tasks requested',
       'tasks admitted',
-      'from nothing, ms',
-      'one job ended, ms',
+      'from empty, ms',
+      'after one job finishes, ms',
       'p99',
     ],
     rows: sizes.map(measure),
-    notes: ['Half of the jobs may displace the others.'],
+    notes: ['Half of the jobs have a higher priority and may preempt the others.'],
   };
 }
 

@@ -1,7 +1,7 @@
 /**
- * Decisions per second of the scheduler's core alone: the full scan, which filters and scores every node
- * for every task, beside the class index, which gives the same decisions. Each placement is charged and one
- * random running task released. Then preemption. No API, no store.
+ * Measures decisions per second of the scheduler core, without an API server or store. Compares the full
+ * scan, which filters and scores every node for every task, with the equivalence class index, which makes the
+ * same decisions. After each placement, one random running task is removed. Also measures preemption.
  */
 import { parseArgs } from 'node:util';
 import { Node, Task } from '../../api/kinds/resources.ts';
@@ -27,8 +27,8 @@ const nodeShapes = [
 ];
 
 /**
- * `[row…] [--nodes 5000]`: only `placements`, `preemption`, or the tasks that mind each other as named there;
- * only cells of that size.
+ * Runs the benchmark. Arguments: `[row…] [--nodes 5000]`. A row is `placements`, `preemption` or a prefix of
+ * a name in `constraints`. `--nodes` selects one cluster size.
  */
 export async function run(args: string[]): Promise<Table[]> {
   const { values, positionals } = parseArgs({
@@ -65,15 +65,15 @@ function placements({ sizes, has }: Wanted): Table {
     ],
     rows: has('placements') ? sizes([1000, 5000, 15_000, 50_000]).map(measure) : [],
     notes: [
-      'full scan: filters and scores every node for every task; classes: looks again at what changed',
-      'per CPU s: by classes, in a second of processor time, for machines that others use as well',
-      'same decisions: of those that were made both ways',
-      'core only: not to be compared with end-to-end figures such as scheduler_perf',
+      'full scan: filters and scores every node for every task; classes: the equivalence class index, which re-evaluates only changed nodes',
+      'per CPU s: class index decisions per CPU second, which is more reliable on a shared machine',
+      'same decisions: how many decisions matched, out of those made with both methods',
+      'Measures the scheduler core only. Do not compare with end-to-end results such as scheduler_perf.',
     ],
   };
 }
 
-/** What the task shapes of a row ask for beside cpu and memory, by their `app` label. */
+/** The scheduling constraints for each table row, as a function of the task's `app` label. */
 const constraints: Readonly<Record<string, (app: string) => Partial<Task['spec']>>> = {
   none: () => ({}),
   'of jobs, over zones and racks': (app) => ({ job: app }),
@@ -126,20 +126,20 @@ function termOf(topologyKey: string, app: string) {
 function constrained({ sizes, has }: Wanted): Table {
   const chosen = Object.keys(constraints).filter((name) => name !== 'none' && has(name));
   return {
-    title: 'The same by classes, where tasks mind each other: 100 apps, cluster about 45 % full',
+    title: 'Class index with affinity and spread constraints: 100 apps, cluster about 45 % full',
     columns: [
       'nodes',
-      'tasks are',
+      'constraint',
       'classes/s',
       'per CPU s',
-      'of none',
+      'vs. none',
       'p50 µs',
       'p99 µs',
       'placed',
       'hash',
     ],
     rows: chosen.length === 0 ? [] : sizes([5000, 15_000]).flatMap((nodes) => constrainedRows(nodes, chosen)),
-    notes: ['of none: decisions per CPU second beside those of tasks that mind nobody, in the same run'],
+    notes: ['vs. none: decisions per CPU second relative to unconstrained tasks in the same run'],
   };
 }
 
@@ -166,12 +166,12 @@ function constrainedRows(nodes: number, chosen: readonly string[]): (string | nu
 function preemptions({ sizes, has }: Wanted): Table {
   return {
     title:
-      'Preemption: every node full of four tasks of lower priority, each preemptor displaces three or four',
+      'Preemption: every node is filled by four lower-priority tasks, and each preemptor evicts three or four',
     columns: ['nodes', 'preemptors', 'decisions/s', 'victims', 'then placed', 'hash'],
     rows: has('preemption') ? sizes([500, 1000, 5000]).map(bestOfThree) : [],
     notes: [
       "tasks and nodes of scheduler_perf's PreemptionBasic; every node is a candidate for the first preemptor",
-      'best of three runs; a decision: refused, victims chosen, room kept; the placing after the victims have ended is not timed',
+      'Best of three runs. A decision covers failing to fit, choosing victims and reserving capacity. Placement after the victims terminate is not timed.',
     ],
   };
 }
@@ -181,7 +181,10 @@ function bestOfThree(nodes: number): (string | number)[] {
   return runs.reduce((best, run) => (Number(run[2]) > Number(best[2]) ? run : best));
 }
 
-/** 4 cores and 32 GiB per node, 900m per running task, 3 cores per preemptor: as many preemptors as nodes. */
+/**
+ * Measures preemption with one 3-core preemptor per node. Each node has 4 cores and 32 GiB, and each running
+ * task requests 900m.
+ */
 function measurePreemption(nodes: number): (string | number)[] {
   const profile = new Profile();
   const state: ClusterState = new ClusterState(
@@ -209,7 +212,7 @@ function measurePreemption(nodes: number): (string | number)[] {
   return [nodes, displacements.length, perSecond, victims.length, placed.length, decider.hash.toString()];
 }
 
-/** A cell in which one task starts and one ends per step. */
+/** A simulated cluster in which one task starts and one terminates in each step. */
 class Churn {
   readonly state: ClusterState;
   readonly profile = new Profile();
@@ -231,7 +234,7 @@ class Churn {
     this.#shapes = Array.from({ length: shapes }, (_, shape) =>
       taskOfShape(shape, this.#random.next(), constraintsOf),
     );
-    // Like after like, which is many times as fast; those that come and go later are in random order.
+    // Fill the cluster one shape at a time, which is much faster. Later tasks arrive in random order.
     for (const shape of this.#shapes)
       for (let count = 0; count < (nodes * tasksPerNode) / shapes; count++) this.start(this.#taskOf(shape));
   }
@@ -245,7 +248,7 @@ class Churn {
     return { ...shape, uid, key: `default/${uid}` };
   }
 
-  /** Gives the node. */
+  /** Schedules a task and returns its node, or undefined if it does not fit. */
   start(task: SchedulingTask): string | undefined {
     const { node } = this.index.schedule(task);
     this.hash.add(task.key, node);
@@ -353,7 +356,7 @@ function nodeOf(index: number, size: { cpu: string; memory: string }): Node {
   };
 }
 
-/** 0.25 to 4 cores with 1 to 8 GiB each; one shape in ten is held to a zone. */
+/** Returns a task that requests 0.25 to 4 cores and 1 to 8 GiB. One shape in ten is restricted to a zone. */
 function taskOfShape(
   shape: number,
   size: number,

@@ -1,8 +1,8 @@
 /**
- * kube-scheduler's scheduler_perf, end to end: tasks created through the API, decided by the scheduler's own
- * process, bound in the store, seen bound by a watch. The shapes and the node (4 CPU, 32Gi, 110 pods) are the
- * peer's; beside them stand the thresholds its CI holds itself to on large machines, at 5,000 nodes.
- * Nodes are objects only; a simulated agent ends the tasks that a preemption displaces.
+ * An end-to-end version of kube-scheduler's scheduler_perf: tasks are created through the API, scheduled by
+ * the scheduler process, and observed as bound by a watch. The workloads and node size (4 CPU, 32Gi, 110
+ * pods) are scheduler_perf's. Results are shown next to its CI thresholds for 5,000 nodes on large machines.
+ * Nodes exist only as objects, and a simulated agent terminates preempted tasks.
  */
 import { parseArgs } from 'node:util';
 import { Node, Task } from '../../api/kinds/resources.ts';
@@ -14,11 +14,13 @@ import type { Table } from '../kit/table.ts';
 
 const sizes = [1000, 5000];
 const inFlight = 64;
-/** Tasks that come and go before: Node compiles what runs often while it runs, and the peer comes compiled. */
+/**
+ * The number of warm-up tasks. Node.js needs JIT warm-up, whereas kube-scheduler is compiled ahead of time.
+ */
 const warmUpCount = 4000;
 const schedulerName = 'default-scheduler';
 const namespace = 'default';
-/** A shape that does not end within it counts what was bound so far. */
+/** The timeout per workload. When it expires, only the tasks bound so far are counted. */
 const patienceMs = 120_000;
 
 type TaskEvent = Exclude<WatchEvent<Task>, { type: 'BOOKMARK' }>;
@@ -33,16 +35,19 @@ type Spec = Partial<Omit<Task['spec'], 'containers'>> & { cpu?: string };
 
 interface Shape {
   name: string;
-  /** Tasks bound before the clock starts, and tasks measured, for a cell of so many nodes. */
+  /**
+   * The number of tasks created before timing starts (`initial`) and during it (`measured`), given the node
+   * count.
+   */
   initial: (nodes: number) => number;
   measured: (nodes: number) => number;
   before?: Spec;
   spec?: Spec;
-  /** The tasks before the clock starts stay pending, for good. */
+  /** Whether the initial tasks are unschedulable and stay pending. */
   isBacklog?: boolean;
-  /** What goes on meanwhile. */
+  /** Background activity that runs during the measurement. */
   beside?: (client: Client, signal: AbortSignal) => Promise<void>;
-  /** Pods per second at 5,000 nodes, threshold of scheduler_perf. */
+  /** The scheduler_perf threshold, in pods per second at 5,000 nodes. */
   peer: string;
 }
 
@@ -135,7 +140,10 @@ const shapes: readonly Shape[] = [
   },
 ];
 
-/** `[shape…] [--nodes 1000] [--store embedded|etcd]`: only shapes that are named so, or begin so; one size, one store. */
+/**
+ * Runs the benchmark. Arguments: `[shape…] [--nodes 1000] [--store embedded|etcd]`. Shapes are selected by
+ * name prefix.
+ */
 export async function run(args: string[]): Promise<Table[]> {
   const { values, positionals } = parseArgs({
     args,
@@ -146,7 +154,7 @@ export async function run(args: string[]): Promise<Table[]> {
     positionals.length === 0 || positionals.some((start) => name.startsWith(start));
   const wanted = shapes.filter(isWanted);
   if (wanted.length === 0)
-    throw new Error(`no such shape; there are ${shapes.map(({ name }) => name).join(', ')}`);
+    throw new Error(`unknown workload shape; valid shapes: ${shapes.map(({ name }) => name).join(', ')}`);
   const stores = (['embedded', 'etcd'] as const).filter((store) => (values.store ?? store) === store);
   const chosen = (values.nodes === undefined ? sizes : [Number(values.nodes)]).flatMap((nodes) =>
     stores.map((store) => ({ nodes, store })),
@@ -172,7 +180,7 @@ function ratesTable(chosen: readonly CellShape[], rows: Table['rows']): Table {
     rows,
     notes: [
       'Load generator, API server, scheduler and store share the cores.',
-      "The peer's column: the thresholds of its own CI, on large machines, over etcd.",
+      "The kube-scheduler column shows the thresholds of Kubernetes' own CI, on large machines with etcd.",
     ],
   };
 }
@@ -194,7 +202,7 @@ function titleOf({ nodes, store }: CellShape): string {
 
 interface Measured {
   perSecond: number;
-  /** Per task, by process. */
+  /** CPU milliseconds per task, by process. */
   cpuMs: ReadonlyMap<string, number>;
 }
 
@@ -262,7 +270,7 @@ function create(
   );
 }
 
-/** Resolves when a watch has seen so many of them bound, or patience is over; gives how many there were. */
+/** Waits until a watch has seen `count` tasks bound, or until the timeout. Returns the number seen. */
 async function bound(client: Client, prefix: string, count: number): Promise<number> {
   const seen = new Set<string>();
   const patience = new AbortController();
@@ -279,7 +287,7 @@ async function bound(client: Client, prefix: string, count: number): Promise<num
   return seen.size;
 }
 
-/** What node agents would do with tasks that are to go. */
+/** Simulates node agents by completing the deletion of terminating tasks. */
 async function endDisplaced(client: Client, signal: AbortSignal): Promise<void> {
   const ending = new Set<Promise<void>>();
   const selection = { namespace, labelSelector: 'phase=before', signal };
@@ -291,7 +299,9 @@ async function endDisplaced(client: Client, signal: AbortSignal): Promise<void> 
   }
 }
 
-/** A watch that is cut off, because its reader was slow, begins anew with all there is. */
+/**
+ * Watches tasks, and restarts from the full list if the server closes the watch because the client was slow.
+ */
 async function* watchAgain(client: Client, selection: Selection): AsyncGenerator<TaskEvent> {
   while (!selection.signal.aborted) {
     try {
@@ -307,7 +317,7 @@ async function end(client: Client, { metadata: { name, uid } }: Task): Promise<v
   await client.delete(Task, { namespace, name }, { gracePeriodSeconds: 0, ...preconditions }).catch(() => {});
 }
 
-/** Five times a second a task comes that displaces three. */
+/** Creates five preemptors per second, each of which evicts three tasks. */
 async function preempt(client: Client, signal: AbortSignal): Promise<void> {
   for (let round = 0; !signal.aborted; round++) {
     await create(client, `preemptor-${round}`, 1, preemptor).catch(() => {});
@@ -315,7 +325,7 @@ async function preempt(client: Client, signal: AbortSignal): Promise<void> {
   }
 }
 
-/** Twice a second a node and a task that fits nowhere come and go. */
+/** Creates and deletes a node and an unschedulable task twice per second. */
 async function churn(client: Client, signal: AbortSignal): Promise<void> {
   for (let round = 0; !signal.aborted; round++) {
     const name = `churn-${round}`;

@@ -1,6 +1,6 @@
 /**
- * Tasks per second that `gantry/scheduler` places, beside what its core does with the same tasks. A master is played that
- * offers what is free: all nodes in each call, or, where offers are held, those alone that changed.
+ * Compares the tasks per second that the `gantry/scheduler` library places with the rate of the scheduler
+ * core alone. A simulated master offers all nodes in each call, or only the changed nodes if offers are held.
  */
 import { type Random, seededRandom } from '../../lib/random.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
@@ -18,17 +18,17 @@ const coresOfNode = 32;
 
 export function run(): Table {
   return {
-    title: `The scheduler as a library: tasks placed per second, ${perCall} a call, as many ending after it`,
-    columns: ['nodes', 'offers', 'tasks/s', 'ms a call', "core's decisions/s"],
+    title: `Scheduler library: tasks placed per second (${perCall} tasks per call, all terminated after the call)`,
+    columns: ['nodes', 'offers', 'tasks/s', 'ms per call', 'core decisions/s'],
     rows: [1000, 5000].flatMap((nodes) => {
       const core = coreRate(nodes);
       return [0, 3600].map((hold) => {
         const rate = libraryRate(nodes, hold);
-        return [nodes, hold ? 'held' : 'all anew', rate, (perCall / rate) * 1000, core];
+        return [nodes, hold ? 'held' : 'resent each call', rate, (perCall / rate) * 1000, core];
       });
     }),
     notes: [
-      'core: decides and assumes, without offers, ports and results; tasks of 0.25 to 4 cores in 16 sizes',
+      'core: scheduling decisions only, without offers, ports or result objects. Tasks request 0.25 to 4 cores in 16 sizes.',
     ],
   };
 }
@@ -76,7 +76,7 @@ function libraryRate(nodes: number, holdOffersSeconds: number): number {
     const startMs = performance.now();
     const { assignments } = scheduler.scheduleOnce(tasks, offers);
     for (const { tasks: there } of assignments) for (const { id } of there) scheduler.ended(id);
-    // The first call sees all nodes for the first time.
+    // Do not count the first call, which has to add all the nodes.
     if (call === 0) continue;
     spentMs += performance.now() - startMs;
     for (const { node, tasks: there } of assignments) {

@@ -1,6 +1,7 @@
 /**
- * Create → bound with several API servers over one etcd: they share no state, so on a machine with cores for all
- * the rate grows until the busiest process fills its own. Here they may have to share them: read the CPU columns.
+ * Measures create-to-bound throughput with several API servers on one etcd. The servers share no state, so
+ * with enough cores the rate grows until the busiest process saturates one core. If the machine has fewer
+ * cores, compare the CPU columns instead.
  */
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { createScheduled, rounds } from '../kit/bound-tasks.ts';
@@ -13,20 +14,20 @@ export async function run(): Promise<Table> {
   const rows: Table['rows'] = [];
   for (const servers of [1, 2, 3, 4]) rows.push([servers, ...(await measure(servers))]);
   return {
-    title: `Create → bound at ${nodeCount} simulated nodes over etcd, by the number of API servers`,
+    title: `Create → bound with ${nodeCount} simulated nodes on etcd, by number of API servers`,
     columns: [
       'API servers',
       'tasks/s',
       'CPU ms per task',
       'etcd',
       'scheduler',
-      'its API server',
-      'busiest of the others',
+      "scheduler's API server",
+      'busiest other API server',
     ],
     rows,
     notes: [
-      'With several, the scheduler has one for itself, and tasks are created through the others.',
-      'A process of Node fills one core: with a core for each, 0.25 ms per task are 4,000 tasks/s.',
+      'With several API servers, one is dedicated to the scheduler and tasks are created through the others.',
+      'A Node.js process uses one core at most. With a core per process, 0.25 ms per task corresponds to 4,000 tasks/s.',
     ],
   };
 }
@@ -43,7 +44,8 @@ async function measure(serverCount: number): Promise<number[]> {
     const { warm } = await rounds(
       cell,
       (round) => createScheduled(cell, creating, `round-${round}`),
-      // Each server compiles for itself, over its own share of the tasks.
+      // Each API server needs its own JIT warm-up but handles only a share of the tasks, so run more warm-up
+      // rounds.
       2 * serverCount,
     );
     const msOf = (part: string): number => warm.cpu.get(part) ?? 0;

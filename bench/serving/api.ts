@@ -1,6 +1,6 @@
 /**
- * create/s, bind/s, GET/s and created-and-bound/s (tasks one by one, and those of a job) at 1,000 simulated nodes,
- * on the embedded store and on etcd, through TLS.
+ * Measures create, bind, GET and create-to-bound throughput (for individual tasks and for a job's tasks) with
+ * 1,000 simulated nodes, over TLS, on the embedded store and on etcd.
  */
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { objectPath } from '../../client/resource-path.ts';
@@ -50,22 +50,22 @@ export async function run(): Promise<Table[]> {
   ): (string | number)[] => [what, embedded[key], etcd[key], goal];
   const rates = {
     title: `API at ${nodeCount} simulated nodes, ${taskCount} tasks, ${inFlight} in flight`,
-    columns: ['', 'embedded', 'etcd', 'goal over etcd'],
+    columns: ['', 'embedded', 'etcd', 'goal with etcd'],
     rows: [
-      row('create, tasks/s, by the SDK', 'create', '≥ 2,000'),
-      row('create p99, ms, by the SDK', 'createP99Ms'),
-      row('create, tasks/s, answers not parsed', 'rawCreate'),
+      row('create, tasks/s, with the SDK', 'create', '≥ 2,000'),
+      row('create p99, ms, with the SDK', 'createP99Ms'),
+      row('create, tasks/s, responses not parsed', 'rawCreate'),
       row('bind (bulk of 100), tasks/s', 'bind'),
-      row('GET one task, /s, by the SDK', 'get'),
-      row('GET one task, /s, answers not parsed', 'rawGet', '≥ 10,000'),
-      row('create → bound, tasks/s, scheduler just started', 'firstEndToEnd'),
-      row('create → bound, tasks/s, after that', 'endToEnd', '≥ 1,500'),
-      row('a job of so many tasks → all bound, tasks/s, the first', 'firstJob'),
-      row('a job of so many tasks → all bound, tasks/s, after that', 'job'),
+      row('GET one task, /s, with the SDK', 'get'),
+      row('GET one task, /s, responses not parsed', 'rawGet', '≥ 10,000'),
+      row('create → bound, tasks/s, cold', 'firstEndToEnd'),
+      row('create → bound, tasks/s, warm', 'endToEnd', '≥ 1,500'),
+      row('create job → all tasks bound, tasks/s, cold', 'firstJob'),
+      row('create job → all tasks bound, tasks/s, warm', 'job'),
     ],
     notes: [
       'Load generator, API server, scheduler and store share the cores.',
-      `Create → bound: prepared requests, answers not parsed. After that: median of ${warmRounds} rounds, one more between.`,
+      `Create → bound uses pre-serialized requests and does not parse responses. Cold: the first round. Warm: the median of ${warmRounds} rounds after one more warm-up round.`,
     ],
   };
   return [rates, cpuTable(embedded, etcd)];
@@ -165,7 +165,7 @@ async function bindTasks(cell: Cell): Promise<number> {
   });
 }
 
-/** A job of a round of tasks, until they are all bound. */
+/** Creates a job with one round of tasks and returns the tasks bound per second. */
 function runJob(cell: Cell, name: string): Promise<number> {
   const template = { metadata: { labels: { app: name } }, spec: { containers } };
   const spec = { type: 'Batch', completions: taskCount, parallelism: taskCount, template } as const;

@@ -1,6 +1,6 @@
 /**
- * `gantry dashboard` at 1,000 simulated nodes and 10,000 tasks, in Chromium: how long a page takes until it is filled, how much is
- * sent for it, and what who looks at it costs the cluster.
+ * Benchmarks `gantry dashboard` in Chromium with 1,000 simulated nodes and 10,000 tasks: page load time,
+ * bytes transferred, and the CPU that one viewer costs the cluster.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,14 +18,14 @@ const nodes = 1000;
 const jobs = 100;
 const tasksPerJob = 100;
 const loads = 7;
-/** The browser is done with starting by then. */
+/** How long to wait for the browser's startup work to finish. */
 const settlingMs = 7000;
-/** Every question is asked once in this time at least. */
+/** How long a page stays open. This is long enough for each of its queries to run at least once. */
 const watchedMs = 60_000;
 const changeMs = 5000;
 const repeats = 15;
 
-/** What each has when it is filled, as a condition in the browser. */
+/** The pages to load, each with a browser expression that is true once the page is fully rendered. */
 const pages = {
   Jobs: { path: 'jobs', isFilled: `document.querySelectorAll('main tr').length > ${jobs}` },
   Nodes: {
@@ -42,7 +42,7 @@ const pages = {
   },
 } as const;
 
-/** `[Jobs Nodes …]`: these pages alone. */
+/** Runs the benchmark. Arguments such as `Jobs Nodes` select pages; the default is all. */
 export function run(names: string[]): Promise<Table> {
   const chosen = Object.entries(pages).filter(([name]) => names.length === 0 || names.includes(name));
   return onLocalCluster((cluster) => measure(cluster, chosen), ['--sim', String(nodes), '--nodes', '0']);
@@ -65,7 +65,7 @@ async function measure(
   const browser = await chromium.connect(browserServer.wsEndpoint());
   try {
     const address = await addressOf(server);
-    // The server and the browser are done with starting meanwhile.
+    // This also gives the dashboard server and the browser time to finish starting.
     await startTasks(client);
     const watched = {
       client,
@@ -74,7 +74,8 @@ async function measure(
       serverPid: server.pid,
       browserPid: browserServer.process().pid,
     };
-    // Before the many loads, whose garbage would be counted.
+    // Measure viewer cost before the repeated page loads, whose garbage collection would otherwise be
+    // counted.
     const costs = [];
     for (const [, page] of chosen) costs.push(await costOfViewer(watched, { address, ...page }));
     const rows = [];
@@ -98,18 +99,18 @@ async function measure(
       title: `The dashboard at ${nodes} nodes and ${jobs * tasksPerJob} tasks`,
       columns: [
         'page',
-        `s until it is filled, p50 of ${loads}`,
-        'KiB sent for it',
-        '% of a core for a viewer: dashboard',
+        `load time in s, p50 of ${loads}`,
+        'KiB transferred',
+        '% of a core per viewer: dashboard',
         'API server',
         'both',
         'browser',
       ],
       rows,
       notes: [
-        'Each load is in a browser profile that has seen one page before. Goals: ≤ 1 s, ≤ 1 % of a core.',
-        'One viewer for a minute, who shares no answer with others, while the job that it looks at is scaled every five seconds.',
-        `The API server does much else: its share is what each of the viewer's questions takes it when asked again (p50 of ${repeats}), summed up.`,
+        'Each load uses a browser profile that has opened one page before. Goals: ≤ 1 s, ≤ 1 % of a core.',
+        'Viewer cost: one viewer for one minute, sharing no cached responses, while the displayed job is scaled every five seconds.',
+        `To exclude the API server's other work, its share is the sum of the CPU times of the viewer's requests when replayed (p50 of ${repeats}).`,
       ],
     };
   } finally {
@@ -133,7 +134,7 @@ async function startTasks(client: HttpClient): Promise<void> {
     return items.reduce((sum, { status }) => sum + (status.running ?? 0), 0);
   };
   while ((await running()) < jobs * tasksPerJob) await sleep(systemClock, 2000);
-  // What was written about them is read by others for some seconds more.
+  // Wait for the other components to finish processing the task updates.
   await client.list(Task, { namespace: 'default', limit: 1 });
   await sleep(systemClock, 20_000);
 }
@@ -149,7 +150,10 @@ interface Wanted {
   isFilled: string;
 }
 
-/** Conditions are texts, which the pages themselves would not evaluate. The key is known, as to who goes from page to page. */
+/**
+ * Opens a blank page that already has the dashboard's access key, as when a user navigates between pages. CSP
+ * is bypassed because it would block evaluating the `isFilled` strings.
+ */
 async function blankPage(browser: Browser, address: string): Promise<Page> {
   const page = await browser.newPage({ bypassCSP: true });
   await page.goto(address);
@@ -182,7 +186,7 @@ interface Watched extends Record<'apiServerPid' | 'serverPid' | 'browserPid', nu
   browser: Browser;
 }
 
-/** Shares of a core, while the page is open. */
+/** Returns the CPU usage of each process, as a fraction of a core, while the page is open. */
 async function costOfViewer(
   watched: Watched,
   wanted: Wanted,
@@ -211,7 +215,7 @@ async function costOfViewer(
   return { server, apiServer, browser: inBrowser };
 }
 
-/** Processor time of the API server for one question of a page. */
+/** Returns the API server's median CPU time, in seconds, for one dashboard request. */
 async function secondsToAnswer(
   pid: number | undefined,
   question: string,
@@ -236,7 +240,7 @@ function percentOf(share: number): string {
   return (100 * share).toFixed(2);
 }
 
-/** A browser is a process for each page, and some more. */
+/** Returns the CPU time of a process and all its descendants, because a browser runs many processes. */
 function cpuOfTree(pid: number): number {
   const children = readdirSync(`/proc/${pid}/task`).flatMap((thread) =>
     readFileSync(`/proc/${pid}/task/${thread}/children`, 'utf8').split(' ').filter(Boolean).map(Number),

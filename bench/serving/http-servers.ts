@@ -1,4 +1,6 @@
-/** What a GET of one object costs a server: one of Node.js alone, one with fastify, and the API server. */
+/**
+ * Compares the cost of a GET of one object on a plain Node.js server, a fastify server and the API server.
+ */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -45,18 +47,18 @@ export async function run(): Promise<Table> {
       const own = { ...config, server: `https://127.0.0.1:${port}` };
       servers.unshift(server(by, own, () => cpuSeconds(child.pid)));
     }
-    // In turns, and once before they count: a busy machine is busy for all of them.
+    // Alternate between the servers, so that background load affects all equally. Round 0 is a warm-up.
     for (let round = 0; round <= rounds; round++)
       for (const each of servers) await measure(each, path, round > 0);
     return {
       title: `GET of one object over TLS, ${connections} connections, medians of ${rounds} rounds`,
-      columns: ['server', '/s', 'processor time of the server, µs each'],
+      columns: ['server', '/s', 'server CPU µs per request'],
       rows: servers.map(({ name, rates, microseconds }) => [
         name,
         percentile(rates, 0.5),
         percentile(microseconds, 0.5),
       ]),
-      notes: ['The API server also authenticates, authorises and limits rates.'],
+      notes: ['The API server also performs authentication, authorization and rate limiting.'],
     };
   } finally {
     for (const child of children) child.kill();

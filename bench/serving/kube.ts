@@ -1,6 +1,7 @@
 /**
- * The same Pods through Gantry and through Kubernetes' own API server and scheduler, over one etcd, round by round in
- * turn; and a Deployment beside a Job of as many tasks. Needs kube-apiserver and kube-scheduler.
+ * Runs the same Pods through Gantry and through kube-apiserver and kube-scheduler, on one etcd, in
+ * alternating rounds. Also compares a Deployment with a Job of the same size. Requires kube-apiserver and
+ * kube-scheduler.
  */
 import { names } from '../../api/kinds/names.ts';
 import { Deployment, Job, resource } from '../../api/kinds/resources.ts';
@@ -23,7 +24,10 @@ const path = collectionPath(Pod, 'default');
 interface Contender {
   client: HttpClient;
   config: ClusterConfig;
-  /** Its processes; etcd works for whoever has the round. */
+  /**
+   * The names of this system's processes. The shared etcd's CPU time is attributed to the system being
+   * measured in that round.
+   */
   parts: readonly string[];
   apiServer: string;
 }
@@ -59,7 +63,7 @@ export async function run(): Promise<Table[]> {
   }
 }
 
-/** The medians of each, after a round that is not counted. */
+/** Returns the median results for each system, after one warm-up round. */
 async function inTurn(cell: Cell, contenders: readonly Contender[]): Promise<Figures[]> {
   const measured: Figures[][] = contenders.map(() => []);
   for (let round = 0; round <= warmRounds; round++) {
@@ -109,26 +113,21 @@ function peerTable([ours, theirs]: readonly Figures[], resident: readonly number
     `${ratio.toFixed(1)} ×`,
   ];
   return {
-    title: `The same ${taskCount.toLocaleString('en-US')} Pods at ${nodeCount} nodes, over one etcd, in turn`,
+    title: `${taskCount.toLocaleString('en-US')} identical Pods on ${nodeCount} nodes, with a shared etcd, in alternating rounds`,
     columns: ['', 'Gantry', 'Kubernetes', ''],
     rows: [
       row('create → bound, pods/s', ours?.bound, theirs?.bound),
       row('GET, /s', ours?.get, theirs?.get),
-      row(
-        'processor time per pod, ms',
-        ours?.cpuMs,
-        theirs?.cpuMs,
-        (theirs?.cpuMs ?? 0) / (ours?.cpuMs ?? 1),
-      ),
-      row('API server resident, MiB', ...resident, (resident[1] ?? 0) / (resident[0] ?? 1)),
+      row('CPU time per pod, ms', ours?.cpuMs, theirs?.cpuMs, (theirs?.cpuMs ?? 0) / (ours?.cpuMs ?? 1)),
+      row('API server resident memory, MiB', ...resident, (resident[1] ?? 0) / (resident[0] ?? 1)),
     ],
     notes: [
-      `Medians of ${warmRounds} rounds after a first one. Answers are not parsed; all share the cores.`,
+      `Medians of ${warmRounds} rounds after one warm-up round. Responses are not parsed, and all processes share the cores.`,
     ],
   };
 }
 
-/** Of as many pods as a job has tasks. */
+/** Compares the create-to-bound rate of a Deployment with that of a Job with the same number of replicas. */
 async function workloads(cell: Cell): Promise<Table> {
   cell.startPart('controllers');
   await sleep(systemClock, 3000);
@@ -143,7 +142,7 @@ async function workloads(cell: Cell): Promise<Table> {
   const [job, deployment] = [median(rates.job), median(rates.deployment)];
   return {
     title: `${taskCount.toLocaleString('en-US')} pods from one object → all bound`,
-    columns: ['', 'pods/s', 'of the Job’s'],
+    columns: ['', 'pods/s', 'relative to Job'],
     rows: [
       ['a Job', job, ''],
       ['a Deployment', deployment, `${Math.round((100 * deployment) / job)} %`],

@@ -1,4 +1,7 @@
-/** Lists: how long one of 10,000 tasks takes, what they weigh, and how long a create beside them takes at 100/s. */
+/**
+ * Measures the duration and size of a list of 10,000 tasks, and create latency at 100 requests per second
+ * with those tasks stored.
+ */
 import { Task } from '../../api/kinds/resources.ts';
 import { Cell, createNodes, parallel, type StoreName } from '../kit/cell.ts';
 import { paced } from '../kit/pace.ts';
@@ -11,7 +14,10 @@ const inFlight = 64;
 
 type Figures = Map<string, string | number>;
 
-/** By the name of the row: kube-apiserver 1.20 over etcd 3.4 on a machine like this one, and what is to be reached. */
+/**
+ * Reference values, matched by row name: the result of kube-apiserver 1.20 with etcd 3.4 on a similar
+ * machine, and Gantry's goal.
+ */
 const beside: readonly [row: RegExp, peer: string, goal: string][] = [
   [/^create, tasks/, '555–691', '≥ 2,000'],
   [/^API server resident at/, '557–615', '≤ 256'],
@@ -30,7 +36,7 @@ export async function run(): Promise<Table> {
   const etcd = await measure('etcd');
   return {
     title: `Lists: ${taskCount} tasks, ${nodeCount} nodes`,
-    columns: ['', 'embedded', 'etcd', 'kube 1.20 on etcd', 'goal over etcd'],
+    columns: ['', 'embedded', 'etcd', 'kube 1.20 on etcd', 'goal with etcd'],
     rows: [...embedded].map(([what, figure]) => [what, figure, etcd.get(what) ?? '', ...peerAndGoal(what)]),
   };
 }
@@ -74,7 +80,7 @@ async function measureLists(cell: Cell, figures: Figures): Promise<void> {
   figures.set(`list of ${taskCount} tasks, s`, whole.took);
   figures.set('… MB', whole.bytes / 1e6);
   figures.set('… as a table, s', (await timed(tasksPath, table)).took);
-  figures.set('… by a label, s', (await timed(`${tasksPath}?labelSelector=app%3Dbench`)).took);
+  figures.set('… with a label selector, s', (await timed(`${tasksPath}?labelSelector=app%3Dbench`)).took);
   const startMs = performance.now();
   let after: string | undefined;
   do {

@@ -1,6 +1,7 @@
 /**
- * What clients notice when a server of three is killed, frozen or cut off: 50 writes a second and 100 watches go on, spread
- * over the servers. Each fault lasts ten seconds. As root, as it needs networks that can be unplugged.
+ * Measures the impact on clients when one of three servers is killed, frozen or disconnected for ten seconds,
+ * under 50 writes per second and 100 watches spread across the servers. Requires root, to create network
+ * namespaces.
  */
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
@@ -13,12 +14,12 @@ import { type Fault, ThreeServers } from '../kit/three-servers.ts';
 const writesPerSecond = 50;
 const watchCount = 100;
 const faultMs = 10_000;
-/** For the server to come back, before the next one goes. */
+/** How long to wait for a server to recover before the next fault. */
 const restMs = 10_000;
 const faults: readonly Fault[] = ['killed', 'frozen', 'cut off'];
 
 class Watcher {
-  /** By name: how long after it was sent the write was seen here. */
+  /** By object name: the time from sending the write until this watcher saw it. */
   readonly seen = new Map<string, number>();
   readonly reflector: Reflector<ConfigMap>;
 
@@ -86,7 +87,7 @@ class Load {
   }
 }
 
-/** `only`: of the faults. */
+/** Runs the benchmark. `only` selects faults; the default is all. */
 export async function run(only: string[]): Promise<Table> {
   const cluster = await ThreeServers.start();
   try {
@@ -100,14 +101,14 @@ export async function run(only: string[]): Promise<Table> {
       for (const server of [0, 1, 2]) rows.push(await measure(cluster, { fault, server, clients, watchers }));
     await Promise.all(watchers.map(({ reflector }) => reflector.stop()));
     return {
-      title: `${writesPerSecond} writes a second and ${watchCount} watches while one server of three is gone for ${faultMs / 1000} s`,
+      title: `${writesPerSecond} writes per second and ${watchCount} watches while one of three servers is down for ${faultMs / 1000} s`,
       columns: [
         'server',
         'sent',
         'acknowledged',
         'lost',
         'missed by watches',
-        'longest without an answer, s',
+        'longest gap between responses, s',
         'slowest event, s',
         'errors',
       ],
@@ -140,10 +141,11 @@ async function measure(cluster: ThreeServers, trial: Trial): Promise<(string | n
   const stored = new Set(items.map(({ metadata }) => metadata.name));
   const missing = (there: { has(name: string): boolean }): number =>
     load.acknowledged.filter((name) => !there.has(name)).length;
-  // The last events are on their way.
+  // Wait for the last watch events to arrive.
   for (let tries = 0; tries < 50 && watchers.some(({ seen }) => missing(seen) > 0); tries++)
     await sleep(systemClock, 100);
-  // One that was given up may still be done, once the server is back: no watch could tell of it before.
+  // Count only acknowledged writes. A write that timed out may be committed after the server recovers, which
+  // would inflate the watch latency.
   const tookMs = watchers.flatMap(({ seen }) => load.acknowledged.map((name) => seen.get(name) ?? 0));
   return [
     `${server + 1} ${fault}`,

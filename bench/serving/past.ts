@@ -1,6 +1,6 @@
 /**
- * What it costs to remember 30 days of a cluster with 1,000 nodes and 10,000 tasks, and how soon questions about them are
- * answered by the commands that people type.
+ * Measures the storage for 30 days of history in a cluster with 1,000 nodes and 10,000 tasks, and the latency
+ * of the CLI commands that query it.
  */
 import { execa } from 'execa';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -23,7 +23,7 @@ const days = 30;
 const endsPerDay = jobs * tasksOfJob;
 const runs = 10;
 
-/** `[questions writes]` */
+/** Runs the benchmark. Arguments: `[questions writes]`, for query latency and write overhead. */
 export async function run(args: string[]): Promise<Table[]> {
   const has = (name: string): boolean => args.length === 0 || args.includes(name);
   return [
@@ -41,9 +41,9 @@ function questions(): Promise<Table> {
     await fillJournal(storeUrl, { days, jobs, endsPerDay });
     const { journalBytes, journalDays, versions, versionBytes } = await storedPast(storeUrl);
     const asked: [question: string, goalMs: number | '', args: string[]][] = [
-      ['the version of gantry, which asks nobody', '', ['version', '--client']],
+      ['gantry version --client (baseline, no API request)', '', ['version', '--client']],
       ['history of a job, 50 versions', 300, ['history', 'job/web-7']],
-      ['first line of a task that is gone, logs --since 24h', 500, ['logs', 'job/over', '--since', '24h']],
+      ['first log line of a deleted task, logs --since 24h', 500, ['logs', 'job/over', '--since', '24h']],
       ['timeline of half an hour, three weeks ago', '', ['timeline', ...halfAnHour(21)]],
     ];
     const rows = [];
@@ -53,11 +53,11 @@ function questions(): Promise<Table> {
       rows.push([question, percentile(samples, 0.5), percentile(samples, 0.9), goalMs]);
     }
     return {
-      title: `${days} days of ${nodes} nodes and ${endsPerDay} tasks: from the command to its first line, ms`,
+      title: `Time in ms to a command's first output line, with ${days} days of history for ${nodes} nodes and ${endsPerDay} tasks`,
       columns: ['', 'p50', 'p90', 'goal'],
       rows,
       notes: [
-        `Journal: ${mebibytes(journalBytes)} for ${journalDays.toFixed(1)} days (64 at most); ${versions.toLocaleString('en-US')} versions: ${mebibytes(versionBytes)} (256 at most).`,
+        `Journal: ${mebibytes(journalBytes)} for ${journalDays.toFixed(1)} days (limit 64 MiB); ${versions.toLocaleString('en-US')} versions: ${mebibytes(versionBytes)} (limit 256 MiB).`,
       ],
     };
   }, flags);
@@ -70,7 +70,7 @@ function halfAnHour(daysAgo: number): string[] {
   return ['--from', new Date(from).toISOString(), '--to', new Date(from + 1_800_000).toISOString()];
 }
 
-/** As many as the cell is to have, by jobs that are changed again and again. */
+/** Starts all the jobs, then updates each repeatedly to build up its version history. */
 async function runTasks(client: Client): Promise<void> {
   const names = Array.from({ length: jobs }, (_, at) => `web-${at}`);
   const container = { name: 'main', command: ['sleep', 'infinity'], resources: { requests: { cpu: '10m' } } };
@@ -97,7 +97,7 @@ async function runTasks(client: Client): Promise<void> {
     );
 }
 
-/** One on the real node writes a line, ends, and goes with its job. */
+/** Runs a task on the real node that logs one line and exits, then deletes it together with its job. */
 async function endOne(client: Client): Promise<void> {
   const key = { namespace: 'default', name: 'over' };
   const containers = [{ name: 'main', command: ['echo', 'all is well'] }];
@@ -130,5 +130,5 @@ async function firstLineMs(args: readonly string[], env: Record<string, string>)
     await command;
     return tookMs;
   }
-  throw new Error(`gantry ${args.join(' ')} said nothing`);
+  throw new Error(`gantry ${args.join(' ')} produced no output`);
 }

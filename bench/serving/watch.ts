@@ -1,6 +1,6 @@
 /**
- * Watch fan-out: how many watchers hear of how many changes and how late, what that costs the API server, and
- * what one that does not read costs the others.
+ * Measures watch fan-out: event throughput and latency with many watchers, the API server's CPU cost, and the
+ * effect of one stalled watcher on the others.
  */
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { HttpsTransport } from '../../client/transport/https-transport.ts';
@@ -18,11 +18,14 @@ const rates = [10, 100, fullRate];
 
 type Figures = Map<string, number>;
 
-/** By the name of the row: kube-apiserver 1.20 over etcd 3.4 on a machine like this one, and what is to be reached. */
+/**
+ * Reference values, matched by row name: the result of kube-apiserver 1.20 with etcd 3.4 on a similar
+ * machine, and Gantry's goal.
+ */
 const beside: readonly [row: RegExp, peer: string, goal: string][] = [
   [/^1000 changes\/s: made/, '182 (200 watchers)', '1,000'],
   [/^1000 changes\/s: delivered/, '60,000 (200 watchers)', '1,000,000'],
-  [/^1000 changes\/s: late, p99/, '', '≤ 100'],
+  [/^1000 changes\/s: latency, p99/, '', '≤ 100'],
 ];
 
 export async function run(): Promise<Table> {
@@ -30,14 +33,14 @@ export async function run(): Promise<Table> {
   const etcd = await measure('etcd');
   return {
     title: `Watch fan-out: ${watcherCount} watchers over TLS, ${objectCount} objects`,
-    columns: ['changes wanted', 'embedded', 'etcd', 'kube 1.20 on etcd', 'goal over etcd'],
+    columns: ['target rate', 'embedded', 'etcd', 'kube 1.20 on etcd', 'goal with etcd'],
     rows: [...embedded].map(([what, figure]) => {
       const [, peer = '', goal = ''] = beside.find(([row]) => row.test(what)) ?? [];
       return [what, figure, etcd.get(what) ?? '', peer, goal];
     }),
     notes: [
-      'A change is a PATCH of a ConfigMap by one client; late = from before the PATCH until a watcher has it.',
-      'Every watcher is a TLS connection. All of them in one process, the writer in another, the API server and the store share the cores.',
+      'A change is a PATCH of a ConfigMap by one client. Latency is the time from sending the PATCH until a watcher receives the event.',
+      'Each watcher has its own TLS connection. The watcher process, the writer, the API server and the store share the cores.',
     ],
   };
 }
@@ -56,14 +59,14 @@ async function measure(store: StoreName): Promise<Figures> {
     const figures: Figures = new Map();
     const atRate = (perSecond: number, suffix: string): Promise<void> =>
       measureRate({ cell, watchers, figures, change }, perSecond, `${perSecond} changes/s${suffix}`);
-    // Opens the writer's connections.
+    // Warm up, which also opens the writer's connections.
     const warmUp = await paced({ perSecond: fullRate, seconds: 1, inFlight }, change);
     await watchers.caughtUp(warmUp);
     for (const rate of rates) await atRate(rate, '');
     const slow = await openOneThatDoesNotRead(cell);
-    await atRate(fullRate, ', one watcher does not read');
+    await atRate(fullRate, ', one stalled watcher');
     slow.close();
-    figures.set('API server resident, MiB', cell.apiServerBytes() / 2 ** 20);
+    figures.set('API server resident memory, MiB', cell.apiServerBytes() / 2 ** 20);
     watchers.close();
     return figures;
   } finally {
@@ -98,14 +101,14 @@ async function measureRate(
   const set = (what: string, figure: number): unknown => figures.set(`${title}: ${what}`, figure);
   set('made/s', changes / madeIn);
   set('delivered/s', delivered / heardIn);
-  set('late, p50 ms', percentile(watchers.lateMs, 0.5));
-  set('late, p99 ms', percentile(watchers.lateMs, 0.99));
+  set('latency, p50 ms', percentile(watchers.lateMs, 0.5));
+  set('latency, p99 ms', percentile(watchers.lateMs, 0.99));
   set('missed', changes * watcherCount - delivered);
-  set('CPU s of the API server per million', (cell.apiServerCpuSeconds() - cpu.server) / (delivered / 1e6));
-  set('CPU s of the watchers per million', (watchers.cpuSeconds - cpu.watchers) / (delivered / 1e6));
+  set('API server CPU s per million events', (cell.apiServerCpuSeconds() - cpu.server) / (delivered / 1e6));
+  set('watcher CPU s per million events', (watchers.cpuSeconds - cpu.watchers) / (delivered / 1e6));
 }
 
-/** Its connection is open and nobody reads from it. */
+/** Opens a watch and then stops reading from its connection. */
 async function openOneThatDoesNotRead(cell: Cell): Promise<{ close(): void }> {
   const transport = new HttpsTransport({ config: await cell.clusterConfig() });
   const path = '/api/v1/namespaces/default/configmaps?watch=true';

@@ -27,10 +27,10 @@ describe('ACLs', () => {
   it.each([
     ['register_frameworks', /--acls: .*JSON/],
     ['[]', /expected a JSON object/],
-    ['{"run_tasks": []}', /run_tasks: is not supported/],
+    ['{"run_tasks": []}', /run_tasks: unsupported field/],
     ['{"permissive": "no"}', /permissive: must be true or false/],
     ['{"register_frameworks": {}}', /register_frameworks: must be a list/],
-    ['{"register_frameworks": [{"principals": "foo"}]}', /register_frameworks\[0\]\.principals: want/],
+    ['{"register_frameworks": [{"principals": "foo"}]}', /register_frameworks\[0\]\.principals: must be/],
     [JSON.stringify(acls(rule({ type: 'ANY' }, values()), { principals: { type: 'ANY' } })), /\[1\]\.roles/],
   ])('says what is wrong with %s', (text, message) => {
     expect(() => parseAcls(text)).toThrow(message);

@@ -322,13 +322,13 @@ describe('a task of Mesos', () => {
 
   it.each<[string, Partial<TaskInfo>]>([
     ['command: is required', { command: undefined as never }],
-    ['command.user: nodes have no user "ada"', { command: { value: 'id', user: 'ada' } }],
+    ['command.user: unknown user "ada"', { command: { value: 'id', user: 'ada' } }],
     [
-      'command.uris[0].value: hdfs is not fetched here',
+      'command.uris[0].value: cannot fetch from hdfs',
       { command: { value: 'id', uris: [{ value: 'hdfs://names/a' }] } },
     ],
     [
-      'container.docker.parameters[0].key: nodes have no Docker, and nothing here is like its --ulimit',
+      'container.docker.parameters[0].key: the Docker option --ulimit is not supported, because nodes do not run Docker',
       {
         container: {
           type: 'DOCKER',
@@ -341,7 +341,7 @@ describe('a task of Mesos', () => {
       'container.mesos.image.type: APPC',
       { container: { type: 'MESOS', mesos: { image: { type: 'APPC' } } } },
     ],
-    ['resources: nodes have no bugs', { resources: [scalar('bugs', 1)] }],
+    ['resources: unknown resource bugs', { resources: [scalar('bugs', 1)] }],
     [
       'container.volumes[0].source.sandbox_path: ".." must be a path inside the sandbox',
       {

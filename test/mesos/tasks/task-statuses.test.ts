@@ -52,7 +52,7 @@ describe('what a scheduler hears of its task', () => {
       { state: 'TASK_FINISHED', message: 'exited with code 0' },
     ],
     ['failed', failed(ended(3)), { state: 'TASK_FAILED', message: 'exited with code 3' }],
-    ['broke down', failed(ended(139)), { state: 'TASK_FAILED', message: 'ended by signal SIGSEGV' }],
+    ['broke down', failed(ended(139)), { state: 'TASK_FAILED', message: 'terminated by signal SIGSEGV' }],
     [
       'took too much memory',
       failed(ended(137, { reason: 'OOMKilled' })),
