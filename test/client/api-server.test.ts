@@ -1,4 +1,7 @@
-/** What only the real server can show: expired history, real sockets, a restart, a leader's controllers. */
+/**
+ * Tests SDK behavior that needs the real API server: compacted history, real sockets, a server restart, and
+ * controllers under leader election.
+ */
 import { afterEach, describe, expect, test } from 'vitest';
 import { builtinKinds } from '../../api/kinds/registry.ts';
 import { ConfigMap, Secret } from '../../api/kinds/resources.ts';
@@ -63,7 +66,7 @@ describe('over TLS', () => {
     return client;
   }
 
-  test('an informer lives through a restart of the API server, even when history is gone by then', async () => {
+  test('an informer recovers from an API server restart even if the history was compacted', async () => {
     const store = openMemoryStore();
     cleanups.push(() => store.close());
     const first = await serve(store, 0);
@@ -105,8 +108,8 @@ describe('over TLS', () => {
   });
 });
 
-describe('controllers of several candidates', () => {
-  /** Makes one secret per config map; counts who made it. */
+describe('controllers under leader election', () => {
+  /** Returns a controller that creates one Secret per ConfigMap and labels it with `identity`. */
   const maker = (identity: string) =>
     controller(ConfigMap)
       .owns(Secret)
@@ -121,7 +124,7 @@ describe('controllers of several candidates', () => {
         await client.create(Secret, { metadata });
       });
 
-  test('work only while their candidate leads, and the next leader goes on where the last one stopped', async () => {
+  test('run only on the leader, and the next leader continues the work', async () => {
     const cluster = await startCluster();
     const { client, clock } = cluster;
     const candidate = (identity: string, network: FaultyClient): LeaderElection => {

@@ -1,14 +1,14 @@
 /**
- * A change handler that keeps its own picture of the collection from changes alone and refuses any change
- * that does not follow from it: nothing lost, nothing doubled, nothing in the wrong order.
+ * An informer handler that rebuilds the collection from change events alone. It records a fault for any event
+ * that is inconsistent with that state, which reveals lost, duplicated or reordered events.
  */
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Change } from '../../client/informer.ts';
 
 export class ChangeLog<T extends KubeObject> {
-  /** `+name`, `~name`, `-name`, in the order they came. */
+  /** The events in arrival order: `+name` (added), `~name` (updated), `-name` (deleted). */
   readonly lines: string[] = [];
-  /** Changes that did not follow from those before. */
+  /** Descriptions of events that were inconsistent with earlier events. */
   readonly faults: string[] = [];
   readonly picture = new Map<string, T>();
 
@@ -29,7 +29,9 @@ export class ChangeLog<T extends KubeObject> {
   };
 }
 
-/** Key, uid and version of each object: what two views of a collection must agree on. */
+/**
+ * Returns the sorted key, UID and resource version of each object, for comparing two views of a collection.
+ */
 export function versionsOf(objects: Iterable<KubeObject>): string[] {
   return [...objects]
     .map((object) => `${keyOf(object)} ${object.metadata.uid} ${object.metadata.resourceVersion}`)

@@ -1,4 +1,7 @@
-/** What the SDK's tests run on: each test that takes a cluster runs on all of these. */
+/**
+ * A cluster for SDK tests. Tests that need a cluster run against both the fake cluster and the real API
+ * server.
+ */
 
 import type { Client } from '../../client/client.ts';
 import { testCluster } from '../../cluster/testing/test-cluster.ts';

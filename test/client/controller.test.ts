@@ -57,7 +57,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
   const create = (name: string, data: Record<string, string> = {}) =>
     client.create(ConfigMap, { metadata: { namespace, name }, data });
 
-  /** Recording stand-in: what was reconciled, in order. */
+  /** Returns a controller definition that records the names of reconciled objects, in order. */
   function recorder(
     reconcile: (object: ConfigMap, context: ReconcileContext) => Promise<void> = async () => {},
   ) {
@@ -69,7 +69,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     return { seen, definition };
   }
 
-  test('reconciles what is there at the start, then each change', async () => {
+  test('reconciles existing objects at startup, then each change', async () => {
     await create('a');
     const { seen, definition } = recorder();
     await run(definition);
@@ -99,7 +99,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     expect(secrets).toEqual([1]);
   });
 
-  test('reconciles the owner when an owned object changes or goes', async () => {
+  test('reconciles the owner when an owned object changes or is deleted', async () => {
     const owner = await create('a');
     const { seen } = recorder();
     const definition = controller(ConfigMap)
@@ -117,7 +117,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     expect(seen).toEqual(['a:0', 'a:1', 'a:0']);
   });
 
-  test('reconciles the keys a mapping gives, for the old state of an object too', async () => {
+  test('reconciles the keys that a watch mapping returns for both the old and the new object', async () => {
     await create('a');
     await create('b');
     const { seen } = recorder();
@@ -139,7 +139,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     expect(seen.slice(2)).toEqual(['a', 'a', 'b']);
   });
 
-  test('passes over changes its predicate refuses', async () => {
+  test('skips changes that its predicate rejects', async () => {
     const seen: string[] = [];
     const definition = controller(ConfigMap)
       .when(({ object }) => object.metadata.name !== 'ignored')
@@ -153,7 +153,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     expect(seen).toEqual(['a']);
   });
 
-  test('tries a failing object again, longer and longer, without holding up others', async () => {
+  test('retries a failing object with increasing backoff without blocking other objects', async () => {
     const times: number[] = [];
     const { seen, definition } = recorder(async ({ metadata }) => {
       if (metadata.name !== 'bad') return;
@@ -170,7 +170,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     expect(runtime.metrics()['configmaps']).toMatchObject({ errors: 5, active: 0, total: 7 });
   });
 
-  test('does not try again what failed for good, until the object changes', async () => {
+  test('does not retry after a terminal error until the object changes', async () => {
     const { seen, definition } = recorder(async () => {
       throw new TerminalError('no cure');
     });
@@ -183,7 +183,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     expect(runtime.metrics()['configmaps']!.terminalErrors).toBe(2);
   });
 
-  test('counts a conflict as everyday business and tries again', async () => {
+  test('retries after a conflict and does not count it as an error', async () => {
     let tries = 0;
     const { definition } = recorder(async () => {
       if (++tries < 3) throw new ApiError('Conflict', 'it changed');
@@ -194,7 +194,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     expect(runtime.metrics()['configmaps']).toMatchObject({ conflicts: 2, errors: 0 });
   });
 
-  test('comes back after the time it asked for', async () => {
+  test('reconciles again after requeueAfterMs', async () => {
     const times: number[] = [];
     const definition = controller(ConfigMap).reconcile(async () => {
       times.push(clock.monotonicMs());
@@ -207,7 +207,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     expect(times[2]! - times[1]!).toBe(30_000);
   });
 
-  test('leaves time for others when it is always due again at once', async () => {
+  test('throttles an object that always requeues immediately', async () => {
     let runs = 0;
     const definition = controller(ConfigMap).reconcile(async () => ({
       requeueAfterMs: ++runs < 10_000 ? -1 : 3_600_000,
@@ -219,7 +219,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     expect(runs).toBeLessThan(20);
   });
 
-  test('gives a reconcile up that takes too long, and that one can write no more', async () => {
+  test('aborts a reconcile that times out and rejects its later writes', async () => {
     const refused: unknown[] = [];
     let runs = 0;
     const definition = controller(ConfigMap)
@@ -238,7 +238,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     await client.get(ConfigMap, { namespace, name: 'a' });
   });
 
-  test('never runs one object twice at once, and different ones together', async () => {
+  test('reconciles different objects concurrently, but never the same object twice at once', async () => {
     const running = new Map<string, number>();
     let most = 0;
     let overlaps = 0;
@@ -266,7 +266,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     expect(most).toBe(3);
   });
 
-  test('hands keys of objects that are gone to reconcileKey only', async () => {
+  test('passes the keys of deleted objects to reconcileKey', async () => {
     const keys: string[] = [];
     const definition = controller(ConfigMap).reconcileKey(async (key, context) => {
       keys.push(`${key} ${context.cache(ConfigMap).get(key) ? 'there' : 'gone'}`);
@@ -279,7 +279,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     expect(keys).toEqual(['default/a there', 'default/a gone']);
   });
 
-  test('may not read a cache it did not name', async () => {
+  test('cannot read a cache that it did not declare', async () => {
     const errors: string[] = [];
     const definition = controller(ConfigMap).reconcile(async (_object, context) => {
       try {
@@ -294,7 +294,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     expect(errors[0]).toContain('add .reads(Node)');
   });
 
-  test('ends a stop only when no reconcile runs any more, and starts none after it', async () => {
+  test('waits for running reconciles when it stops, and starts no new ones', async () => {
     let active = 0;
     const { seen, definition } = recorder(async (_object, context) => {
       active++;
@@ -312,7 +312,10 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     expect(seen).toEqual(['a']);
   });
 
-  /** Keeps `count` secrets per config map and says so in it: three kinds of writes, cut off anywhere. */
+  /**
+   * A controller that maintains `count` Secrets per ConfigMap and records that number in the ConfigMap. It
+   * creates, deletes and patches, so tests can inject a fault into each kind of write.
+   */
   const keeper = controller(ConfigMap)
     .owns(Secret)
     .reconcile(async (object, { client: writer, cache }) => {
@@ -344,7 +347,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
   };
 
   test.each(['crashBefore', 'crashAfter', 'lostAnswer', 'conflict', 'unavailable'] as const)(
-    'reaches the same end when any one of its writes meets %s',
+    'converges when any one of its writes hits the fault %s',
     async (fault) => {
       for (let nth = 1; nth <= 5; nth++) {
         const name = `job${nth}`;
@@ -371,7 +374,7 @@ describe.each(clusters)('a controller on $name', ({ make }) => {
     },
   );
 
-  test('reaches the same end although its caches are stale for a while', async () => {
+  test('converges even if its caches are temporarily stale', async () => {
     const faulty = new FaultyClient(client);
     await run(keeper, faulty.client);
     await create('a', { count: '2' });

@@ -38,7 +38,7 @@ describe.each(clusters)('an event recorder on $name', ({ make }) => {
 
   const events = async (): Promise<Event[]> => (await client.list(Event, { namespace })).items;
 
-  test('writes an event that describe finds', async () => {
+  test('writes an event that kubectl describe can find', async () => {
     recorder.record(object, made);
     await settle(clock, [recorder]);
     const [event] = await events();
@@ -51,7 +51,7 @@ describe.each(clusters)('an event recorder on $name', ({ make }) => {
     expect(event!.metadata.name).toMatch(/^thing\.[0-9a-f]{16}$/);
   });
 
-  test('counts what is said again instead of saying it again', async () => {
+  test('increments the count of a repeated event instead of creating another', async () => {
     for (let i = 0; i < 5; i++) {
       recorder.record(object, made);
       await clock.advance(5_000);
@@ -71,7 +71,7 @@ describe.each(clusters)('an event recorder on $name', ({ make }) => {
     expect(faulty.calls.length).toBeLessThanOrEqual(2);
   });
 
-  test('writes what is said of many objects together, and one by one where one of them is known', async () => {
+  test('batches the events of many objects, and writes them individually if one already exists', async () => {
     const named = (name: string) => ({ ...object, metadata: { ...object.metadata, name, uid: name } });
     const names = Array.from({ length: 50 }, (_, index) => `thing-${index}`);
     for (const name of names) recorder.record(named(name), made);
@@ -85,7 +85,7 @@ describe.each(clusters)('an event recorder on $name', ({ make }) => {
     await next.stop();
   });
 
-  test('goes on counting what an earlier process said', async () => {
+  test('continues the count of an event that an earlier process recorded', async () => {
     recorder.record(object, made);
     recorder.record(object, made);
     await settle(clock, [recorder]);
@@ -99,7 +99,7 @@ describe.each(clusters)('an event recorder on $name', ({ make }) => {
     await next.stop();
   });
 
-  test('begins a new count when the event has expired on the server', async () => {
+  test('restarts the count when the event has expired on the server', async () => {
     recorder.record(object, made);
     await settle(clock, [recorder]);
     const [old] = await events();
@@ -109,7 +109,7 @@ describe.each(clusters)('an event recorder on $name', ({ make }) => {
     expect((await events()).map(({ count }) => count)).toEqual([1]);
   });
 
-  test('tells many similar things as one, with a count, and others speak', async () => {
+  test('combines many similar events into one and still records those of other objects', async () => {
     const other = await client.create(ConfigMap, { metadata: { namespace, name: 'quiet' } });
     for (let i = 1; i <= 20; i++) recorder.record(object, { ...made, message: `number ${i}` });
     recorder.record(other, made);
@@ -124,7 +124,7 @@ describe.each(clusters)('an event recorder on $name', ({ make }) => {
     });
   });
 
-  test('tells similar things one by one again after ten quiet minutes', async () => {
+  test('stops combining similar events after ten minutes without any', async () => {
     for (let i = 1; i <= 12; i++) recorder.record(object, { ...made, message: `number ${i}` });
     await settle(clock, [recorder]);
     await clock.advance(600_001);
@@ -133,7 +133,7 @@ describe.each(clusters)('an event recorder on $name', ({ make }) => {
     expect((await events()).map(({ message }) => message)).toContain('much later');
   });
 
-  test('writes only so much of one object, and catches up with the count', async () => {
+  test('rate-limits writes per object and includes the skipped events in a later count', async () => {
     const say = async (times: number): Promise<void> => {
       for (let i = 0; i < times; i++) {
         recorder.record(object, made);
@@ -149,7 +149,7 @@ describe.each(clusters)('an event recorder on $name', ({ make }) => {
     expect(await count()).toBe(101);
   });
 
-  test('lets no more wait than it can hold', () => {
+  test('drops events when its queue is full', () => {
     const idle = new EventRecorder({ logger: silentLogger, client, component: 'tester', clock });
     const named = (name: string) => ({ ...object, metadata: { ...object.metadata, name, uid: name } });
     for (let i = 0; i < 5000; i++) idle.record(named(`thing-${i}`), made);
@@ -167,7 +167,7 @@ describe.each(clusters)('an event recorder on $name', ({ make }) => {
     expect(idle.recorded).toBe(4096 + 100);
   });
 
-  test('tries again while the server is away, and gives up in the end', async () => {
+  test('retries while the server is unavailable and eventually drops the event', async () => {
     faulty.inject({ fault: 'unavailable', times: 3 });
     recorder.record(object, made);
     await until(clock, async () => (await events()).length === 1);
@@ -178,14 +178,14 @@ describe.each(clusters)('an event recorder on $name', ({ make }) => {
     expect(clock.pendingTimers).toBeLessThan(20);
   });
 
-  test('makes no second event when the answer to the first write got lost', async () => {
+  test('does not duplicate an event when the response to the first write is lost', async () => {
     faulty.inject({ verb: 'create', fault: 'lostAnswer' });
     recorder.record(object, made);
     await clock.advance(5_000);
     expect(await events()).toHaveLength(1);
   });
 
-  test('writes what is left before it stops', async () => {
+  test('flushes pending events before it stops', async () => {
     recorder.record(object, made);
     await recorder.stop();
     expect(await events()).toHaveLength(1);
@@ -194,7 +194,7 @@ describe.each(clusters)('an event recorder on $name', ({ make }) => {
     expect(await events()).toHaveLength(1);
   });
 
-  test('cuts an endless message', async () => {
+  test('truncates a long message', async () => {
     recorder.record(object, { ...made, message: 'x'.repeat(100_000) });
     await settle(clock, [recorder]);
     expect((await events())[0]!.message).toHaveLength(1024);

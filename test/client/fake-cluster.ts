@@ -1,7 +1,7 @@
 /**
- * An API server reduced to what a client can tell: revisions, pages at a snapshot, ordered watches with
- * bookmarks, 410 after compaction, optimistic concurrency. Tests that run on it run on the real server
- * too (contract.test.ts).
+ * A minimal fake API server with the behavior that clients can observe: revisions, paginated lists at a
+ * snapshot, ordered watches with bookmarks, 410 after compaction, and optimistic concurrency. Tests that use
+ * `clusters` (clusters.ts) run against both this fake and the real server.
  */
 import type { Resource } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -68,7 +68,7 @@ export class FakeCluster {
     };
   }
 
-  /** Forgets history: watches from before now get 410. */
+  /** Discards the history, so that watches from an earlier revision fail with 410. */
   compact(): void {
     this.compactedRevision = this.revision;
     this.#history.length = 0;
@@ -171,7 +171,7 @@ export class FakeCluster {
     }
   }
 
-  /** False when it is time for a bookmark instead. */
+  /** Waits for the next commit. Returns false if the bookmark interval elapses first. */
   #nextCommit(signal: AbortSignal | undefined): Promise<boolean> {
     return new Promise((resolve) => {
       const finish = (committed: boolean): void => {
@@ -204,7 +204,7 @@ function isIn(
   );
 }
 
-/** RFC 7386. */
+/** Applies a JSON merge patch (RFC 7386). */
 function merged<T extends object>(target: T, patch: object): T {
   const result = copy(target) as Record<string, unknown>;
   for (const [field, value] of Object.entries(patch)) {

@@ -1,4 +1,7 @@
-/** The client over real TLS sockets: a small server plays the API server's good and bad days. */
+/**
+ * Tests the HTTP client over real TLS sockets, against a small server that simulates normal and failing API
+ * server responses.
+ */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
@@ -80,7 +83,7 @@ function answer(response: ServerResponse, status: number, body: unknown, headers
 const key = { namespace: 'default', name: 'web' };
 
 describe('the HTTP client', () => {
-  test('asks the paths Kubernetes would ask', async () => {
+  test('requests the same paths as a Kubernetes client', async () => {
     handler = (_request, response) => answer(response, 200, { metadata: {}, items: [] });
     await client.get(Job, key);
     await client.get(Node, { name: 'n1' });
@@ -106,7 +109,7 @@ describe('the HTTP client', () => {
     ]);
   });
 
-  test('shows its certificate, and a token when it has one', async () => {
+  test('authenticates with a client certificate or a bearer token', async () => {
     const who: unknown[] = [];
     handler = (request, response) => {
       const { subject } = (request.socket as TLSSocket).getPeerCertificate();
@@ -124,7 +127,7 @@ describe('the HTTP client', () => {
     ]);
   });
 
-  test('throws the Status of the answer as an ApiError with its details', async () => {
+  test('throws a Status response as an ApiError with its details', async () => {
     const details = { kind: 'jobs', name: 'web', causes: [{ field: 'spec', message: 'wrong' }] };
     handler = (_request, response) =>
       answer(response, 422, { kind: 'Status', reason: 'Invalid', message: 'bad job', details, code: 422 });
@@ -135,7 +138,7 @@ describe('the HTTP client', () => {
     });
   });
 
-  test('understands an error of a proxy that knows no Status, and Retry-After', async () => {
+  test('parses a plain-text proxy error and its Retry-After header', async () => {
     handler = (_request, response) => answer(response, 503, 'no backend\n', { 'retry-after': '7' });
     await expect(client.get(Job, key)).rejects.toMatchObject({
       reason: 'ServiceUnavailable',
@@ -144,12 +147,12 @@ describe('the HTTP client', () => {
     });
   });
 
-  test('says so when an answer is no JSON', async () => {
+  test('throws InternalError if a response is not JSON', async () => {
     handler = (_request, response) => answer(response, 200, '<html>');
     await expect(client.get(Job, key)).rejects.toMatchObject({ reason: 'InternalError' });
   });
 
-  test('hands on the warnings of the server', async () => {
+  test('passes server warnings to onWarning', async () => {
     const warnings: string[] = [];
     const warned = connect(config, { onWarning: (text) => warnings.push(text) });
     handler = (_request, response) =>
@@ -159,7 +162,7 @@ describe('the HTTP client', () => {
     expect(warnings).toEqual(['unknown field "spec.x"', 'second']);
   });
 
-  test('reports each bind on its own', async () => {
+  test('reports the result of each bind separately', async () => {
     handler = (_request, response, body) => {
       expect(JSON.parse(body)).toMatchObject({ kind: 'Plan', binds: [{ name: 'a' }, { name: 'b' }] });
       const status = { kind: 'Status', reason: 'Conflict', message: 'no room', code: 409 };
@@ -176,7 +179,7 @@ describe('the HTTP client', () => {
     expect(second).toMatchObject({ reason: 'Conflict', message: 'no room' });
   });
 
-  test('uses a connection again', async () => {
+  test('reuses connections', async () => {
     const sockets = new Set<unknown>();
     handler = (request, response) => {
       sockets.add(request.socket);
@@ -199,7 +202,7 @@ describe('a broken connection', () => {
     });
   });
 
-  test('is ServiceUnavailable when the server is not who it should be', async () => {
+  test("is ServiceUnavailable when the server's certificate is not trusted", async () => {
     const { certPem } = await createCertificateAuthority();
     const wary = connect({ ...config, ca: certPem });
     await expect(wary.create(Job, { metadata: { ...key } })).rejects.toMatchObject({
@@ -211,14 +214,14 @@ describe('a broken connection', () => {
     trusting.close();
   });
 
-  test('is a Timeout for a write, which is not sent again', async () => {
+  test('is a Timeout for a write, which is not retried', async () => {
     await client.raw('/version');
     handler = (request) => request.socket.destroy();
     await expect(client.create(Job, { metadata: { ...key } })).rejects.toMatchObject({ reason: 'Timeout' });
     expect(seen.filter((line) => line.startsWith('POST'))).toHaveLength(1);
   });
 
-  test('is tried again once for a read on a kept connection', async () => {
+  test('is retried once for a read on a reused connection', async () => {
     await client.raw('/version');
     let requests = 0;
     handler = (request, response) => {
@@ -230,7 +233,7 @@ describe('a broken connection', () => {
     await expect(client.raw('/version')).rejects.toMatchObject({ reason: 'ServiceUnavailable' });
   });
 
-  test('in the middle of an answer is no answer', async () => {
+  test('is ServiceUnavailable when the response is truncated', async () => {
     handler = (request, response) => {
       response.writeHead(200, { 'content-length': '1000' });
       response.write('{"metadata"');
@@ -239,7 +242,7 @@ describe('a broken connection', () => {
     await expect(client.list(ConfigMap)).rejects.toMatchObject({ reason: 'ServiceUnavailable' });
   });
 
-  test('and a silent server end with the deadline', async () => {
+  test('is a Timeout when the server does not respond before the deadline', async () => {
     const impatient = connect(config, { deadlineMs: 100 });
     handler = () => {};
     await expect(impatient.raw('/version')).rejects.toMatchObject({ reason: 'Timeout' });
@@ -251,7 +254,7 @@ describe('a broken connection', () => {
     impatient.close();
   });
 
-  test('and a caller who gives up end the request', async () => {
+  test('is a Timeout when the caller aborts the request', async () => {
     const caller = new AbortController();
     handler = () => caller.abort();
     await expect(client.list(ConfigMap, { signal: caller.signal })).rejects.toMatchObject({
@@ -278,7 +281,7 @@ describe('a watch', () => {
     return names;
   }
 
-  test('gives events as they come, and outlives the deadline of requests', async () => {
+  test('yields events as they arrive and is not subject to the request deadline', async () => {
     const clock = new VirtualClock();
     const patient = connect(config, { deadlineMs: 500, clock });
     let end = (): void => {};
@@ -298,7 +301,7 @@ describe('a watch', () => {
     expect(seen).toEqual(['GET /api/v1/configmaps?resourceVersion=4&watch=true&allowWatchBookmarks=true']);
   });
 
-  test('throws Expired for 410 in either form', async () => {
+  test('throws Expired for both an HTTP 410 and an ERROR event with code 410', async () => {
     const status = { kind: 'Status', reason: 'Expired', code: 410, message: 'too old' };
     handler = (_request, response) => answer(response, 410, status);
     await expect(namesUntilEnd()).rejects.toMatchObject({ reason: 'Expired' });
@@ -316,7 +319,7 @@ describe('a watch', () => {
     await expect(namesUntilEnd()).rejects.toSatisfy((error) => hasReason(error, 'ServiceUnavailable'));
   });
 
-  test('ends quietly when it is told to, and closes its connection', async () => {
+  test('ends without an error when aborted, and closes its connection', async () => {
     const stop = new AbortController();
     const closed = new Promise((resolve) => {
       handler = (request, response) => {
@@ -329,7 +332,7 @@ describe('a watch', () => {
     await closed;
   });
 
-  test('closes its connection when its reader walks away', async () => {
+  test('closes its connection when the consumer stops iterating', async () => {
     const closed = new Promise((resolve) => {
       handler = (request, response) => {
         request.socket.once('close', resolve);
@@ -341,7 +344,7 @@ describe('a watch', () => {
     await closed;
   });
 
-  test('holds the server back while its reader is slow', async () => {
+  test('applies backpressure to the server when the consumer is slow', async () => {
     let written = 0;
     const filler = 'x'.repeat(100_000);
     const stop = new AbortController();

@@ -54,7 +54,7 @@ describe.each(clusters)('an informer on $name', ({ make }) => {
   };
   const equal = () => until(clock, isEqual);
 
-  test('shows everything that is there before it has synced, page by page', async () => {
+  test('delivers all existing objects from a paginated list before it reports synced', async () => {
     for (let i = 0; i < 10; i++) await create(`a${i}`);
     expect(informer.hasSynced).toBe(false);
     informer.start();
@@ -64,7 +64,7 @@ describe.each(clusters)('an informer on $name', ({ make }) => {
     await equal();
   });
 
-  test('tells of creations, updates with the old state, and deletions, in order', async () => {
+  test('delivers creations, updates with the old object, and deletions in order', async () => {
     informer.start();
     await synced();
     await create('a', '1');
@@ -75,7 +75,7 @@ describe.each(clusters)('an informer on $name', ({ make }) => {
     expect(log.lines).toEqual(['+a', '~a', '+b', '-a']);
   });
 
-  test('tells a handler that comes late of what is already there', async () => {
+  test('replays existing objects to a handler that is added later', async () => {
     await create('a');
     informer.start();
     await synced();
@@ -88,7 +88,7 @@ describe.each(clusters)('an informer on $name', ({ make }) => {
     expect(late.lines).toEqual(['+a']);
   });
 
-  test('goes on from where it was after a cut connection, without a new list', async () => {
+  test('resumes the watch after a dropped connection without relisting', async () => {
     informer.start();
     await synced();
     await create('a');
@@ -101,7 +101,7 @@ describe.each(clusters)('an informer on $name', ({ make }) => {
     expect(faulty.calls.filter(({ verb }) => verb === 'list')).toHaveLength(1);
   });
 
-  test('lists again when its version has expired, and tells only what changed', async () => {
+  test('relists when its resource version has expired and delivers only the differences', async () => {
     for (const name of ['a', 'b', 'c']) await create(name);
     informer.start();
     await synced();
@@ -115,7 +115,7 @@ describe.each(clusters)('an informer on $name', ({ make }) => {
     expect(log.lines.slice(3).sort()).toEqual(['+d', '-a', '~b']);
   });
 
-  test('lists again from the first page when a page has expired', async () => {
+  test('restarts the list from the first page when a continue token has expired', async () => {
     for (let i = 0; i < 10; i++) await create(`a${i}`);
     faulty.inject({ verb: 'list', nth: 3, fault: 'expired' });
     informer.start();
@@ -123,7 +123,7 @@ describe.each(clusters)('an informer on $name', ({ make }) => {
     expect(log.lines).toHaveLength(10);
   });
 
-  test('shows an object that was deleted and made again in a gap as gone and new', async () => {
+  test('reports an object that was recreated while the watch was down as deleted and added', async () => {
     await create('a');
     informer.start();
     await synced();
@@ -136,7 +136,7 @@ describe.each(clusters)('an informer on $name', ({ make }) => {
     expect(log.lines).toEqual(['+a', '-a', '+a']);
   });
 
-  test('comes through a server that is down at first and fails again later', async () => {
+  test('recovers from failed lists and failed watches', async () => {
     await create('a');
     faulty.inject({ verb: 'list', fault: 'unavailable', times: 7 });
     faulty.inject({ verb: 'watch', fault: 'unavailable', times: 5 });
@@ -147,7 +147,7 @@ describe.each(clusters)('an informer on $name', ({ make }) => {
     expect(log.lines).toEqual(['+a', '+b']);
   });
 
-  test('keeps the others going when one handler throws', async () => {
+  test('keeps calling other handlers when one handler throws', async () => {
     informer.onChange(() => {
       throw new Error('handler broke');
     });
@@ -163,7 +163,7 @@ describe.each(clusters)('an informer on $name', ({ make }) => {
     expect(informer.cache.size).toBe(2);
   });
 
-  test('neither loses nor doubles a change, whatever breaks when', async () => {
+  test('never loses or duplicates a change under random faults', async () => {
     const name = fc.constantFrom('a', 'b', 'c', 'd');
     const step = fc.oneof(
       { weight: 4, arbitrary: fc.record({ type: fc.constant('put' as const), name }) },
@@ -213,7 +213,7 @@ describe('an informer', () => {
     expect(informer.state).toBe('stopped');
   });
 
-  test('cuts a watch that has gone silent, and catches up', async () => {
+  test('restarts a watch that receives no data, and catches up', async () => {
     const clock = new VirtualClock();
     const cluster = new FakeCluster(clock);
     let watches = 0;
@@ -232,7 +232,7 @@ describe('an informer', () => {
     await informer.stop();
   });
 
-  test('keeps a quiet watch open as long as bookmarks come', async () => {
+  test('keeps an idle watch open as long as bookmarks arrive', async () => {
     const clock = new VirtualClock();
     const cluster = new FakeCluster(clock);
     const faulty = new FaultyClient(cluster.client);
@@ -244,7 +244,7 @@ describe('an informer', () => {
     await informer.stop();
   });
 
-  test('goes on from a bookmark, so that a quiet kind does not expire', async () => {
+  test('resumes from a bookmark, so that the watch of an idle resource does not expire', async () => {
     const clock = new VirtualClock();
     const cluster = new FakeCluster(clock);
     const faulty = new FaultyClient(cluster.client);
@@ -267,7 +267,7 @@ describe('an informer', () => {
     await informer.stop();
   });
 
-  test('lists again after a line that makes no sense', async () => {
+  test('relists after a malformed watch event', async () => {
     const clock = new VirtualClock();
     const cluster = new FakeCluster(clock);
     const calls: string[] = [];
@@ -310,7 +310,7 @@ describe('an informer', () => {
     await Promise.all([before.stop(), restored.stop()]);
   });
 
-  test('asks a server that fails less and less often, and at least every 5 seconds', async () => {
+  test('retries a failing server with backoff of at most 5 seconds', async () => {
     const clock = new VirtualClock();
     const faulty = new FaultyClient(new FakeCluster(clock).client);
     faulty.inject({ verb: 'list', fault: 'unavailable', times: 1_000 });
@@ -322,7 +322,7 @@ describe('an informer', () => {
     await informer.stop();
   });
 
-  test('waits as long as the server asks it to', async () => {
+  test("honors the server's Retry-After delay", async () => {
     const clock = new VirtualClock();
     let lists = 0;
     const client = interceptClient(new FakeCluster(clock).client, {
@@ -340,7 +340,7 @@ describe('an informer', () => {
     await informer.stop();
   });
 
-  test('transforms objects before it keeps or shows them', async () => {
+  test('transforms objects before it caches or delivers them', async () => {
     const clock = new VirtualClock();
     const cluster = new FakeCluster(clock);
     await cluster.client.create(ConfigMap, { metadata: { namespace, name: 'a' }, data: { big: 'x' } });
@@ -357,7 +357,7 @@ describe('an informer', () => {
     await informer.stop();
   });
 
-  test('takes 10,000 objects and 20,000 events in well under four seconds of CPU', async () => {
+  test('processes 10,000 objects and 20,000 events in under four seconds of CPU time', async () => {
     const clock = new VirtualClock();
     const configMap = (i: number, version: number): ConfigMap => ({
       apiVersion: 'v1',
@@ -396,7 +396,7 @@ function informerOver(client: Client, clock: VirtualClock): Informer<ConfigMap> 
   });
 }
 
-/** A watch that is open and says nothing until it is aborted. */
+/** Returns a watch that stays open and yields no events until it is aborted. */
 async function* silence(signal: AbortSignal): AsyncGenerator<never> {
   await new Promise((resolve) => signal.addEventListener('abort', resolve));
 }

@@ -12,7 +12,10 @@ import { clusters, type TestCluster } from './clusters.ts';
 
 const lease = { namespace: 'kube-system', name: 'gantry-test' };
 
-/** A process that can be frozen: its timers fire only while it runs, its clocks go on. */
+/**
+ * The clock of a simulated process that can be frozen. While it is frozen, time advances but its timers do
+ * not fire.
+ */
 class Process implements Clock {
   frozen = false;
   readonly #missed: (() => void)[] = [];
@@ -32,7 +35,7 @@ class Process implements Clock {
     });
   }
 
-  /** Late timers fire in the worst order: newest first. */
+  /** Resumes the process and fires the overdue timers in the worst-case order, newest first. */
   thaw(): void {
     this.frozen = false;
     for (const callback of this.#missed.splice(0).reverse()) callback();
@@ -43,7 +46,7 @@ class Candidate {
   readonly process: Process;
   readonly network: FaultyClient;
   readonly election: LeaderElection;
-  /** Work that runs right now: started and not told to end. */
+  /** The number of `onStarted` calls whose signal has not been aborted yet. */
   working = 0;
 
   constructor(name: string, client: Client, clock: VirtualClock) {
@@ -63,7 +66,7 @@ class Candidate {
     });
   }
 
-  /** What the outside world can see of leading: a write that gets through. */
+  /** Whether this candidate considers itself the leader, which is when its fenced writes are allowed. */
   get canWrite(): boolean {
     return this.election.isLeader;
   }
@@ -88,7 +91,7 @@ describe.each(clusters)('leader election on $name', ({ make }) => {
 
   const leaders = () => candidates.filter(({ canWrite }) => canWrite);
 
-  test('makes one of several candidates the leader, and keeps it', async () => {
+  test('elects one of several candidates and keeps it as the leader', async () => {
     for (const { election } of candidates) election.start();
     await until(clock, () => leaders().length > 0);
     const [leader] = leaders();
@@ -105,7 +108,7 @@ describe.each(clusters)('leader election on $name', ({ make }) => {
     expect(candidates.map(({ working }) => working).sort()).toEqual([0, 0, 1]);
   });
 
-  test('hands over within seconds when the leader stops, because it gives the lease back', async () => {
+  test('fails over within seconds when the leader stops and releases the lease', async () => {
     const [first, second] = candidates as [Candidate, Candidate];
     first.election.start();
     await until(clock, () => first.canWrite);
@@ -117,7 +120,7 @@ describe.each(clusters)('leader election on $name', ({ make }) => {
     expect((await cluster.client.get(Lease, lease)).spec.leaseTransitions).toBe(1);
   });
 
-  test('waits a dead leader out for the whole lease, then takes over', async () => {
+  test('waits for the lease of a dead leader to expire before another candidate takes over', async () => {
     const [first, second] = candidates as [Candidate, Candidate];
     first.election.start();
     await until(clock, () => first.canWrite);
@@ -131,7 +134,7 @@ describe.each(clusters)('leader election on $name', ({ make }) => {
     expect(waitedMs).toBeLessThan(20_000);
   });
 
-  test('lets a leader that cannot reach the server give up before anybody else may lead', async () => {
+  test('makes a leader that cannot reach the server step down before another candidate can lead', async () => {
     const [first, second] = candidates as [Candidate, Candidate];
     first.election.start();
     await until(clock, () => first.canWrite);
@@ -143,7 +146,7 @@ describe.each(clusters)('leader election on $name', ({ make }) => {
     await until(clock, () => second.canWrite, { limitMs: 10_000 });
   });
 
-  test('keeps a leader whose lease is deleted the only one', async () => {
+  test('does not elect a second leader when the lease is deleted', async () => {
     for (const { election } of candidates) election.start();
     await until(clock, () => candidates.every(({ election }) => election.leaderIdentity));
     const [leader] = leaders();
@@ -158,7 +161,7 @@ describe.each(clusters)('leader election on $name', ({ make }) => {
     expect(clock.monotonicMs() - deletedMs).toBeGreaterThan(14_000);
   });
 
-  test('ends the term of a leader that sees the lease with somebody who knew of none', async () => {
+  test('makes the leader step down when a new candidate has recreated the deleted lease', async () => {
     const [first, second] = candidates as [Candidate, Candidate];
     first.election.start();
     await until(clock, () => first.canWrite);
@@ -169,7 +172,7 @@ describe.each(clusters)('leader election on $name', ({ make }) => {
     expect(first.working).toBe(0);
   });
 
-  test('refuses the writes of a leader that was frozen and has not noticed', async () => {
+  test('rejects the writes of a frozen leader that has not noticed losing the lease', async () => {
     const [first, second] = candidates as [Candidate, Candidate];
     first.election.start();
     await until(clock, () => first.canWrite);
@@ -187,7 +190,7 @@ describe.each(clusters)('leader election on $name', ({ make }) => {
     expect(first.working).toBe(0);
   });
 
-  test('comes back as a candidate after it lost', async () => {
+  test('lets a candidate lead again after it lost the lease', async () => {
     const [first] = candidates as [Candidate];
     first.election.start();
     await until(clock, () => first.canWrite);
@@ -198,7 +201,7 @@ describe.each(clusters)('leader election on $name', ({ make }) => {
     expect(first.working).toBe(1);
   });
 
-  test('waits for whoever led last when its lease was deleted while it was frozen itself', async () => {
+  test('makes a resumed candidate wait for the latest leader if the lease was deleted while it was frozen', async () => {
     const [first, second] = candidates as [Candidate, Candidate];
     first.election.start();
     await until(clock, () => first.canWrite);
@@ -217,7 +220,7 @@ describe.each(clusters)('leader election on $name', ({ make }) => {
     }
   });
 
-  test('never lets two candidates lead at once, whatever freezes or is cut off when', async () => {
+  test('never has two leaders at once under random freezes and network faults', async () => {
     const who = fc.nat(2);
     const step = fc.oneof(
       fc.record({ type: fc.constant('freeze' as const), who }),

@@ -9,7 +9,7 @@ function object(name: string, metadata: Partial<KubeObject['metadata']> = {}): K
 const namesOf = (objects: readonly KubeObject[]): string[] => objects.map(({ metadata }) => metadata.name);
 
 describe('an object cache', () => {
-  test('finds objects by key text and by key object, namespaced or not', () => {
+  test('finds namespaced and cluster-scoped objects by string key and by object key', () => {
     const cache = new ObjectCache<KubeObject>();
     cache.set(object('a'));
     cache.set({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1' } });
@@ -19,7 +19,7 @@ describe('an object cache', () => {
     expect(cache.get('a')).toBeUndefined();
   });
 
-  test('finds objects by owner, namespace, label and own index, and forgets old values', () => {
+  test('finds objects by owner, namespace and custom index, and removes stale index entries', () => {
     const cache = new ObjectCache<KubeObject>();
     cache.set(object('early', { labels: { app: 'web' } }));
     cache.addIndex('app', byLabel('app'));
@@ -38,7 +38,7 @@ describe('an object cache', () => {
     expect(cache.size).toBe(2);
   });
 
-  test('names the index that does not exist', () => {
+  test('throws an error that names an unknown index', () => {
     expect(() => new ObjectCache().by('node', 'n1')).toThrow('no index called "node"');
   });
 });

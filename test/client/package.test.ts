@@ -1,9 +1,9 @@
-/** The built package (dist/), as a project that has installed it sees it. */
+/** Tests the built package (dist/) by importing it as a dependent project would. */
 import { execa } from 'execa';
 import { expect, it } from 'vitest';
 import { root } from '../structure/source-tree.ts';
 
-it('gantry/rx gives Observables to which the operators of rxjs apply', async () => {
+it('gantry/rx returns Observables that work with rxjs operators', async () => {
   const project = `
     import { take } from 'rxjs';
     import { changesOf } from 'gantry/rx';

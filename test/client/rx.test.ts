@@ -8,7 +8,7 @@ import { VirtualClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { FakeCluster } from './fake-cluster.ts';
 
-test('an informer is seen through Observables as through handlers', async () => {
+test("changesOf and listOf expose an informer's changes and contents as Observables", async () => {
   const clock = new VirtualClock();
   const { client } = new FakeCluster(clock);
   const informer = new Informer({ logger: silentLogger, client, resource: ConfigMap, clock }).start();

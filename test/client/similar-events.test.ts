@@ -2,7 +2,10 @@ import { describe, expect, test } from 'vitest';
 import { SimilarEvents } from '../../client/similar-events.ts';
 import { VirtualClock } from '../../lib/clock.ts';
 
-/** `a1` is message 1 of group a; `+90` lets so many seconds pass. */
+/**
+ * Runs a space-separated script of events and returns it with each combined event replaced by `many`. `a1` is
+ * message 1 of group a, and `+90` advances the clock by 90 seconds.
+ */
 async function told(story: string): Promise<string> {
   const clock = new VirtualClock(0);
   const similar = new SimilarEvents({ clock, most: 3, windowMs: 60_000 });
@@ -16,12 +19,16 @@ async function told(story: string): Promise<string> {
 
 describe('similar events', () => {
   test.each([
-    ['are told one by one while they are few', 'a1 a2', 'a1 a2'],
-    ['are told together once they are many', 'a1 a2 a3 a4 a5', 'a1 a2 many many many'],
-    ['are no more for being told again', 'a1 a1 a1 a1 a2', 'a1 a1 a1 a1 a2'],
-    ['are many by group', 'a1 b1 a2 b2 a3 b2', 'a1 b1 a2 b2 many b2'],
-    ['are few again when the last is long ago', 'a1 a2 a3 +61 a4 a5 a6', 'a1 a2 many a4 a5 many'],
-    ['stay many while they go on', 'a1 a2 a3 +59 a4 +59 a5', 'a1 a2 many many many'],
+    ['are recorded individually below the threshold', 'a1 a2', 'a1 a2'],
+    ['are combined once they reach the threshold', 'a1 a2 a3 a4 a5', 'a1 a2 many many many'],
+    ['count only once if they are identical', 'a1 a1 a1 a1 a2', 'a1 a1 a1 a1 a2'],
+    ['are counted per group', 'a1 b1 a2 b2 a3 b2', 'a1 b1 a2 b2 many b2'],
+    [
+      'are recorded individually again after the window expires',
+      'a1 a2 a3 +61 a4 a5 a6',
+      'a1 a2 many a4 a5 many',
+    ],
+    ['stay combined while they keep arriving', 'a1 a2 a3 +59 a4 +59 a5', 'a1 a2 many many many'],
   ])('%s', async (_what, story, expected) => {
     expect(await told(story)).toBe(expected);
   });

@@ -1,4 +1,4 @@
-/** Certificates that are renewed for as long as their owner runs, with signers and files as they are. */
+/** Tests automatic certificate renewal with the real signer controllers and real files. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { lstat, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -40,7 +40,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true });
 });
 
-it('a certificate of two minutes is renewed again and again, each time before it ends', async () => {
+it('renews a two-minute certificate repeatedly, each time before it expires', async () => {
   const files = { certificate: path('n.crt'), key: path('n.key') };
   const wanted = nodeCertificates('n1', '10.0.0.1').client;
   const client = cluster.clientOfNode('n1');

@@ -1,4 +1,4 @@
-/** What a kubeconfig says of the way to its cluster, seen from the other end. */
+/** Tests the connection settings of a kubeconfig by inspecting the requests that a test server receives. */
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer as createProxy, type IncomingMessage } from 'node:http';
 import { createServer, type Server } from 'node:https';
@@ -28,7 +28,7 @@ let authority: KeyPair;
 let identity: KeyPair;
 let server: Server;
 let port: number;
-/** What the server answers, and what it was asked. */
+/** The HTTP status that the test server responds with. `seen` holds the requests that it received. */
 let status: number;
 let seen: IncomingMessage[];
 
@@ -69,7 +69,7 @@ function listening(one: {
   );
 }
 
-/** A kubeconfig of this server. JSON is YAML too. */
+/** Writes and loads a kubeconfig for the test server. The file is JSON, which is also valid YAML. */
 async function configOf(user: KubeconfigUser, cluster: Record<string, unknown> = {}) {
   const path = join(directory, 'config');
   const ca = Buffer.from(authority.certPem).toString('base64');
@@ -102,7 +102,7 @@ async function askOnce(...[user, cluster]: Parameters<typeof configOf>): Promise
   }
 }
 
-test('who acts as somebody else says so in every request, groups and all', async () => {
+test('the client sends impersonation headers for the user, UID, groups and extra fields', async () => {
   const { rawHeaders } = await askOnce({
     token: 't',
     as: 'jane',
@@ -121,7 +121,7 @@ test('who acts as somebody else says so in every request, groups and all', async
   ]);
 });
 
-test('node agents, which know certificates alone, are not asked by who acts as somebody else', async () => {
+test('the client refuses to call a node agent while impersonating, because node agents only accept certificates', async () => {
   const config = await configOf({ as: 'jane', token: 't' });
   const node = { metadata: { name: 'n1' }, status: {} } as Parameters<typeof requestNode>[1];
   const place = {
@@ -139,7 +139,7 @@ test('node agents, which know certificates alone, are not asked by who acts as s
   expect(seen).toEqual([]);
 });
 
-test("a token's file wins over a token beside it, which is for when the file is gone", async () => {
+test('the client prefers tokenFile and falls back to the inline token if the file is missing', async () => {
   const tokenFile = join(directory, 'token');
   await writeFile(tokenFile, 'from-file\n');
   expect((await askOnce({ token: 'old', tokenFile })).headers.authorization).toBe('Bearer from-file');
@@ -147,15 +147,18 @@ test("a token's file wins over a token beside it, which is for when the file is 
   expect((await askOnce({ token: 'old', tokenFile })).headers.authorization).toBe('Bearer old');
 });
 
-test('user name and password are sent as they are', async () => {
+test('the client sends a username and password with basic authentication', async () => {
   const { headers } = await askOnce({ username: 'anna', password: 'secret' });
   expect(headers.authorization).toBe(`Basic ${Buffer.from('anna:secret').toString('base64')}`);
 });
 
-describe('a login program', () => {
+describe('an exec credential plugin', () => {
   const apiVersion = 'client.authentication.k8s.io/v1';
 
-  /** Prints what `status` says, as JavaScript, and writes down what it was told. */
+  /**
+   * Returns the exec config of a plugin that prints `status` (a JavaScript expression) as its credential and
+   * appends its KUBERNETES_EXEC_INFO to a file.
+   */
   async function program(status: string) {
     const script = `
       const { appendFileSync, readFileSync } = require('node:fs');
@@ -173,7 +176,7 @@ describe('a login program', () => {
     };
   }
 
-  test('runs once, again when its token is over, and when the server refuses it', async () => {
+  test('runs once, and again when its token expires or the server rejects it', async () => {
     const exec = await program(
       '{ token: "t" + run, expirationTimestamp: new Date(run * 60e3).toISOString() }',
     );
@@ -198,7 +201,7 @@ describe('a login program', () => {
     });
   });
 
-  test('may give a certificate', async () => {
+  test('can supply a client certificate', async () => {
     const [clientCertificateData, clientKeyData] = [identity.certPem, identity.keyPem];
     const { socket } = await askOnce({
       exec: await program(JSON.stringify({ clientCertificateData, clientKeyData })),
@@ -219,7 +222,7 @@ describe('a login program', () => {
       { args: ['-e', `console.log('{"kind":"ExecCredential","apiVersion":"${apiVersion}"}')`] },
       /neither a token/,
     ],
-  ])('that %s is named', async (_case, change, message) => {
+  ])('that %s causes an error that describes the problem', async (_case, change, message) => {
     const client = connect(await configOf({ exec: { ...(await program('{}')), ...change } }));
     await expect(client.raw('/version')).rejects.toMatchObject({
       reason: 'Unauthorized',
@@ -230,7 +233,7 @@ describe('a login program', () => {
 });
 
 describe('a proxy', () => {
-  test('that speaks HTTP carries all requests, with the identity inside', async () => {
+  test('that uses HTTP CONNECT tunnels requests, including the client certificate', async () => {
     const asked: string[] = [];
     const proxy = createProxy().on('connect', ({ url, headers }, client: Socket) => {
       asked.push(`${url} ${headers['proxy-authorization']}`);
@@ -248,7 +251,7 @@ describe('a proxy', () => {
     proxy.close();
   });
 
-  test('that speaks SOCKS is asked for the name of the server', async () => {
+  test("that uses SOCKS receives the server's hostname unresolved", async () => {
     const asked: string[] = [];
     const proxy = createTcpServer((client) => {
       client.once('data', () => {
@@ -269,7 +272,7 @@ describe('a proxy', () => {
     proxy.close();
   });
 
-  test('of another kind is refused, without its password', async () => {
+  test('with an unsupported scheme is rejected without revealing its password', async () => {
     const config = await configOf({ token: 't' }, { 'proxy-url': 'ftp://me:secret@proxy' });
     expect(() => connect(config)).toThrow(/proxy-url of a cluster must begin with(?!.*secret)/);
   });

@@ -1,4 +1,4 @@
-/** A machine and a cluster that meet for the first time: over TLS, with a join token alone. */
+/** Tests how a new machine bootstraps TLS trust with a cluster using only a join token. */
 import { X509Certificate } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -50,7 +50,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true });
 });
 
-it('the machine knows the cluster by the token, and gets a certificate whose key it made', async () => {
+it('a machine verifies the cluster with the join token and gets a certificate for a key that it generated', async () => {
   const config = await eventually('the cluster tells who it is', () =>
     firstContact(address, readJoinToken(joinTokenOf(token, authority))).catch(() => undefined),
   );
@@ -88,7 +88,7 @@ it('the machine knows the cluster by the token, and gets a certificate whose key
   for (const each of [client, own]) each.close();
 });
 
-it('a machine becomes a node, and a server with an authority of its own, without anybody', async () => {
+it('a node gets its certificates and a server gets an intermediate CA without manual approval', async () => {
   const [join, serve] = [createBootstrapToken(), createBootstrapToken()];
   await cluster.client.create(Secret, bootstrapSecretOf(join));
   await cluster.client.create(Secret, bootstrapSecretOf(serve, { groups: [serversGroup] }));
@@ -123,7 +123,7 @@ it('a machine becomes a node, and a server with an authority of its own, without
   for (const each of [machine, node, server, person]) each.close();
 });
 
-it('the token of another cluster is refused before anything is shown to the server', async () => {
+it('a join token of another cluster is rejected before any credential is sent to the server', async () => {
   const other = await createCertificateAuthority();
   await expect(firstContact(address, readJoinToken(joinTokenOf(token, other.certPem)))).rejects.toMatchObject(
     {
@@ -133,7 +133,7 @@ it('the token of another cluster is refused before anything is shown to the serv
   );
 });
 
-it('says which request waits when nobody approves it', async () => {
+it('the timeout error names the certificate request that is waiting for approval', async () => {
   const wanted = { signer: 'example.com/mine', commonName: 'jane', usages: ['client auth'] };
   await expect(requestCertificate(cluster.client, wanted, { timeoutMs: 1 })).rejects.toThrow(
     /^no certificate was issued within 0.001 s: request csr-\S+ is waiting for approval; run "kubectl certificate approve csr-/,
@@ -145,8 +145,8 @@ it.each([
   ['api.example.com:443', 'https://api.example.com:443'],
   ['fd00::1', 'https://[fd00::1]:6443'],
   ['https://api.example.com/prod', 'https://api.example.com:443/prod'],
-])('%s is the server at %s', (text, url) => expect(serverUrlOf(text)).toBe(url));
+])('parses %s as the server URL %s', (text, url) => expect(serverUrlOf(text)).toBe(url));
 
-it.each(['', 'http://10.0.0.10', 'a b'])('%j is no server', (text) =>
+it.each(['', 'http://10.0.0.10', 'a b'])('rejects %j as a server address', (text) =>
   expect(() => serverUrlOf(text)).toThrow('not a valid server address'),
 );

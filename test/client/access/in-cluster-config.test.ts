@@ -16,7 +16,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(directory, { recursive: true }));
 
-test('a task finds its cluster by what its node gives it; anything else is no task', async () => {
+test('inClusterConfig reads the environment and service account files of a task, and returns undefined outside a task', async () => {
   expect(await inClusterConfig({ env, directory })).toEqual({
     server: 'https://[fd00::1]:7443',
     ca: 'CA',
@@ -28,7 +28,7 @@ test('a task finds its cluster by what its node gives it; anything else is no ta
   expect(await inClusterConfig({ env, directory: join(directory, 'nowhere') })).toBeUndefined();
 });
 
-test('a token that is renewed in its file is taken up within a minute', async () => {
+test('the client reloads a rotated token file within a minute', async () => {
   const clock = new VirtualClock();
   const credentials = new Credentials({ tokenFile: join(directory, 'token') }, clock);
   const authorization = async () => (await credentials.current()).headers['authorization'];

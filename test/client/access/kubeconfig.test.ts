@@ -59,7 +59,7 @@ users:
 const load = async (): Promise<Kubeconfig> => parse(await readFile(path, 'utf8')) as Kubeconfig;
 
 describe('reading a kubeconfig', () => {
-  test('gives server, trust and identity of the current context, from JSON and from YAML alike', async () => {
+  test('returns the server, CA and credentials of the current context from both JSON and YAML', async () => {
     await writeKubeconfig(path, kubeconfigOf('gantry-dev', ours));
     expect(await loadClusterConfig([path])).toEqual({ ...ours, context: 'gantry-dev' });
     await mergeContext(path, 'other', { ...ours, namespace: 'x', token: 't' });
@@ -72,12 +72,12 @@ describe('reading a kubeconfig', () => {
     expect(await loadClusterConfig([path], 'gantry-dev')).toEqual({ ...ours, context: 'gantry-dev' });
   });
 
-  test('is looked for where kubectl does', () => {
+  test('searches the same paths as kubectl', () => {
     expect(kubeconfigPaths({ KUBECONFIG: ':/a:/b' })).toEqual(['/a', '/b']);
     expect(kubeconfigPaths({})).toEqual([join(homedir(), '.kube/config')]);
   });
 
-  test('is readable by its owner only', async () => {
+  test('a written kubeconfig is readable only by its owner', async () => {
     await writeKubeconfig(path, kubeconfigOf('gantry-dev', ours));
     expect((await stat(path)).mode & 0o777).toBe(0o600);
   });
@@ -103,7 +103,7 @@ current-context: x
     });
   });
 
-  test('merges several files; the first to name a thing wins, files that are missing do not matter', async () => {
+  test('merges several files, keeps the first entry of each name and ignores missing files', async () => {
     const second = join(directory, 'second');
     await writeKubeconfig(path, kubeconfigOf('a', ours));
     await writeKubeconfig(second, kubeconfigOf('a', { ...ours, server: 'https://loses' }));
@@ -130,7 +130,7 @@ current-context: x
     ],
     ['a cluster that does not exist', kubeconfigText({ clusters: [] }), 'no server for cluster a'],
     [
-      'a login program of another time',
+      'an exec plugin with an unsupported API version',
       kubeconfigText({
         users: [
           {
@@ -147,7 +147,7 @@ current-context: x
       'user a: auth-provider is not supported',
     ],
     [
-      'groups of nobody',
+      'impersonated groups without a user',
       kubeconfigText({ users: [{ name: 'a', user: { token: 't', 'as-groups': ['g'] } }] }),
       'as-groups and as-user-extra require "as"',
     ],
@@ -166,7 +166,7 @@ current-context: x
       kubeconfigText({ users: [{ name: 'a', user: { tokenFile: 'nowhere' } }] }),
       'nowhere',
     ],
-  ])('says what is wrong with %s', async (_case, text, message) => {
+  ])('reports a specific error for %s', async (_case, text, message) => {
     await writeFile(path, text);
     await expect(loadClusterConfig([path])).rejects.toThrow(message);
   });
@@ -180,15 +180,18 @@ describe("a cluster in the user's kubeconfig", () => {
   test.each([
     ['an empty file', ''],
     ['JSON', JSON.stringify({ apiVersion: 'v1', kind: 'Config', clusters: [], contexts: [], users: [] })],
-  ])('is written as blocks into %s: clients take what begins with { for JSON', async (_what, before) => {
-    await writeFile(path, before);
-    await mergeContext(path, 'gantry-dev', ours);
-    const text = await readFile(path, 'utf8');
-    expect(text).toMatch(/^apiVersion: v1\nkind: Config\nclusters:\n {2}- name: gantry-dev\n/);
-    expect(text).not.toContain('{');
-  });
+  ])(
+    'is written in YAML block style into %s, because clients parse a leading { as JSON',
+    async (_what, before) => {
+      await writeFile(path, before);
+      await mergeContext(path, 'gantry-dev', ours);
+      const text = await readFile(path, 'utf8');
+      expect(text).toMatch(/^apiVersion: v1\nkind: Config\nclusters:\n {2}- name: gantry-dev\n/);
+      expect(text).not.toContain('{');
+    },
+  );
 
-  test("has a key of an elliptic curve as SEC 1, the only form that Java's clients read", async () => {
+  test('stores an elliptic curve key as SEC 1, the only format that Java clients read', async () => {
     const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     const clientKey = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
     await mergeContext(path, 'gantry-dev', { ...ours, clientKey });
@@ -197,7 +200,7 @@ describe("a cluster in the user's kubeconfig", () => {
     expect(createPrivateKey(written).equals(privateKey)).toBe(true);
   });
 
-  test('comes and goes without touching anything else, comments included', async () => {
+  test('is added and removed without changing other entries or comments', async () => {
     await writeFile(path, foreign, { mode: 0o640 });
     await mergeContext(path, 'gantry-dev', ours);
     const merged = await load();
@@ -217,7 +220,7 @@ describe("a cluster in the user's kubeconfig", () => {
     expect(await readdir(directory)).toEqual(['config']);
   });
 
-  test('is written twice without a change, and still gives the first current context back', async () => {
+  test('can be added twice, and removing it still restores the original current context', async () => {
     await writeFile(path, foreign);
     await mergeContext(path, 'gantry-dev', ours);
     const once = await readFile(path, 'utf8');
@@ -227,7 +230,7 @@ describe("a cluster in the user's kubeconfig", () => {
     expect((await load())['current-context']).toBe('work');
   });
 
-  test('leaves the current context alone on removal when the user chose another meanwhile', async () => {
+  test('leaves the current context unchanged on removal if the user has switched to another', async () => {
     await writeFile(path, foreign);
     await mergeContext(path, 'gantry-a', ours);
     await mergeContext(path, 'gantry-b', ours);
@@ -237,7 +240,7 @@ describe("a cluster in the user's kubeconfig", () => {
     expect((await load())['current-context']).toBe('');
   });
 
-  test('makes the file when there is none, in a directory that need not exist', async () => {
+  test('creates the file and its directory if they do not exist', async () => {
     path = join(directory, 'deep/.kube/config');
     await mergeContext(path, 'gantry-dev', ours);
     expect(await loadClusterConfig([path])).toEqual({ ...ours, context: 'gantry-dev' });
@@ -246,7 +249,7 @@ describe("a cluster in the user's kubeconfig", () => {
     expect(await load()).toMatchObject({ clusters: [], users: [], contexts: [], 'current-context': '' });
   });
 
-  test('goes to the file a link points to, and the link stays', async () => {
+  test('is written to the target of a symlink, and the symlink is preserved', async () => {
     const real = join(directory, 'real');
     await writeFile(real, foreign);
     await symlink(real, path);
@@ -265,14 +268,14 @@ describe("a cluster in the user's kubeconfig", () => {
     expect(await readdir(directory)).toEqual(['config']);
   });
 
-  test('survives many writers at once', async () => {
+  test('is not lost when several writers update the file concurrently', async () => {
     await writeFile(path, foreign);
     const names = Array.from({ length: 8 }, (_, i) => `gantry-${i}`);
     await Promise.all(names.map((name) => mergeContext(path, name, ours)));
     expect((await load()).contexts.map(({ name }) => name).sort()).toEqual([...names, 'work']);
   });
 
-  test('is there for kubectl', async () => {
+  test('is usable by kubectl', async () => {
     await writeFile(path, foreign);
     await mergeContext(path, 'gantry-dev', ours);
     const kubectl = (...args: string[]) =>
@@ -284,7 +287,7 @@ describe("a cluster in the user's kubeconfig", () => {
   });
 });
 
-test('servers that changed are written into the file of a user, whose comments stay', async () => {
+test('rememberServers updates the server list in a kubeconfig and preserves its comments', async () => {
   const [one, two, three] = ['https://10.0.0.1:6443', 'https://10.0.0.2:6443', 'https://10.0.0.3:6443'];
   await writeFile(path, foreign);
   await mergeContext(path, 'ours', { ...ours, server: one, servers: [one, two] });

@@ -1,4 +1,4 @@
-/** A master that does what a test says: speaks Mesos' scheduler API over HTTP, on a port of its own. */
+/** A fake Mesos master that a test controls. It serves the Mesos scheduler HTTP API on its own port. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Offer, SchedulerCall, SchedulerEvent, TaskState } from '../../../client/mesos/messages.ts';
 import { encodeRecord } from '../../../client/mesos/record-io.ts';
@@ -7,11 +7,11 @@ import { listening } from '../../kit/listening.ts';
 
 export class FakeMaster {
   url = '';
-  /** Without those that were asked for. */
+  /** The calls received so far, except those that `next` has consumed. */
   readonly calls: SchedulerCall[] = [];
-  /** Answers in place of what it would do, each once. */
+  /** Queued responses that replace the normal response, one per request. */
   readonly refusals: { status: number; headers?: Record<string, string>; body?: string }[] = [];
-  /** Of the last request: who asked. */
+  /** The Authorization header of the last request. */
   authorization: string | undefined;
   #stream: ServerResponse | undefined;
   #streams = 0;
@@ -49,7 +49,7 @@ export class FakeMaster {
     this.#stream?.write(encodeRecord(Buffer.from(JSON.stringify(event))));
   }
 
-  /** In good order, as a master does that has no more to say. */
+  /** Closes the event stream cleanly. */
   end(): void {
     this.#stream?.end();
   }
@@ -58,7 +58,7 @@ export class FakeMaster {
     this.#stream?.destroy();
   }
 
-  /** Gives its id. */
+  /** Sends an offer and returns its ID. */
   offer(cpus = 4): string {
     const id = `o${++this.#offers}`;
     const offer: Offer = {
@@ -82,7 +82,7 @@ export class FakeMaster {
     this.send({ type: 'UPDATE', update: { status: { ...status, ...(uuid ? { uuid } : {}) } } });
   }
 
-  /** The next call of that type; those before it are passed over. */
+  /** Waits for the next call of the given type and discards the calls before it. */
   next(type: string): Promise<SchedulerCall> {
     return eventually(`the call ${type}`, () => {
       const at = this.calls.findIndex((call) => call.type === type);

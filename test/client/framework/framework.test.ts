@@ -1,4 +1,7 @@
-/** A program's framework beside a master that a test plays: what it hears, what it says, and when. */
+/**
+ * Tests the framework SDK against a fake Mesos master: the events that it handles, the calls that it sends,
+ * and their order.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { type FrameworkOffer, type FrameworkProgram, framework } from '../../../client/index.ts';
@@ -26,7 +29,7 @@ async function running(
   return { master, ended, stop: () => abort.abort() };
 }
 
-it('subscribes for its role, and ends with its tasks when it is told to', async () => {
+it('a framework subscribes with its role and stops when aborted', async () => {
   const { master, ended, stop } = await running(() => {}, { role: 'research' });
   const { subscribe } = await master.next('SUBSCRIBE');
   expect(subscribe?.framework_info).toMatchObject({ name: 'crawler', roles: ['research'] });
@@ -34,7 +37,7 @@ it('subscribes for its role, and ends with its tasks when it is told to', async 
   await ended;
 });
 
-it('launches on an offer, and gives back those that it did not use', async () => {
+it('a framework launches tasks on an offer and declines unused offers', async () => {
   const seen: FrameworkOffer[] = [];
   const { master, ended, stop } = await running((program) =>
     program.onOffers(([offer], { launch }) => {
@@ -86,7 +89,7 @@ it('launches on an offer, and gives back those that it did not use', async () =>
   await ended;
 });
 
-it('gives an offer back when what was to be launched on it is wrong', async () => {
+it('a framework declines an offer if a task to launch on it is invalid', async () => {
   const errors: string[] = [];
   const { master, stop, ended } = await running((program) =>
     program
@@ -101,7 +104,7 @@ it('gives an offer back when what was to be launched on it is wrong', async () =
   await ended;
 });
 
-it('acknowledges an update when its handler has returned, and not when it threw', async () => {
+it('a framework acknowledges an update after its handler returns, but not if the handler throws', async () => {
   const heard: string[] = [];
   const errors: string[] = [];
   let letGo = (): void => {};
@@ -130,7 +133,7 @@ it('acknowledges an update when its handler has returned, and not when it threw'
   expect(errors).toEqual(['no disk']);
 });
 
-it('subscribes again under its id when the connection is lost, and asks after its tasks', async () => {
+it('a framework resubscribes with its ID after a lost connection and reconciles its tasks', async () => {
   const registered: string[] = [];
   const { master, ended, stop } = await running(
     (program) =>
@@ -153,11 +156,12 @@ it('subscribes again under its id when the connection is lost, and asks after it
   stop();
   await ended;
   expect(registered).toEqual(['f1', 'f1']);
-  // Its tasks are for whoever takes over.
+  // With a failover timeout, the framework sends no TEARDOWN, so its tasks keep running for the next
+  // instance.
   expect(master.calls).toEqual([]);
 });
 
-it('goes where the leader is, and ends when that one will not have it', async () => {
+it('a framework follows a redirect to the leader and fails if the leader rejects it', async () => {
   const leader = await FakeMaster.start();
   const follower = await FakeMaster.start();
   const location = `${leader.url.replace('http:', '')}/api/v1/scheduler`;
@@ -174,17 +178,17 @@ it('goes where the leader is, and ends when that one will not have it', async ()
   );
 });
 
-it('ends with an error of its own when its object is deleted, and no socket takes the process along', async () => {
+it("a removed framework fails with the master's error and causes no unhandled socket error", async () => {
   const { master, ended } = await running(() => {});
   await master.next('SUBSCRIBE');
   master.send({ type: 'ERROR', error: { message: 'Framework has been removed' } });
   master.end();
   await expect(ended).rejects.toThrow('Framework has been removed');
-  // An error that nobody listens for would fail the run by now.
+  // An unhandled error event would fail the test run by the next event loop iteration.
   await setImmediate();
 });
 
-it('hears of offers that are withdrawn, of messages and of nodes that are gone', async () => {
+it('a framework is notified of rescinded offers, executor messages and lost nodes', async () => {
   const heard: unknown[] = [];
   const { master, stop, ended } = await running((program) =>
     program
@@ -203,7 +207,7 @@ it('hears of offers that are withdrawn, of messages and of nodes that are gone',
   await ended;
 });
 
-it('takes a master that is silent for one that is gone', async () => {
+it('a framework resubscribes when the master stops sending heartbeats', async () => {
   const clock = new VirtualClock();
   const master = await FakeMaster.start();
   const abort = new AbortController();
@@ -217,7 +221,7 @@ it('takes a master that is silent for one that is gone', async () => {
   await run;
 });
 
-it('says who it is where the master asks', async () => {
+it('a framework authenticates with its principal and secret', async () => {
   const master = await FakeMaster.start();
   const who = { principal: 'crawler', secret: 'hush' };
   const run = framework({ name: 'a', master: master.url, logger: silentLogger, ...who }).run();

@@ -4,8 +4,8 @@ import type { Resource } from '../../../client/mesos/messages.ts';
 
 const scalar = (name: string, value: number): Resource => ({ name, type: 'SCALAR', scalar: { value } });
 
-describe("Mesos' resources", () => {
-  it('are sums of scalars: thousandths of processors, bytes, thousandths of GPUs', () => {
+describe('Mesos resources', () => {
+  it('are summed and converted to millicores, bytes and thousandths of a GPU', () => {
     const resources = [
       scalar('cpus', 0.2),
       scalar('cpus', 0.1),
@@ -21,12 +21,12 @@ describe("Mesos' resources", () => {
     });
   });
 
-  it('offer what is there, and nothing of which there is nothing', () => {
+  it('are built from free capacity, omitting amounts that round to zero', () => {
     const free = { cpu: 2750, memory: 1024 ** 3 + 5, 'ephemeral-storage': 1000, pods: 10 };
     expect(scalarsOf(free)).toEqual([scalar('cpus', 2.75), scalar('mem', 1024)]);
   });
 
-  it('have ports in ranges', () => {
+  it('list ports as sorted ranges', () => {
     const ports = (begin: number, end: number): Resource => ({
       name: 'ports',
       type: 'RANGES',

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { encodeRecord, RecordReader } from '../../../client/mesos/record-io.ts';
 
 describe('RecordIO', () => {
-  it('gives the same records however the bytes come', () => {
+  it('decodes the same records regardless of chunk boundaries', () => {
     const records = fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 8 });
     fc.assert(
       fc.property(records, fc.infiniteStream(fc.integer({ min: 1, max: 20 })), (written, sizes) => {
@@ -21,7 +21,7 @@ describe('RecordIO', () => {
     );
   });
 
-  it.each(['{"type":"HEARTBEAT"}\n', 'twelve\n', '-1\n', '99999999999999'])('is not %j', (garbage) => {
+  it.each(['{"type":"HEARTBEAT"}\n', 'twelve\n', '-1\n', '99999999999999'])('rejects %j', (garbage) => {
     expect(() => new RecordReader().read(Buffer.from(garbage))).toThrow('invalid RecordIO');
   });
 });
