@@ -89,7 +89,7 @@ function sizedCondition(job: Job, { waiting }: SizingPlan, refusal: string | und
     return { type, status: 'False', reason: 'OutOfBounds', message };
   }
   if (scaledBy.length > 0) {
-    const message = `Tasks keep the template's ${scaledBy.join(' and ')} request because horizontal autoscaling is based on it; other requests follow measured usage.`;
+    const message = `Tasks keep the template's ${scaledBy.join(' and ')} ${scaledBy.length > 1 ? 'requests' : 'request'} because horizontal autoscaling is based on ${scaledBy.length > 1 ? 'them' : 'it'}; other requests follow measured usage.`;
     return { type, status: 'True', reason: scaledReason, message };
   }
   return { type, status: 'True', reason: 'FollowsUse', message: 'Task requests follow measured usage.' };

@@ -18,7 +18,7 @@ fail() {
 # names LIST: formats the list as subject alternative names
 names() {
   list=
-  case $1 in *[!0-9A-Za-z.:,-]*) fail "'$1' is neither a name nor an address" ;; esac
+  case $1 in *[!0-9A-Za-z.:,-]*) fail "'$1' is not a valid host name or IP address" ;; esac
   for each in $(echo "$1" | tr , ' '); do
     case $each in
       *:* | *[0-9].*[0-9].*[0-9].*[0-9]) list="$list${list:+,}IP:$each" ;;

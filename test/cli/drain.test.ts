@@ -175,7 +175,7 @@ describe('drain', () => {
     const { code, out, err } = await line.gantry('drain n1', {
       onErr: (soFar) => {
         // Simulate what the job controller does once the replacement is ready.
-        if (soFar.includes('waits'))
+        if (soFar.includes('cannot be evicted yet'))
           void client.delete(Task, task).then(
             () => line.cluster.endTasks('web-0-0'),
             () => {},

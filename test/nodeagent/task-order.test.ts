@@ -115,7 +115,7 @@ describe('the status of a task with init containers', () => {
   it('is Failed with the reason of the init container that failed', () => {
     const status = statusOf({ init: ended(3), main: ended(128) });
     expect(status).toMatchObject({ phase: 'Failed', reason: 'Error' });
-    expect(status.message).toMatch(/exit code 3/);
+    expect(status.message).toMatch(/exited with code 3/);
   });
 
   it('stays Pending while its sidecars stop after an init container failed', () => {

@@ -66,7 +66,7 @@ describe('a plan', () => {
     const [stale] = await commit({ revision, binds: [bind('other', 'n1')] });
     expect(stale).toMatchObject({
       reason: 'Conflict',
-      message: expect.stringContaining(`after ${revision}`),
+      message: expect.stringContaining(`after the plan's revision ${revision}`),
     });
     expect(await commit({ revision, binds: [bind('other', 'n2')] })).toEqual([undefined]);
   });

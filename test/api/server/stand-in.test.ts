@@ -120,7 +120,7 @@ it('the annotation on a task applies to all its evictions, including those of ku
 it.each([
   ['no surge is allowed', { type: 'Service', replicas: 1 }],
   ['an index never has two tasks', { type: 'Service', replicas: 1, runPolicy: 'AtMostOnce' }],
-  ['spec.identity allows only one task per name at a time', { type: 'Service', replicas: 1, identity: {} }],
+  ['the job has a stable identity', { type: 'Service', replicas: 1, identity: {} }],
   ['it is batch work', { type: 'Batch', replicas: undefined }],
 ])('a replace-first eviction terminates the task at once where %s', async (why, spec) => {
   const name = await serve(why.replaceAll(' ', '-'), spec);

@@ -58,7 +58,7 @@ describe('the plan of a cluster', () => {
     const record = await plan({ nodes: '0' }, await plan({ nodes: '0', controllers: '*,-deployment' }));
     const parts = partsOf(home, record, { node: 'node', dist: '/dist' });
     expect(parts[1]?.args.slice(-2)).toEqual(['--controllers', '*,-deployment']);
-    await expect(plan({ controllers: '*,-deployments' })).rejects.toThrow(/no 'deployments'/);
+    await expect(plan({ controllers: '*,-deployments' })).rejects.toThrow(/unknown controller 'deployments'/);
   });
 
   it('can be a bare control plane', async () => {

@@ -20,6 +20,6 @@ it('the condition names the resources that the job scales on, instead of reporti
     message: expect.stringContaining("keep the template's cpu request because"),
   });
   expect(conditionOf(sizedWith(['cpu', 'memory'], byCpu), 'RightSized')?.message).toContain(
-    'cpu and memory,',
+    'cpu and memory requests because',
   );
 });

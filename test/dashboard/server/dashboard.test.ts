@@ -81,7 +81,7 @@ test('everybody gets the pages, but only who has the printed address sees the cl
   expect(await ask('/')).toMatchObject({ status: 200, body: 'the page' });
   expect(await ask(jobs)).toMatchObject({
     status: 401,
-    body: expect.stringContaining('"gantry dashboard" printed'),
+    body: expect.stringContaining('\\"gantry dashboard\\" printed'),
   });
   expect((await ask(jobs, { authorization: 'Bearer guessed' })).status).toBe(401);
   expect((await ask('/why/default/a')).status).toBe(401);
@@ -192,7 +192,7 @@ test('its own pages alone may act, and only in a form that is checked', async ()
   expect((await act({ ...own, origin: 'http://evil.example' })).status).toBe(403);
   expect((await act({ ...own, 'content-type': 'text/plain' })).status).toBe(415);
   for (const [field, value] of Object.entries({ action: '', target: 'job/../a', replicas: -1, force: 'yes' }))
-    expect((await act(own, { ...action, [field]: value })).body, field).toContain(`${field}: want`);
+    expect((await act(own, { ...action, [field]: value })).body, field).toContain(`${field}: must be`);
   expect((await act(own, [])).status).toBe(400);
   expect((await ask('/actions', { ...withKey(), origin }, { method: 'POST' })).status).toBe(400);
   expect(await act(own, { ...action, action: 'explode' })).toMatchObject({

@@ -422,7 +422,7 @@ describe('the top level of a request body', () => {
     [
       'another kind',
       { apiVersion: 'gantry.dev/v1', kind: 'Task' },
-      /gantry.dev\/v1 Task.*takes gantry.dev\/v1 Job/,
+      /gantry.dev\/v1 Task.*expects gantry.dev\/v1 Job/,
     ],
     ['another group', { apiVersion: 'batch/v1', kind: 'Job' }, /batch\/v1 Job/],
     ['a number as kind', { kind: 5 }, /5/],

@@ -27,7 +27,7 @@ const impersonation = (header: string, status: number, reason: string): Row => [
   { method: 'GET', headers: { [header]: 'system:node:n1' } },
   status,
   reason,
-  /impersonation|User "system:node:n1" cannot/,
+  /requires the Impersonate-User header|User "system:node:n1" cannot/,
 ];
 
 export const requestRows: readonly Row[] = [
