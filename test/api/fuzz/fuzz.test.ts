@@ -1,13 +1,16 @@
-/** The corpus and some thousand inputs made from it, the same in every run. Longer: `npm run fuzz`. */
+/**
+ * The number of inputs per target: the corpus plus inputs generated from it with a fixed seed. For a longer
+ * run, use `npm run fuzz`.
+ */
 import { describe, expect, test } from 'vitest';
 import { fuzz } from './fuzzer.ts';
 import { targets } from './targets.ts';
 
 const inputs = 3000;
 
-describe('whatever is sent as', () => {
+describe('fuzzed input', () => {
   test.each(targets.map((target) => [target.name, target] as const))(
-    '%s is taken for what it is, or refused',
+    'of target %s is either handled correctly or rejected',
     (_name, target) => {
       const { failure } = fuzz(target, { seed: 1, goOn: (tried) => tried < inputs });
       expect(failure && `${JSON.stringify(failure.input)}: ${String(failure.error)}`).toBeUndefined();
@@ -16,7 +19,7 @@ describe('whatever is sent as', () => {
 });
 
 describe('the fuzzer', () => {
-  test('finds what is wrong and makes it small', () => {
+  test('finds a failing input and minimizes it', () => {
     const target = {
       ...targets[0]!,
       check: (input: string) => {
@@ -26,7 +29,7 @@ describe('the fuzzer', () => {
     expect(fuzz(target, { seed: 1, goOn: (tried) => tried < inputs }).failure?.input).toBe('!');
   });
 
-  test('makes the same inputs of the same seed', () => {
+  test('generates the same inputs from the same seed', () => {
     const made = (seed: number): string[] => {
       const inputsMade: string[] = [];
       fuzz(

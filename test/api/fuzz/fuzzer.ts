@@ -1,11 +1,12 @@
 /**
- * Grammar fuzzing: inputs made by changing those of a committed corpus with the words of a grammar, and a
- * property that must hold for every one of them. The same seed makes the same inputs.
+ * A grammar-based fuzzer. It generates inputs by mutating a committed corpus with the tokens of a grammar,
+ * and checks a property that must hold for every input. The same seed generates the same inputs.
  *
- *   npm run fuzz                              what there is
- *   npm run fuzz -- quantity --seconds 600    one target for ten minutes
+ *   npm run fuzz                              fuzz all targets
+ *   npm run fuzz -- quantity --seconds 600    fuzz one target for ten minutes
  *
- * A failing input is made as small as it can be. Kept as a file in `corpus/<target>/`, it is tried first ever after.
+ * The fuzzer minimizes a failing input. Save it as a file in `corpus/<target>/`, and every later run tries it
+ * first.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,9 +16,9 @@ import { mutate } from './mutation.ts';
 
 export interface Target {
   name: string;
-  /** Pieces that inputs are made of. */
+  /** The grammar tokens that mutations insert into inputs. */
   words: readonly string[];
-  /** Throws when the property does not hold; refusals (ApiError) are as good as answers. */
+  /** Throws if the property does not hold. Rejecting the input with an ApiError counts as a pass. */
   check(input: string): void;
 }
 
@@ -28,7 +29,10 @@ export interface Failure {
 
 const corpusRoot = new URL('./corpus/', import.meta.url).pathname;
 
-/** One character per byte: inputs may be any bytes. */
+/**
+ * Reads the target's corpus files as latin1 (one character per byte), because inputs may contain arbitrary
+ * bytes.
+ */
 export function corpusOf({ name }: Pick<Target, 'name'>): string[] {
   const directory = join(corpusRoot, name);
   return readdirSync(directory)
@@ -36,7 +40,7 @@ export function corpusOf({ name }: Pick<Target, 'name'>): string[] {
     .map((file) => readFileSync(join(directory, file), 'latin1'));
 }
 
-/** Tries the corpus, then inputs made from it while `goOn` says so. */
+/** Tries every corpus input, then mutated inputs for as long as `goOn` returns true. */
 export function fuzz(
   target: Target,
   { seed, goOn }: { seed: number; goOn: (tried: number) => boolean },
@@ -51,7 +55,7 @@ export function fuzz(
   }
 }
 
-/** What `check` threw, unless it is a refusal. */
+/** Returns the error that `check` threw, or undefined if it passed or rejected the input with an ApiError. */
 function problemWith({ check }: Target, input: string): unknown {
   try {
     check(input);
@@ -61,7 +65,7 @@ function problemWith({ check }: Target, input: string): unknown {
   return undefined;
 }
 
-/** Takes pieces away as long as it goes on to fail. */
+/** Minimizes a failing input by removing chunks for as long as it still fails. */
 function minimal(target: Target, failure: Failure): Failure {
   let smallest = failure;
   for (
@@ -83,7 +87,7 @@ export function pick<T>(items: readonly T[], random: Random): T {
   return items[Math.floor(random.next() * items.length)]!;
 }
 
-/** For checks: throws what a test shows when two values that must be the same are not. */
+/** Throws an error that shows both values if they differ as JSON. Used by the checks of fuzz targets. */
 export function requireSame(what: string, left: unknown, right: unknown): void {
   const [a, b] = [left, right].map((value) => JSON.stringify(value, bigintsAsText));
   if (a !== b) throw new Error(`${what}: ${a?.slice(0, 500)} is not ${b?.slice(0, 500)}`);

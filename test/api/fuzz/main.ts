@@ -1,4 +1,7 @@
-/** `npm run fuzz -- <target>… [--seconds N] [--seed S]`: tries inputs until the time is up or one fails. */
+/**
+ * `npm run fuzz -- <target>… [--seconds N] [--seed S]`: fuzzes each target until the time is up or an input
+ * fails.
+ */
 import { Command, Option } from 'commander';
 import { type Failure, fuzz } from './fuzzer.ts';
 import { targets } from './targets.ts';

@@ -1,4 +1,7 @@
-/** How a new input comes of the old ones: a few changes to the text, or to the value that it is as JSON. */
+/**
+ * Generates a new fuzz input by applying a few mutations to a corpus input, either as text or as a parsed
+ * JSON value.
+ */
 import type { Random } from '../../../lib/random.ts';
 import { pick } from './fuzzer.ts';
 
@@ -56,7 +59,7 @@ function changedText(text: string, { corpus, words, random }: Sources): string {
   return before + other.slice(Math.floor(random.next() * other.length));
 }
 
-/** Changes one place in a JSON value. */
+/** Mutates one randomly chosen member of a JSON value. */
 function changedValue(root: unknown, sources: Sources): unknown {
   const { random, words, corpus } = sources;
   if (typeof root !== 'object' || root === null || random.next() < 0.2) return otherValue(sources);

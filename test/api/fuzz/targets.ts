@@ -1,4 +1,4 @@
-/** Everything that is fuzzed. To add one: write its target, name it here, give it a corpus. */
+/** All fuzz targets. To add a target, implement it, list it here and create a corpus directory for it. */
 import type { Target } from './fuzzer.ts';
 import { jsonBody, protobufBody, streamFrame } from './targets/bytes.ts';
 import { cel } from './targets/cel.ts';

@@ -36,7 +36,7 @@ const [configMap, secret, namespace, node, priorityClass] = [
 ] as const;
 
 describe('a namespace', () => {
-  test('begins active, labelled with its name and kept until it is empty', () => {
+  test('is created Active, with a name label and the content finalizer', () => {
     expect(made(namespace, {})).toMatchObject({
       metadata: {
         labels: { 'kubernetes.io/metadata.name': 'x' },
@@ -53,14 +53,14 @@ describe('a namespace', () => {
   });
 });
 
-describe('config maps and secrets', () => {
-  test('text given to a secret becomes data and is not kept', () => {
+describe('ConfigMaps and Secrets', () => {
+  test("a Secret's stringData is merged into data and not stored", () => {
     const stored = made(secret, { data: { a: 'QQ==' }, stringData: { b: 'hé', a: 'B' } });
     expect(stored).toMatchObject({ type: 'Opaque', data: { a: 'Qg==', b: 'aMOp' } });
     expect(stored).not.toHaveProperty('stringData');
   });
 
-  test('base64 may be broken into lines, as `base64` writes it and YAML keeps it', () => {
+  test('base64 values may contain line breaks, as in the output of `base64`', () => {
     const lines = { a: 'Q\r\nQ==\n' };
     const stored = [made(secret, { data: { ...lines } }), made(configMap, { binaryData: { ...lines } })];
     expect(stored).toMatchObject([{ data: { a: 'QQ==' } }, { binaryData: { a: 'QQ==' } }]);
@@ -71,11 +71,11 @@ describe('config maps and secrets', () => {
     ['the key ..', configMap, { data: { '..': '' } }, ['data[..]']],
     ['bytes that are not base64', configMap, { binaryData: { a: '%' } }, ['binaryData[a]']],
     ['a secret that is not base64', secret, { data: { a: 'abc' } }, ['data[a]']],
-  ])('%s is refused', (_name, kind, fields, fieldsAtFault) => {
+  ])('%s is rejected', (_name, kind, fields, fieldsAtFault) => {
     expect(problems(kind, made(kind, fields))).toEqual(fieldsAtFault);
   });
 
-  test('what is immutable stays as it is', () => {
+  test('an immutable ConfigMap cannot be changed', () => {
     const old = made(configMap, { data: { a: '1' }, immutable: true });
     expect(problems(configMap, made(configMap, { data: { a: '2' }, immutable: true }), old)).toEqual([
       'data',
@@ -84,7 +84,7 @@ describe('config maps and secrets', () => {
     expect(problems(configMap, made(configMap, { data: { a: '1' }, immutable: true }), old)).toEqual([]);
   });
 
-  test('a secret keeps its type', () => {
+  test("a Secret's type cannot be changed", () => {
     expect(problems(secret, made(secret, { type: 'b' }), made(secret, { type: 'a' }))).toEqual(['type']);
   });
 });
@@ -102,7 +102,7 @@ describe('a node', () => {
     expect(statusCell(fields)).toBe(cell);
   });
 
-  test('refuses a taint whose key is none', () => {
+  test('rejects a taint with an invalid key', () => {
     const tainted = made(node, { spec: { taints: [{ key: 'a b', effect: 'NoSchedule' }] } });
     expect(problems(node, tainted)).toEqual(['spec.taints[0].key']);
   });
@@ -123,21 +123,21 @@ describe('priorities', () => {
     expect(bandOf(priority)).toBe(band);
   });
 
-  test('a class keeps its value', () => {
+  test('the value of a PriorityClass cannot be changed', () => {
     const old = made(priorityClass, { value: 1 });
     expect(problems(priorityClass, made(priorityClass, { value: 2 }), old)).toEqual(['value']);
   });
 });
 
-describe('the registry', () => {
-  test('has every kind that has a name, and clients have a resource for each that is stored', () => {
+describe('the kind registry', () => {
+  test('contains every named kind, and the client has a resource for each stored kind', () => {
     const named = Object.values(names).map(({ kind }) => kind);
     expect(builtinKinds.map(({ kind }) => kind).sort()).toEqual(named.sort());
     const stored = builtinKinds.filter(({ viewOf }) => viewOf === undefined);
     expect(builtinResources.map(({ kind }) => kind).sort()).toEqual(stored.map(({ kind }) => kind).sort());
   });
 
-  test('gives no name to kinds that are called differently', () => {
+  test('never uses the same resource name for two different kinds', () => {
     const all = new Set(
       builtinKinds.flatMap(({ kind, plural, singular, shortNames }) =>
         [plural, singular, ...shortNames].map((name) => `${name} ${kind}`),
@@ -146,7 +146,7 @@ describe('the registry', () => {
     expect(new Set([...all].map((each) => each.split(' ')[0])).size).toBe(all.size);
   });
 
-  test('every kind describes itself and each of its columns', () => {
+  test('has a description for every kind and every column', () => {
     for (const kind of builtinKinds) {
       expect(kind.description).toMatch(/\.$/);
       expect(kind.columns.some(({ name }) => name === 'Name')).toBe(true);
@@ -155,7 +155,7 @@ describe('the registry', () => {
   });
 });
 
-test('a node need not say all of what its system is: Go leaves out what is empty', () => {
+test('a node may omit nodeInfo fields, because Go clients omit empty values', () => {
   const draft = made(node, { status: { nodeInfo: { osImage: 'Debian' } } });
   expect(compileSchema(node.schema).validate(draft)).toEqual([]);
 });

@@ -75,7 +75,7 @@ describe('a structural schema', () => {
     ],
     ['a map', { type: 'object', additionalProperties: { type: 'integer' } }],
   ];
-  it.each(good)('may hold %s', (_what, schema) => {
+  it.each(good)('may contain %s', (_what, schema) => {
     expect(problems(definition(schema))).toEqual([]);
   });
 
@@ -129,16 +129,16 @@ describe('a structural schema', () => {
     [{ type: 'array', items: [] }, '….items: must be an object'],
     [{ type: 'object', constructor: 1 }, '….constructor: unknown or unsupported keyword'],
   ];
-  it.each(malformed)('is refused when it is malformed: %j', (schema, problem) => {
+  it.each(malformed)('is rejected if it is malformed: %j', (schema, problem) => {
     expect(problems(definition(schema as CustomSchema))).toEqual([problem]);
   });
 
-  it.each(bad)('is refused when it is %j', (schema, problem) => {
+  it.each(bad)('is rejected if it is invalid: %j', (schema, problem) => {
     expect(problems(definition(schema))).toEqual([problem]);
   });
 });
 
-describe('a rule', () => {
+describe('a CEL validation rule', () => {
   const schema = (rule: object): CustomSchema => ({
     type: 'object',
     properties: { a: { type: 'integer' }, 'b-c': { type: 'string' } },
@@ -146,7 +146,7 @@ describe('a rule', () => {
   });
   const at = '….x-kubernetes-validations[0]';
 
-  it('may use the fields of its place, their escaped names, and what was before', () => {
+  it('may use the fields of its schema, their escaped names, and oldSelf', () => {
     const rule = "self.a > 0 && self.b__dash__c.matches('^x') && (!has(oldSelf.a) || oldSelf.a <= self.a)";
     expect(problems(definition(schema({ rule })))).toEqual([]);
   });
@@ -171,12 +171,12 @@ describe('a rule', () => {
       `${at}.fieldPath: must be a JSON path of field names only, such as .spec.replicas`,
     ],
   ];
-  it.each(bad)('is refused when it is %j', (rule, problem) => {
+  it.each(bad)('is rejected if it is invalid: %j', (rule, problem) => {
     expect(problems(definition(schema(rule)))).toEqual([problem]);
   });
 });
 
-describe('a definition', () => {
+describe('a CustomResourceDefinition', () => {
   const spec: CustomSchema = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true };
   type Change = (given: CustomResourceDefinition) => void;
   const bad: [problem: string, change: Change][] = [
@@ -232,7 +232,7 @@ describe('a definition', () => {
         }),
     ],
   ];
-  it.each(bad)('is refused with %s', (problem, change) => {
+  it.each(bad)('is rejected with %s', (problem, change) => {
     const given = definition(spec);
     change(given);
     expect(problems(given)).toEqual([problem]);

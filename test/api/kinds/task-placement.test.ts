@@ -1,4 +1,4 @@
-/** What a task may say of where it goes relative to other tasks: the schema and its rules. */
+/** Tests the schema and validation of the fields that place a task relative to other tasks. */
 import { describe, expect, test } from 'vitest';
 import { type Task, taskKind } from '../../../api/kinds/tasks/task.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
@@ -37,7 +37,7 @@ const apart = (term: object, kind = 'podAntiAffinity'): object => ({
 });
 
 describe('topologySpreadConstraints', () => {
-  test('as Kubernetes has them are taken', () => {
+  test('are accepted in the Kubernetes format', () => {
     expect(
       problems(spread({ minDomains: 3, matchLabelKeys: ['version'], nodeTaintsPolicy: 'Honor' })),
     ).toEqual([]);
@@ -51,7 +51,7 @@ describe('topologySpreadConstraints', () => {
       { topologyKey: 'a b' },
       /topologySpreadConstraints\[0\].topologyKey: /,
     ],
-    ['an unknown word', { whenUnsatisfiable: 'Never' }, /whenUnsatisfiable: /],
+    ['an unknown whenUnsatisfiable', { whenUnsatisfiable: 'Never' }, /whenUnsatisfiable: /],
     [
       'minDomains of a soft constraint',
       { whenUnsatisfiable: 'ScheduleAnyway', minDomains: 2 },
@@ -72,18 +72,18 @@ describe('topologySpreadConstraints', () => {
       { labelSelector: { matchExpressions: [{ key: 'app', operator: 'In' }] } },
       /labelSelector.matchExpressions\[0\].values: must be specified/,
     ],
-  ])('%s is refused', (_name, words, problem) => {
+  ])('%s is rejected', (_name, words, problem) => {
     expect(problems(spread(words)).join('\n')).toMatch(problem);
   });
 
-  test('two for one topology and word are refused', () => {
+  test('two constraints with the same topologyKey and whenUnsatisfiable are rejected', () => {
     const [one] = (spread() as { topologySpreadConstraints: object[] }).topologySpreadConstraints;
     expect(problems({ topologySpreadConstraints: [one, one] }).join()).toMatch(/Duplicate value/);
   });
 });
 
 describe('podAffinity and podAntiAffinity', () => {
-  test('as Kubernetes has them are taken', () => {
+  test('are accepted in the Kubernetes format', () => {
     const term = {
       topologyKey: 'zone',
       labelSelector: { matchLabels: { app: 'web' } },
@@ -100,7 +100,7 @@ describe('podAffinity and podAntiAffinity', () => {
   test.each([
     ['a term without topologyKey', {}, /topologyKey/],
     ['an empty topologyKey', { topologyKey: '' }, /topologyKey/],
-    ['a namespace that can be none', { topologyKey: 'zone', namespaces: ['A_B'] }, /namespaces\[0\]: /],
+    ['an invalid namespace name', { topologyKey: 'zone', namespaces: ['A_B'] }, /namespaces\[0\]: /],
     [
       'Exists with values',
       {
@@ -109,11 +109,11 @@ describe('podAffinity and podAntiAffinity', () => {
       },
       /namespaceSelector.matchExpressions\[0\].values: may not be specified/,
     ],
-  ])('%s is refused', (_name, term, problem) => {
+  ])('%s is rejected', (_name, term, problem) => {
     expect(problems(apart(term)).join('\n')).toMatch(problem);
   });
 
-  test('a weight of 0 or 101 is refused', () => {
+  test('a weight of 0 or 101 is rejected', () => {
     for (const weight of [0, 101]) {
       const preferred = [{ weight, podAffinityTerm: { topologyKey: 'zone' } }];
       const affinity = { podAffinity: { preferredDuringSchedulingIgnoredDuringExecution: preferred } };

@@ -1,4 +1,7 @@
-/** Bytes from strangers: JSON bodies, protobuf bodies and frames of streams are read as what they are, or refused. */
+/**
+ * Fuzz targets for untrusted bytes: JSON bodies, protobuf bodies and stream frames must be decoded correctly
+ * or rejected.
+ */
 import {
   decodeFrame,
   decodeSize,
@@ -103,7 +106,7 @@ export const streamFrame: Target = {
   },
 };
 
-/** A refusal by one reader does not keep the next from being asked. */
+/** Ignores an ApiError from one decoder, so that the next decoder is still tested. */
 function tolerate(act: () => void): void {
   try {
     act();

@@ -1,4 +1,7 @@
-/** CEL rules of custom kinds: a rule is refused where it stands, or gives causes for any object within its cost. */
+/**
+ * Fuzz target for the CEL rules of custom resources: a rule is either rejected at compile time, or evaluates
+ * against any object within its cost limit.
+ */
 import { ruleCauses, ruleChecker } from '../../../../api/kinds/custom/validation-rules.ts';
 import type { Target } from '../fuzzer.ts';
 

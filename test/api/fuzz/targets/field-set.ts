@@ -1,4 +1,4 @@
-/** FieldsV1: what is accepted as a set behaves as one, and survives being stored. */
+/** Fuzz target for FieldsV1: every accepted value obeys the laws of sets and survives a JSON round trip. */
 
 import {
   difference,

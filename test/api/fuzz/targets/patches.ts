@@ -1,4 +1,7 @@
-/** JSON pointers and the three kinds of patch, on one Node: refused, or applied as a slow reading of the standard says. */
+/**
+ * Fuzz targets for JSON pointers and the three patch types, applied to a Node: each input is either rejected
+ * or applied as a naive implementation of the standard would apply it.
+ */
 import { anyKind } from '../../../../api/kinds/define-kind.ts';
 import { nodeKind } from '../../../../api/kinds/nodes/node.ts';
 import { ApiError } from '../../../../api/meta/api-error.ts';
@@ -79,7 +82,10 @@ const words = [
   'prototype',
 ];
 
-/** Applies the patch twice to the same live object: it must not be changed, and the answers must be the same. */
+/**
+ * Applies the patch twice, and checks that the original object is not mutated and that both results are
+ * equal.
+ */
 function applied(type: string, patch: unknown): AnyObject {
   const before = live();
   const result = applyPatch(type, patch, before, node);
@@ -117,7 +123,7 @@ export const mergePatchTarget: Target = {
   },
 };
 
-/** Word for word, section 2. */
+/** A literal implementation of the algorithm in RFC 7386, section 2. */
 function rfc7386(target: unknown, patch: unknown): unknown {
   if (typeof patch !== 'object' || patch === null || Array.isArray(patch)) return patch;
   const result = (
@@ -177,7 +183,7 @@ function outcome(act: () => unknown): string {
   }
 }
 
-/** RFC 6901, section 4, one character at a time. */
+/** Resolves a JSON pointer one character at a time, following RFC 6901, section 4. */
 function lookup(root: unknown, pointer: string): { found: boolean; value?: unknown } {
   let value = root;
   for (const part of pointer.split('/').slice(1)) {

@@ -1,4 +1,7 @@
-/** Quantities: what is read is what exact arithmetic says, and the canonical form reads as the same. */
+/**
+ * Fuzz target for quantities: the parsed value is numerically correct, and its canonical form parses to the
+ * same value.
+ */
 import { formatQuantity, parseQuantity } from '../../../../api/meta/quantity.ts';
 import { requireSame, type Target } from '../fuzzer.ts';
 
@@ -49,7 +52,10 @@ export const quantity: Target = {
   },
 };
 
-/** The oracle is floating point: right but for the last digits, and for what is below a nano. */
+/**
+ * Compares with a floating-point calculation, allowing for rounding errors and for amounts below one
+ * nano-unit.
+ */
 function requireClose(input: string, value: number): void {
   const suffix = /([numkMGTPE]|[KMGTPE]i)$/.exec(input)?.[0] ?? '';
   const expected = Number(input.slice(0, input.length - suffix.length)) * (factors[suffix] ?? 1);

@@ -1,4 +1,7 @@
-/** Label and field selectors: any text is a selector or a refusal, and a selector written out again says the same. */
+/**
+ * Fuzz targets for label and field selectors: any text is parsed or rejected, and a parsed selector survives
+ * being formatted and parsed again.
+ */
 import { matchesFields, parseFieldSelector } from '../../../../api/meta/field-selector.ts';
 import {
   type Labels,
@@ -70,7 +73,7 @@ export const fieldSelector: Target = {
     const written = requirements
       .map(({ field, value, equal }) => `${field}${equal ? '=' : '!='}${value}`)
       .join(',');
-    // A value may begin with `=`: written with one sign it would be read as another operator.
+    // Skip values that begin with `=`: after a single `=` they would be parsed as the operator `==`.
     if (!requirements.some(({ value }) => value.startsWith('=')))
       requireSame(
         `${JSON.stringify(written)} read again`,

@@ -1,9 +1,9 @@
-/** What `spec.notify` refuses, with the path of the field. */
+/** Tests the validation of `spec.notify`, including the field path of each error. */
 import { expect, test } from 'vitest';
 import type { NotifyRule } from '../../../../api/kinds/alerts/notify.ts';
 import { notifyCauses } from '../../../../api/kinds/alerts/notify-rules.ts';
 
-test('rules name receivers that can be told, each once', () => {
+test('each notification rule must specify a valid receiver that no other rule uses', () => {
   const on: NotifyRule['on'] = ['Failed'];
   const rules: NotifyRule[] = [
     { on },

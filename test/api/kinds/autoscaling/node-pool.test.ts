@@ -29,14 +29,14 @@ const causes = (spec: object): string[] => {
   );
 };
 
-describe('a pool', () => {
-  test('needs no more than its most, a template and two calls', () => {
+describe('a node pool', () => {
+  test('requires only max, a template, and the provision and release calls', () => {
     expect(causes({})).toEqual([]);
     expect(pool().spec).toMatchObject({ min: 0, warm: 0, cost: 1, idleAfter: '10m', arrivesWithin: '5m' });
     expect(pool().metadata.finalizers).toEqual(['gantry.dev/machines']);
   });
 
-  test('may be balanced by a label, and by nothing else', () => {
+  test('accepts only a valid label key in balancedBy', () => {
     expect(causes({ balancedBy: 'topology.kubernetes.io/zone' })).toEqual([]);
     expect(causes({ balancedBy: 'no label' })).toEqual([expect.stringMatching(/^spec.balancedBy: /)]);
   });
@@ -68,15 +68,15 @@ describe('a pool', () => {
     ],
     [{ idleAfter: 'soon' }, 'spec.idleAfter: "soon" is not a duration such as 30s, 5m or 1h30m'],
     [{ lostAfter: '1s' }, 'spec.lostAfter: must be at least 60s'],
-  ])('of %j is refused', (spec, cause) => {
+  ])('with %j is rejected', (spec, cause) => {
     expect(causes(spec)).toEqual([cause]);
   });
 
-  test.each(['..', '.hidden', 'a/b', '', 'a b', '-x'])('runs no program %j', (program) => {
+  test.each(['..', '.hidden', 'a/b', '', 'a b', '-x'])('rejects the provider program name %j', (program) => {
     expect(causes({ provision: { command: [program] } })).toHaveLength(1);
   });
 
-  test('says what node a machine would be', () => {
+  test('builds a valid Node from its template', () => {
     const node = templateNode(pool({ template: { ...template, labels: { disk: 'ssd' } } }), 'big-1');
     expect(node.metadata.labels).toMatchObject({ disk: 'ssd', 'gantry.dev/node-pool': 'big' });
     expect(node.status.allocatable).toEqual({ cpu: '16', memory: '64Gi', pods: '110' });

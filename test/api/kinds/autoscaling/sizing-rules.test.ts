@@ -7,22 +7,22 @@ const template = { spec: { containers: [{ name: 'web' }, { name: 'log' }] } };
 const problems = (resources: JobResources): string[] =>
   sizingCauses({ resources, template }).map(({ field, message }) => `${field}: ${message}`);
 
-describe('the size a job allows its tasks', () => {
-  it('has bounds that leave room between them', () => {
+describe("validation of a job's vertical autoscaling bounds", () => {
+  it('rejects a min that is greater than max', () => {
     expect(problems({ mode: 'Auto', min: { cpu: '100m' }, max: { cpu: '1', memory: '2Gi' } })).toEqual([]);
     expect(problems({ mode: 'Auto', min: { memory: '3Gi' }, max: { memory: '2Gi' } })).toEqual([
       'spec.resources.min[memory]: must be less than or equal to max (2Gi)',
     ]);
   });
 
-  it('is judged with the bounds of all where a container has only one of its own', () => {
+  it('uses the job-wide bound when a container sets only one of its own', () => {
     const containers = [{ name: 'log', max: { cpu: '50m' } }];
     expect(problems({ mode: 'Auto', min: { cpu: '100m' }, containers })).toEqual([
       'spec.resources.containers[0].max[cpu]: must be greater than or equal to min (100m)',
     ]);
   });
 
-  it('is of cpu and memory, and of containers there are', () => {
+  it('accepts only cpu and memory, existing containers and positive amounts', () => {
     const containers = [{ name: 'wbe', max: { cpu: '0' } }];
     expect(problems({ mode: 'Recommend', max: { pods: '3' }, containers })).toEqual([
       'spec.resources.max[pods]: vertical autoscaling supports only cpu and memory',

@@ -23,7 +23,7 @@ function check(rule: ValidationRule, value: object, old?: object): string[] {
   return (checker?.(value, old) ?? []).map(({ field, message }) => `${field}: ${message}`);
 }
 
-describe('rules', () => {
+describe('CEL validation rules', () => {
   const cases: [rule: string, holds: object, fails: object][] = [
     ['self.n > 2', { n: 3 }, { n: 2 }],
     ['self.n / 2 == 1', { n: 3 }, { n: 4 }],
@@ -95,7 +95,7 @@ describe('rules', () => {
     expect(check({ rule }, fails)).toEqual([`: failed rule: ${rule}`]);
   });
 
-  it('look at what was before only where there was something', () => {
+  it('that use oldSelf are skipped on create, unless optionalOldSelf is set', () => {
     const rule = { rule: 'self.n >= oldSelf.n', message: 'may not shrink' };
     expect(check(rule, { n: 1 })).toEqual([]);
     expect(check(rule, { n: 1 }, { n: 2 })).toEqual([': may not shrink']);
@@ -104,7 +104,7 @@ describe('rules', () => {
     expect(check(optional, { n: 1 }, { n: 1 })).toEqual([]);
   });
 
-  it('know the items of a list by their keys', () => {
+  it('match old and new list items by their map keys', () => {
     const items: CustomSchema = {
       type: 'object',
       properties: { name: { type: 'string' }, n: { type: 'integer' } },
@@ -138,23 +138,23 @@ describe('rules', () => {
     expect(checker?.({ list: [{ name: 'b', n: 1 }] }, old)).toMatchObject([{ field: 'list[0]' }]);
   });
 
-  it('that have no value are broken, with the reason', () => {
+  it('that cannot be evaluated fail with the reason', () => {
     expect(check({ rule: 'self.n > 1' }, {})).toEqual([
       ': rule "self.n > 1" could not be evaluated: No such key: n',
     ]);
   });
 
-  it('fall back on their message when its expression has no value', () => {
+  it('fall back to message when messageExpression cannot be evaluated', () => {
     const rule = { rule: 'false', message: 'plain', messageExpression: "'n is ' + string(self.n)" };
     expect(check(rule, { n: 3 })).toEqual([': n is 3']);
     expect(check(rule, {})).toEqual([': plain']);
   });
 
-  it('see nothing of the prototype', () => {
+  it('cannot access the JavaScript prototype', () => {
     expect(check({ rule: 'has(self.map.constructor)' }, { map: {} })).toHaveLength(1);
   });
 
-  it('never take long, whatever the object', async () => {
+  it('have a bounded running time for any object', async () => {
     const nested = 'self.list.all(a, self.list.all(b, self.list.all(c, a + b + c > 0)))';
     const list = Array.from({ length: 2000 }, () => 1);
     expect(check({ rule: nested }, { list })).toEqual([
@@ -167,7 +167,7 @@ describe('rules', () => {
   });
 });
 
-it('texts that would become too long are not made, and rules that may make them are dear', () => {
+it('a CEL rule cannot build oversized strings, and replace() counts towards its cost limit', () => {
   const rule = "self.s.replace('a', self.s).replace('a', self.s).size() > 0";
   expect(check({ rule }, { s: 'a'.repeat(1000) })).toEqual([expect.stringContaining('too long')]);
   const inLoops = "self.words.all(a, self.words.all(b, self.words.all(c, c.replace('a', 'b') != '')))";

@@ -12,15 +12,18 @@ const inZone = (zone: string): object => ({ key: 'zone', operator: 'In', values:
 
 const specs: [string, Spec][] = [
   ['no affinity', {}],
-  ['one that it prefers', { affinity: { podAntiAffinity: {} } } as Spec],
-  ['one it needs', required([{ matchExpressions: [inZone('a')] }, { matchExpressions: [inZone('b')] }])],
+  ['an affinity without node terms', { affinity: { podAntiAffinity: {} } } as Spec],
   [
-    'nodes it was kept from by its owner',
+    'a required node affinity',
+    required([{ matchExpressions: [inZone('a')] }, { matchExpressions: [inZone('b')] }]),
+  ],
+  [
+    'nodes that its owner excluded',
     required([{ matchFields: [{ key: 'metadata.name', operator: 'NotIn', values: ['n1'] }] }]),
   ],
 ];
 
-it.each(specs)('keeps a task with %s off the node, and undoes it', (_what, spec) => {
+it.each(specs)('excludes a node for a task with %s, and can undo the exclusion', (_what, spec) => {
   const detour = awayFrom('n2', spec);
   const terms = detour.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
   expect(matchesNodeTerms(terms?.nodeSelectorTerms ?? [], 'n2', { zone: 'a' })).toBe(false);
@@ -29,7 +32,7 @@ it.each(specs)('keeps a task with %s off the node, and undoes it', (_what, spec)
   expect(withoutDetour(undefined, spec)).toBe(spec);
 });
 
-it('lets a task that fits nowhere fit nowhere', () => {
+it('excluding a node does not make an unschedulable task schedulable', () => {
   const { affinity } = awayFrom('n2', required([{}]));
   const terms = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
   expect(matchesNodeTerms(terms?.nodeSelectorTerms ?? [], 'n3', {})).toBe(false);

@@ -1,4 +1,7 @@
-/** The kinds of the Gateway API as an API server takes them, in all their versions, and what kubectl prints of them. */
+/**
+ * Tests how the API server validates and serves all versions of the Gateway API kinds, and which columns
+ * kubectl prints for them.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { conditionOf, definitions, untilCondition, untilGone } from '../../server/reconcilers/crontab.ts';
 import { TestServer } from '../../server/test-server.ts';
@@ -18,11 +21,11 @@ const listener = (fields: object = {}) => ({ name: 'http', port: 80, protocol: '
 const gateway = (...listeners: object[]) => ({ gatewayClassName: 'gantry', listeners });
 const certificate = { certificateRefs: [{ name: 'shop' }] };
 
-describe('what kubectl prints of', () => {
+describe('kubectl prints the columns of', () => {
   it.each<[string, string, object, unknown[]]>([
     ['a gateway', inDefault('gateways'), { spec: gateway(listener()) }, ['gantry', '', 'Unknown']],
     [
-      'a class of them',
+      'a GatewayClass',
       `/apis/${group}/v1/gatewayclasses`,
       { spec: { controllerName: 'example.com/gateways', description: 'theirs' } },
       ['example.com/gateways', 'Unknown'],
@@ -59,7 +62,7 @@ describe('what kubectl prints of', () => {
   });
 });
 
-it('a route says all that its published definition fills in', async () => {
+it('an HTTPRoute gets the defaults of the published CRD', async () => {
   const { body } = await server.post(inDefault('httproutes'), {
     metadata: { name: 'filled' },
     spec: { parentRefs: [{ name: 'web' }], rules: [{ backendRefs: [{ name: 'web', port: 80 }] }] },
@@ -93,7 +96,7 @@ it.each([
   expect(newer.body).toEqual({ ...made.body, apiVersion: `${group}/v1` });
 });
 
-describe('who writes wrong', () => {
+describe('validation', () => {
   const rule = (fields: object) => ({ rules: [fields] });
   const redirect = { type: 'RequestRedirect', requestRedirect: { scheme: 'https' } };
   const shorter = {
@@ -145,14 +148,14 @@ describe('who writes wrong', () => {
     ['httproutes', { rules: [{ name: 'a' }, { name: 'a' }] }, 'Rule name must be unique'],
     ['grpcroutes', rule({ matches: [{ method: {} }] }), "One or both of 'service' or 'method'"],
     ['tcproutes', { rules: [] }, 'spec.rules: '],
-  ])('%s is told where: %j', async (resource, spec, message) => {
+  ])('rejects invalid %s and reports the problem: %j', async (resource, spec, message) => {
     const { status, body } = await server.post(inDefault(resource), { metadata: { name: 'wrong' }, spec });
     expect(body.message).toContain(message);
     expect(status).toBe(422);
   });
 });
 
-describe('a definition of such a kind, as charts and standard-install.yaml bring it', () => {
+describe('a Gateway API CRD installed by a chart or by standard-install.yaml', () => {
   const name = `httproutes.${group}`;
   const version = (word: string, storage: boolean) => ({
     name: word,
@@ -172,7 +175,7 @@ describe('a definition of such a kind, as charts and standard-install.yaml bring
     },
   };
 
-  it('is established, changes nothing, and takes no routes along when it goes', async () => {
+  it('becomes Established, has no effect, and leaves the routes in place when it is deleted', async () => {
     const spec = { hostnames: ['kept.example'] };
     await server.post(inDefault('httproutes'), { metadata: { name: 'kept' }, spec });
     expect((await server.post(definitions, definition)).status).toBe(201);

@@ -1,4 +1,7 @@
-/** What a job is told when it is written, of bounds and metrics that will not do what they seem to. */
+/**
+ * Tests the warnings returned when a job is written with autoscaling bounds or metrics that will not work as
+ * intended.
+ */
 import { expect, test } from 'vitest';
 import { type Job, jobWarnings } from '../../../../api/kinds/jobs/job.ts';
 
@@ -9,7 +12,7 @@ function warningsOf(more: object, container: object = {}): string[] {
 
 const requesting = { resources: { requests: { cpu: '1' } } };
 
-test('a share of a resource that a container does not request is warned of, also the usual one', () => {
+test('warns about a utilization target, including the default, for a resource that a container does not request', () => {
   expect(warningsOf({ scale: { max: 3 } })).toEqual([
     expect.stringMatching(/^spec\.scale\.cpu: the target 80% is .* container "main" has no cpu request/),
   ]);
@@ -20,7 +23,7 @@ test('a share of a resource that a container does not request is warned of, also
   expect(warningsOf({ scale: { min: 0, max: 1 } })).toEqual([]);
 });
 
-test('metrics that there is no port to ask for are warned of', () => {
+test('warns about custom metrics that have no port to scrape', () => {
   const told = (metrics?: object) => ({ scale: { max: 3, perReplica: { load: '1' }, metrics } });
   const listening = { ports: [{ name: 'http', containerPort: 80 }] };
   expect(warningsOf(told())).toEqual([
@@ -34,7 +37,7 @@ test('metrics that there is no port to ask for are warned of', () => {
   expect(warningsOf(told({ port: 9090 }))).toEqual([]);
 });
 
-test('a bound of memory without its unit is warned of', () => {
+test('warns about a memory bound without a unit', () => {
   const containers = [{ name: 'main', max: { memory: '200' } }];
   expect(warningsOf({ resources: { mode: 'Auto', max: { memory: '2Gi' }, containers } })).toEqual([
     expect.stringMatching(/^spec\.resources\.containers\[0\]\.max\[memory\]: 200 is interpreted as bytes/),

@@ -22,20 +22,20 @@ const causes = (next: Job, old?: Job): string[] =>
   (jobKind.strategy.validate?.(next, old) ?? []).map(({ field, message }) => `${field}: ${message}`);
 
 describe('a job', () => {
-  test('is a batch of one unless it says otherwise', () => {
+  test('defaults to a Batch job with one completion', () => {
     expect(job().spec).toMatchObject({ type: 'Batch', completions: 1, backoffLimit: 6 });
     expect(job().spec.template.spec.restartPolicy).toBe('Never');
     expect(job({ type: 'Service' }).spec).toMatchObject({ replicas: 1 });
     expect(job({ type: 'Service' }).spec.template.spec.restartPolicy).toBe('Always');
   });
 
-  test('wants as many tasks as it has replicas or completions', () => {
+  test('has a desired task count equal to its replicas or completions', () => {
     expect(wantedTasks(job({ type: 'Service', replicas: 3 }))).toBe(3);
     expect(wantedTasks(job({ type: 'Service', replicas: 0 }))).toBe(0);
     expect(wantedTasks(job({ completions: 7, parallelism: 2 }))).toBe(7);
   });
 
-  test('is scaled by replicas when it is a service, by parallelism when it is a batch', () => {
+  test('scales through replicas if it is a Service job, and through parallelism if it is a Batch job', () => {
     const { scale } = jobKind;
     const service = scale!.withReplicas(job({ type: 'Service', replicas: 1 }), 5);
     expect([service.spec.replicas, scale!.specReplicas(service)]).toEqual([5, 5]);
@@ -45,7 +45,7 @@ describe('a job', () => {
     expect(scale!.selector(batch)).toBe('gantry.dev/job=web');
   });
 
-  test('whose gang is larger than what may be there at once would never start', () => {
+  test('is rejected if its gang is larger than the number of tasks that may run concurrently', () => {
     expect(causes(job({ completions: 4, gang: { minMember: 4 } }))).toEqual([]);
     expect(causes(job({ completions: 4, parallelism: 3, gang: { minMember: 4 } }))).toEqual([
       'spec.gang.minMember: must be less than or equal to the number of tasks that may run concurrently (3); otherwise the gang could never start',
@@ -82,7 +82,7 @@ describe('a job', () => {
       { template: { spec: { containers: [{ name: 'main', image: 'other' }] } } },
       /spec\.template/,
     ],
-  ])('may change %s only where that makes sense', (_name, before, after, problem) => {
+  ])('allows a change to %s only if that field is mutable', (_name, before, after, problem) => {
     const found = causes(job(after), job(before)).join('\n');
     if (problem) expect(found).toMatch(problem);
     else expect(found).toBe('');
@@ -109,7 +109,7 @@ describe('a job', () => {
       /reserved for labels that Gantry sets/,
     ],
     [
-      'a container of nothing',
+      'a container without an image or a command',
       { template: { spec: { containers: [{ name: 'a' }] } } },
       /command: must be specified when the container has no image/,
     ],
@@ -157,7 +157,7 @@ describe('a job', () => {
       },
       /must be empty when operator is Exists/,
     ],
-  ])('refuses %s', (_name, spec, problem) => {
+  ])('rejects %s', (_name, spec, problem) => {
     expect(causes(job(spec)).join('\n')).toMatch(problem);
   });
 

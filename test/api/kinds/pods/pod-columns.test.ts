@@ -1,4 +1,7 @@
-/** The words of `kubectl get pods`, as kube-apiserver prints them for the same status. */
+/**
+ * Checks that the Status column of `kubectl get pods` matches what kube-apiserver prints for the same pod
+ * status.
+ */
 import { expect, test } from 'vitest';
 import { podColumns } from '../../../../api/kinds/pods/pod-columns.ts';
 import type { Pod } from '../../../../api/kinds/pods/pod-schema.ts';
@@ -28,7 +31,7 @@ function wordFor(isInitialized: boolean, [reason, exitCode]: [string, number]): 
   return podColumns.find(({ name }) => name === 'Status')?.cell(pod as unknown as Pod, 0);
 }
 
-test('a sidecar that is killed at the end says nothing of the pod; one that never came up does', () => {
+test('a killed sidecar affects the Status column only if the pod was never initialized', () => {
   expect(wordFor(true, ['Completed', 0])).toBe('Completed');
   expect(wordFor(true, ['OOMKilled', 137])).toBe('OOMKilled');
   expect(wordFor(false, ['Completed', 0])).toBe('Init:Error');

@@ -13,7 +13,10 @@ import {
 const startMs = Date.parse('2030-01-01T00:00:00Z');
 const periodMs = 30_000;
 
-/** Asked every 30 s from `fromMs` on; `isGood` by the number of the answer. */
+/**
+ * Records `count` probe results, one every 30 s from `fromMs`. `isGood` decides by its index whether a result
+ * is a success.
+ */
 function asked(
   history: History,
   { fromMs, count, isGood }: { fromMs: number; count: number; isGood: (at: number) => boolean },
@@ -24,7 +27,7 @@ function asked(
 }
 
 describe('the history of a probe', () => {
-  it('stays small, and knows an hour, a day and a month', () => {
+  it('stays small, and reports availability over an hour and over a month', () => {
     const history = asked({}, { fromMs: startMs, count: 40 * 2880, isGood: (at) => at % 2880 !== 0 });
     const nowMs = startMs + 40 * dayMs - periodMs;
     expect(JSON.stringify(history).length).toBeLessThan(5000);
@@ -33,7 +36,7 @@ describe('the history of a probe', () => {
     expect(percent(0.99999999)).toBe('99.999%');
   });
 
-  it('survives a clock that is a year ahead for a moment, or a day behind', () => {
+  it('survives a clock that briefly jumps a year ahead or a day back', () => {
     const before = asked({}, { fromMs: startMs, count: 10 * 2880, isGood: () => true });
     const nowMs = startMs + 10 * dayMs;
     const jumped = withAnswerIn(before, false, nowMs + 365 * dayMs);
@@ -45,18 +48,18 @@ describe('the history of a probe', () => {
   });
 });
 
-describe('an objective of 99.9%', () => {
+describe('an availability objective of 99.9%', () => {
   const objective = '99.9%';
   const nowMs = startMs + 30 * dayMs - periodMs;
 
-  it('allows 43 minutes a month', () => {
-    const bad = 43; // of 86.4 answers
+  it('has an error budget of 43 minutes a month', () => {
+    const bad = 43; // The error budget is 86.4 failed results.
     const history = asked({}, { fromMs: startMs, count: 30 * 2880, isGood: (at) => at % 2000 !== 0 });
     expect(budgetLeft(history, { objective, periodSeconds: 30 }, nowMs)).toBeCloseTo(1 - (bad + 1) / 86.4, 1);
     expect(burnRate(history, objective, nowMs)).toBeUndefined();
   });
 
-  it('is burnt by what fails now, and no more once that is over', () => {
+  it('reports a burn rate during failures, and none after they end', () => {
     const fromMs = nowMs - 2 * hourMs;
     const failing = asked({}, { fromMs, count: 240, isGood: (at) => at < 200 });
     expect(burnRate(failing, objective, fromMs + 240 * periodMs)).toBeGreaterThan(14.4);

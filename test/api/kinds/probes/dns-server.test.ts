@@ -1,11 +1,11 @@
-/** Which servers a probe can ask for names. */
+/** Tests which DNS server addresses a probe accepts. */
 import { expect, test } from 'vitest';
 import { dnsServerOf } from '../../../../api/kinds/probes/dns-server.ts';
 import { type Probe, probeKind } from '../../../../api/kinds/probes/probe.ts';
 
 const usual = { periodSeconds: 30, timeoutSeconds: 5, failureThreshold: 2, certificateDays: 14 };
 
-test('a server is an address, with a port or without', () => {
+test('a DNS server is an IP address with an optional port', () => {
   expect(dnsServerOf('10.0.0.2')).toEqual({ address: '10.0.0.2', port: 53 });
   expect(dnsServerOf('10.0.0.2:5353')).toEqual({ address: '10.0.0.2', port: 5353 });
   expect(dnsServerOf('fd12::2')).toEqual({ address: 'fd12::2', port: 53 });
@@ -14,7 +14,7 @@ test('a server is an address, with a port or without', () => {
     expect(dnsServerOf(text), text).toBeUndefined();
 });
 
-test('another is refused when the probe is created, not when it asks', () => {
+test('an invalid DNS server is rejected when the probe is created, not when it runs', () => {
   const spec = { dns: { name: 'shop.example', type: 'A', server: 'dns.example' }, ...usual };
   expect(probeKind.strategy.validate?.({ spec } as Probe, undefined)).toMatchObject([
     { field: 'spec.dns.server', message: expect.stringContaining('"dns.example" is not a valid IP address') },

@@ -5,11 +5,11 @@ const at = (time: string): number => Date.parse(time);
 const daily = { from: '02:00', until: '04:00' };
 
 describe('the window of a reservation', () => {
-  test('is always, when no time is said', () => {
+  test('is unbounded if no time is specified', () => {
     expect(windowOf({}, 0)).toEqual({ fromMs: -Infinity, untilMs: Infinity });
   });
 
-  test('is over after its end', () => {
+  test('no longer exists after its end time', () => {
     const spec = { from: '2027-01-01T02:00:00Z', until: '2027-01-01T04:00:00Z' };
     expect(windowOf(spec, at('2027-01-01T03:59:59Z'))?.untilMs).toBe(at(spec.until));
     expect(windowOf(spec, at('2027-01-01T04:00:00Z'))).toBeUndefined();
@@ -20,17 +20,17 @@ describe('the window of a reservation', () => {
     ['2027-01-01T02:00:00Z', '2027-01-01T02:00:00Z'],
     ['2027-01-01T03:00:00Z', '2027-01-01T02:00:00Z'],
     ['2027-01-01T04:00:00Z', '2027-01-02T02:00:00Z'],
-  ])('of each day: at %s it is the one from %s', (now, from) => {
+  ])('that repeats daily: at %s the current or next window starts at %s', (now, from) => {
     const fromMs = at(from);
     expect(windowOf(daily, at(now))).toEqual({ fromMs, untilMs: fromMs + 2 * 3_600_000 });
   });
 
-  test('may go past midnight', () => {
+  test('may span midnight', () => {
     const night = { from: '22:00', until: '02:00' };
     expect(windowOf(night, at('2027-01-02T01:00:00Z'))?.fromMs).toBe(at('2027-01-01T22:00:00Z'));
   });
 
-  test('of each day is in its time zone', () => {
+  test('that repeats daily uses its time zone', () => {
     const there = { ...daily, timeZone: 'Europe/Berlin' };
     expect(windowOf(there, at('2027-07-01T00:30:00Z'))?.fromMs).toBe(at('2027-07-01T00:00:00Z'));
   });
@@ -43,7 +43,7 @@ describe('the window of a reservation', () => {
     [{ from: '02:00', until: '02:00' }, 'spec.until'],
     [{ from: '2027-02-01T00:00:00Z', until: '2027-01-01T00:00:00Z' }, 'spec.until'],
     [{ ...daily, timeZone: 'Mars' }, 'spec.timeZone'],
-  ])('refuses %o', (spec, field) => {
+  ])('rejects %o', (spec, field) => {
     expect(windowCauses(spec).map((cause) => cause.field)).toEqual([field]);
   });
 });

@@ -1,4 +1,4 @@
-/** Which IP families a service has, on API servers whose clusters have one or both. */
+/** Tests which IP families a Service gets in single-stack and dual-stack clusters. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { slicesOfFirstFamily } from '../../../../api/kinds/services/ip-families.ts';
 import { TestServer } from '../../server/test-server.ts';
@@ -16,7 +16,10 @@ afterAll(() => Promise.all(Object.values(servers).map((server) => server.close()
 const web = { selector: { app: 'web' }, ports: [{ port: 80 }] };
 const service = (spec: object) => ({ metadata: { name: 'web' }, spec: { ...web, ...spec } });
 
-/** `IPv4 10 IPv6 fd01 PreferDualStack`, or what is refused. */
+/**
+ * Summarizes a response, for example as `IPv4 10 IPv6 fd01 PreferDualStack`. For an error, returns the
+ * rejected fields.
+ */
 function shown({ status, body }: Awaited<ReturnType<TestServer['post']>>): string {
   if (status >= 400) return body.details.causes.map(({ field }: { field: string }) => field).join(' ');
   const { clusterIPs, ipFamilies, ipFamilyPolicy, clusterIP } = body.spec;
@@ -39,7 +42,7 @@ const [single, prefer, require] = ['SingleStack', 'PreferDualStack', 'RequireDua
 const both = { ipFamilies: ['IPv4', 'IPv6'] };
 const free = { clusterIP: 'None', selector: undefined };
 
-describe('a new service', () => {
+describe('a new Service', () => {
   test.each<[keyof typeof ranges, object, string]>([
     ['dual', {}, 'IPv4 10 SingleStack'],
     ['dual', { ipFamilies: ['IPv6'] }, 'IPv6 fd01 SingleStack'],
@@ -69,15 +72,15 @@ describe('a new service', () => {
   });
 });
 
-describe('a service that is there', () => {
+describe('an existing Service', () => {
   const server = () => servers.dual;
   const put = async (spec: object) => shown(await server().put(`${services}/web`, service(spec)));
   const patch = async (spec: object) => shown(await server().mergePatch(`${services}/web`, { spec }));
 
-  test('gets a second address and gives it back, and keeps its first', async () => {
+  test('can gain and release a second cluster IP, and keeps its first', async () => {
     const first = await server().post(services, service({}));
     expect(await patch(prefer)).toBe('IPv4 10 IPv6 fd01 PreferDualStack');
-    // Clients that know nothing of families change none.
+    // An update from a client that is unaware of IP families does not change them.
     expect(await put({ clusterIP: first.body.spec.clusterIP })).toBe('IPv4 10 IPv6 fd01 PreferDualStack');
     expect(await put({})).toBe('IPv4 10 IPv6 fd01 PreferDualStack');
     expect(await patch({ ipFamilies: ['IPv4'] })).toBe('spec.ipFamilyPolicy');
@@ -89,7 +92,7 @@ describe('a service that is there', () => {
     await server().delete(`${services}/web`);
   });
 
-  test('keeps them when a client sends empty lists for what it does not know', async () => {
+  test('keeps its cluster IPs and families when a client sends empty lists for them', async () => {
     const empty = { clusterIPs: [], ipFamilies: [] };
     for (const spec of [{ ipFamilies: ['IPv6'] }, { ipFamilies: ['IPv6'], clusterIP: 'None' }, require]) {
       const { body } = await server().post(services, service(spec));
@@ -102,7 +105,7 @@ describe('a service that is there', () => {
     }
   });
 
-  test('frees its addresses of both families when it goes, and nobody else has one before', async () => {
+  test('holds its cluster IPs of both families until it is deleted', async () => {
     const spec = { ...require, clusterIPs: ['10.1.0.9', 'fd01::9'] };
     await server().post(services, service(spec));
     const again = { metadata: { name: 'other' }, spec: { ...web, clusterIP: 'fd01:0::9' } };
@@ -113,7 +116,7 @@ describe('a service that is there', () => {
   });
 });
 
-test('who wants each endpoint once has those of the first family', () => {
+test("slicesOfFirstFamily selects the primary family's slices, so that each endpoint appears once", () => {
   const slices = (['IPv4', 'IPv6'] as const).map((addressType) => ({ addressType }));
   const { selector } = web;
   expect(slicesOfFirstFamily({ ipFamilies: ['IPv6', 'IPv4'], selector }, slices)).toEqual([slices[1]]);

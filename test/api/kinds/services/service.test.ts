@@ -1,4 +1,4 @@
-/** What a Service and an EndpointSlice may look like, on the API server itself. */
+/** Tests the defaulting and validation of Services and EndpointSlices against a real API server. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { patience } from '../../../kit/eventually.ts';
 import { TestServer } from '../../server/test-server.ts';
@@ -23,8 +23,8 @@ async function created(name: string, spec: object = web) {
 
 const remove = (name: string) => server.raw('DELETE', `${services}/${name}`);
 
-describe('a service', () => {
-  test('gets an address of the range, and what else Kubernetes defaults', async () => {
+describe('a Service', () => {
+  test('gets a cluster IP from the Service range, and the other Kubernetes defaults', async () => {
     const spec = await created('web');
     expect(spec.clusterIP).toMatch(/^10\.1\.0\.[1-6]$/);
     expect(spec).toMatchObject({
@@ -38,7 +38,7 @@ describe('a service', () => {
     await remove('web');
   });
 
-  test('leads to the same port when typed clients name no target: they send 0, or nothing', async () => {
+  test('defaults targetPort to port when a typed client sends 0 or an empty string', async () => {
     for (const targetPort of [0, '']) {
       const { ports } = await created('typed', { ports: [{ port: 80, targetPort }] });
       expect(ports).toMatchObject([{ port: 80, targetPort: 80 }]);
@@ -46,7 +46,7 @@ describe('a service', () => {
     }
   });
 
-  test('keeps its address over updates that do not speak of it, and may not change it', async () => {
+  test('keeps its cluster IP when an update omits it, and cannot change it', async () => {
     const { clusterIP } = await created('web', { ...web, clusterIP: '10.1.0.3' });
     expect(clusterIP).toBe('10.1.0.3');
     const put = await server.raw('PUT', `${services}/web`, service('web', { ...web, ports: [{ port: 81 }] }));
@@ -60,7 +60,7 @@ describe('a service', () => {
     await remove('web');
   });
 
-  test('never shares its address: one of another service, or out of the range, is refused', async () => {
+  test('is rejected if its cluster IP is already allocated or out of range', async () => {
     await created('web', { ...web, clusterIP: '10.1.0.3' });
     for (const clusterIP of ['10.1.0.3', '10.2.0.3', 'nonsense']) {
       const { status, body } = await server.post(services, service('other', { ...web, clusterIP }));
@@ -72,7 +72,7 @@ describe('a service', () => {
     await remove('other');
   });
 
-  test('created many at a time, each has its own; when none is left it says so; one that goes gives its back', async () => {
+  test('gets a unique cluster IP when created concurrently, and fails while the range is exhausted', async () => {
     const names = Array.from({ length: 6 }, (_, index) => `s${index}`);
     const specs = await Promise.all(names.map((name) => created(name)));
     expect(new Set(specs.map(({ clusterIP }) => clusterIP)).size).toBe(6);
@@ -85,7 +85,7 @@ describe('a service', () => {
     await Promise.all(['late', ...names].map(remove));
   });
 
-  test('gives its address back when it becomes an alias', async () => {
+  test('releases its cluster IP when it becomes an ExternalName Service', async () => {
     await created('web', { ...web, clusterIP: '10.1.0.5' });
     const alias = { type: 'ExternalName', externalName: 'db.example.org' };
     expect((await server.raw('PUT', `${services}/web`, service('web', alias))).status).toBe(200);
@@ -93,7 +93,7 @@ describe('a service', () => {
     await Promise.all([remove('web'), remove('other')]);
   });
 
-  test('becomes an alias by a patch, which leaves in it the address it had', async () => {
+  test('can be patched to ExternalName even though the patch does not clear the cluster IP', async () => {
     await created('web');
     const patch = { spec: { type: 'ExternalName', externalName: 'db.example.org' } };
     const { status, body } = await server.mergePatch(`${services}/web`, patch);
@@ -103,7 +103,7 @@ describe('a service', () => {
     await remove('web');
   });
 
-  test('headless has no address', async () => {
+  test('has no cluster IP if it is headless', async () => {
     expect((await created('h', { ...web, clusterIP: 'None' })).clusterIP).toBe('None');
     expect((await created('h2', { clusterIP: 'None' })).clusterIP).toBe('None');
     await Promise.all([remove('h'), remove('h2')]);
@@ -124,21 +124,21 @@ describe('a service', () => {
     ],
     ['a port out of range', { ports: [{ port: 0 }] }, 'spec.ports[0].port'],
     ['a target that is no name', { ports: [{ port: 1, targetPort: 'A_B' }] }, 'spec.ports[0].targetPort'],
-    ['an alias of nothing', { type: 'ExternalName' }, 'spec.externalName'],
+    ['type ExternalName but no externalName', { type: 'ExternalName' }, 'spec.externalName'],
     ['an unknown type', { ...web, type: 'Balloon' }, 'spec.type'],
     ['a selector that selects nothing', { ...web, selector: { 'a b': 'c' } }, 'spec.selector[a b]'],
-  ])('with %s is refused', async (_name, spec, field) => {
+  ])('with %s is rejected', async (_name, spec, field) => {
     const { status, body } = await server.post(services, service('bad', spec));
     expect(status).toBe(422);
     expect(body.details.causes.map((cause: { field: string }) => cause.field)).toContain(field);
   });
 
-  test('must have a name that is one label of a DNS name', async () => {
+  test('must have a name that is a DNS label', async () => {
     expect((await server.post(services, service('a.b', web))).status).toBe(422);
   });
 });
 
-test('an endpoint slice must have addresses of its family', async () => {
+test('the addresses of an EndpointSlice must match its addressType', async () => {
   const slice = (address: string) => ({
     metadata: { name: 's' },
     addressType: 'IPv4',
@@ -150,12 +150,12 @@ test('an endpoint slice must have addresses of its family', async () => {
   expect(body).toMatchObject({ ports: [], endpoints: [{ addresses: ['10.0.0.1'], conditions: {} }] });
 });
 
-describe('a service on the ports of nodes', () => {
+describe('a Service with node ports', () => {
   const external = (more: object = {}) => ({ ...web, type: 'NodePort', ...more });
   const portsOf = (spec: { ports: { nodePort?: number }[] }) =>
     spec.ports.map(({ nodePort }) => nodePort ?? 0);
 
-  test('gets a port of the range, keeps it over updates, and gives it back with its type', async () => {
+  test('gets a node port from the range, keeps it across updates, and releases it when its type changes', async () => {
     const spec = await created('web', external());
     const [port = 0] = portsOf(spec);
     expect(port).toBeGreaterThanOrEqual(30_000);
@@ -178,7 +178,7 @@ describe('a service on the ports of nodes', () => {
     await remove('other');
   });
 
-  test('keeps the port on nodes of a port that changes its number, unless another says it wants it', async () => {
+  test('keeps the node port of a renumbered port, unless another port requests that node port', async () => {
     const ports = [
       { name: 'http', port: 80, nodePort: 30_080 },
       { name: 'https', port: 443, nodePort: 30_443 },
@@ -198,7 +198,7 @@ describe('a service on the ports of nodes', () => {
     await remove('web');
   });
 
-  test('shares its port with no other service, but among its own TCP and UDP', async () => {
+  test('can share a node port between its own TCP and UDP ports, but not with another Service', async () => {
     const ports = ['TCP', 'UDP'].map((protocol) => ({
       name: protocol.toLowerCase(),
       protocol,
@@ -217,7 +217,7 @@ describe('a service on the ports of nodes', () => {
     await remove('dns');
   });
 
-  test('of type LoadBalancer waits for whoever balances, with ports on nodes unless it wants none', async () => {
+  test('of type LoadBalancer is pending until it has an address, and gets node ports unless it opts out', async () => {
     expect(portsOf(await created('balanced', external({ type: 'LoadBalancer' })))[0]).toBeGreaterThan(0);
     const headers = { accept: 'application/json;as=Table;v=v1;g=meta.k8s.io' };
     const cells = async () => (await server.get(`${services}/balanced`, { headers })).body.rows[0].cells;
@@ -232,7 +232,7 @@ describe('a service on the ports of nodes', () => {
     await remove('balanced');
   });
 
-  test('has a port that tells where its tasks are, when nodes lead to their own alone', async () => {
+  test('gets a health check node port when externalTrafficPolicy is Local', async () => {
     const local = external({ type: 'LoadBalancer', externalTrafficPolicy: 'Local' });
     const { healthCheckNodePort, ports } = await created('near', local);
     expect(healthCheckNodePort).toBeGreaterThanOrEqual(30_000);
@@ -253,7 +253,7 @@ describe('a service on the ports of nodes', () => {
       'spec.loadBalancerSourceRanges[2]',
     ],
     [
-      'a port for health that nobody asks',
+      'an unused health check node port',
       external({ healthCheckNodePort: 30_099 }),
       'spec.healthCheckNodePort',
     ],
@@ -262,7 +262,7 @@ describe('a service on the ports of nodes', () => {
     ['a policy of a ClusterIP', { ...web, externalTrafficPolicy: 'Local' }, 'spec.externalTrafficPolicy'],
     ['no ports', external({ ports: [] }), 'spec.ports'],
     ['no address', external({ clusterIP: 'None' }), 'spec.clusterIPs[0]'],
-  ])('with %s is refused', async (_name, spec, field) => {
+  ])('with %s is rejected', async (_name, spec, field) => {
     const { status, body } = await server.post(services, service('wrong', spec));
     expect(status).toBe(422);
     expect(body.details.causes.map((cause: { field: string }) => cause.field)).toContain(field);

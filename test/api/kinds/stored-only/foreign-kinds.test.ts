@@ -1,4 +1,7 @@
-/** Kinds whose fields are told in a table, as an API server takes them and kubectl prints them. */
+/**
+ * Tests how the API server validates the kinds whose schemas are declared as field tables, and which columns
+ * kubectl prints for them.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { TestServer } from '../../server/test-server.ts';
 
@@ -15,7 +18,7 @@ const rule = (host: string) => ({ host, http: { paths: [{ path: '/', pathType: '
 const asTable = { headers: { accept: 'application/json;as=Table;v=v1;g=meta.k8s.io' } };
 const strictly = '?fieldValidation=Strict';
 
-describe('what kubectl prints of', () => {
+describe('kubectl prints the columns of', () => {
   it.each<[string, string, object, unknown[]]>([
     [
       'an ingress',
@@ -30,13 +33,13 @@ describe('what kubectl prints of', () => {
       ['nginx', 'a,b,c + 1 more...', '', '80, 443', 'until 2027-03-24', '', ''],
     ],
     [
-      'an ingress for all',
+      'an Ingress with only a default backend',
       inDefault('ingresses'),
       { spec: { defaultBackend: backend } },
       ['gantry', '*', '', '80', '', '', ''],
     ],
     [
-      'a class of them',
+      'an IngressClass',
       `${networking}/ingressclasses`,
       { spec: { controller: 'k8s.io/x', parameters: { apiGroup: 'k8s.io', kind: 'P', name: 'p' } } },
       ['k8s.io/x', 'P.k8s.io/p'],
@@ -48,7 +51,7 @@ describe('what kubectl prints of', () => {
       ['app=web'],
     ],
     [
-      'a range of services',
+      'a ServiceCIDR',
       `${networking}/servicecidrs`,
       { spec: { cidrs: ['10.97.0.0/24', '2001:db8::/64'] } },
       ['10.97.0.0/24,2001:db8::/64'],
@@ -101,12 +104,12 @@ describe('what kubectl prints of', () => {
   });
 });
 
-describe('an autoscaler', () => {
+describe('a HorizontalPodAutoscaler', () => {
   const path = (version: string) =>
     `/apis/autoscaling/${version}/namespaces/default/horizontalpodautoscalers`;
   const scaleTargetRef = { apiVersion: 'apps/v1', kind: 'Deployment', name: 'web' };
 
-  it('is one object in both versions, and keeps what the older one cannot say', async () => {
+  it('is the same object in v1 and v2, and a v1 update preserves the v2-only fields', async () => {
     const memory = {
       type: 'Resource',
       resource: { name: 'memory', target: { type: 'AverageValue', averageValue: '1Gi' } },
@@ -149,7 +152,7 @@ describe('an autoscaler', () => {
       { behavior: { scaleDown: { policies: [] } } },
       'spec.behavior.scaleDown.policies: Required value: must specify at least one Policy',
     ],
-  ])('that cannot be is refused: %j', async (fields, message) => {
+  ])('is rejected if it is invalid: %j', async (fields, message) => {
     const spec = { scaleTargetRef, maxReplicas: 3, ...fields };
     const { status, body } = await server.post(path('v2'), { metadata: { name: 'wrong' }, spec });
     expect({ status, message: body.message }).toMatchObject({
@@ -159,8 +162,8 @@ describe('an autoscaler', () => {
   });
 });
 
-describe('who writes', () => {
-  it('a network policy gets its defaults', async () => {
+describe('on create, the API server', () => {
+  it('applies the defaults of a NetworkPolicy', async () => {
     const policy = await server.post(inDefault('networkpolicies'), {
       metadata: { name: 'w' },
       spec: { egress: [{}] },
@@ -169,7 +172,7 @@ describe('who writes', () => {
     expect(policy.headers['warning']).toBeUndefined();
   });
 
-  it('an unknown field is told its path, at any depth', async () => {
+  it('reports the path of an unknown field at any depth', async () => {
     const spec = { rules: [{ http: { paths: [{ path: '/', pathType: 'Prefix', backend, port: 1 }] } }] };
     const { status, body } = await server.post(`${inDefault('ingresses')}${strictly}`, {
       metadata: { name: 'u' },
@@ -224,14 +227,14 @@ describe('who writes', () => {
       { policyTypes: ['In'] },
       'spec.policyTypes[0]: Unsupported value: "In": supported values: "Egress", "Ingress"',
     ],
-  ])('wrong %s is told so in the words of Kubernetes: %j', async (resource, spec, message) => {
+  ])('rejects invalid %s with the same message as Kubernetes: %j', async (resource, spec, message) => {
     const { status, body } = await server.post(inDefault(resource), { metadata: { name: 'wrong' }, spec });
     expect(status).toBe(422);
     expect(body.message).toContain(message);
   });
 });
 
-it('who writes the status may write annotations with it, as in Kubernetes, and nothing else', async () => {
+it('a status update can also change annotations, as in Kubernetes, but not the spec', async () => {
   const path = inDefault('ingresses');
   await server.post(path, { metadata: { name: 'annotated' }, spec: { defaultBackend: backend } });
   const patch = {

@@ -15,8 +15,8 @@ function container(limits: Record<string, string>, name = 'main'): Container {
   return { name, image: 'busybox', resources: { limits } };
 }
 
-describe('bandwidth of a task', () => {
-  it('is what its containers may use together, in each direction', () => {
+describe('the bandwidth limit of a task', () => {
+  it("is the sum of its containers' limits, in each direction", () => {
     const containers = [container({ [networkBandwidth]: '100M' }), container({ [networkBandwidth]: '20M' })];
     expect(networkRates({ metadata: {}, spec: { containers } })).toEqual({
       ingress: 120_000_000,
@@ -24,13 +24,13 @@ describe('bandwidth of a task', () => {
     });
   });
 
-  it('leaves room for an init container that may use more than the others', () => {
+  it('is the limit of an init container if that is higher', () => {
     const initContainers: InitContainer[] = [container({ [networkBandwidth]: '1G' }, 'fetch')];
     const spec = { containers: [container({ [networkBandwidth]: '100M' })], initContainers };
     expect(networkRates({ metadata: {}, spec }).egress).toBe(1_000_000_000);
   });
 
-  it("is limited by Kubernetes' annotations, one direction by itself, and never beyond its resources", () => {
+  it('follows the Kubernetes annotations for each direction, but never exceeds the resource limit', () => {
     const annotations = {
       'kubernetes.io/ingress-bandwidth': '10M',
       'kubernetes.io/egress-bandwidth': '900M',
@@ -47,21 +47,21 @@ describe('bandwidth of a task', () => {
     });
   });
 
-  it('is as much as there is for a task that says nothing', () => {
+  it('is unlimited if the task specifies none', () => {
     expect(networkRates({ metadata: {}, spec: { containers: [container({})] } })).toEqual({});
     expect(diskRate(container({}))).toBeUndefined();
   });
 
-  it('is in bytes for disks, a container each', () => {
+  it('is in bytes and per container for disks', () => {
     expect(diskRate(container({ [diskBandwidth]: '50M' }))).toBe(50_000_000);
   });
 
-  it('is shown as it is written', () => {
+  it('is formatted with decimal suffixes', () => {
     expect(formatAmount(networkBandwidth, 2_500_000_000)).toBe('2500M');
     expect(resourceList({ [diskBandwidth]: 50_000_000 })).toEqual({ [diskBandwidth]: '50M' });
   });
 
-  it('cannot be less than 1k: whoever writes 100 means another unit', () => {
+  it('must be between 1k and 1P, because a value such as 100 suggests a missing unit', () => {
     const spec = { containers: [container({ [networkBandwidth]: '100', [diskBandwidth]: '2P' })] };
     expect(bandwidthCauses(spec, 'spec')).toEqual([
       {
@@ -75,7 +75,7 @@ describe('bandwidth of a task', () => {
     ]);
   });
 
-  it('warns of limits that nothing enforces on a shared network, and of annotations that are no rates', () => {
+  it('causes a warning if it is not enforced on the host network, or if its annotation is not a quantity', () => {
     const spec = { containers: [container({ [networkBandwidth]: '100M' })] };
     expect(bandwidthWarnings(spec, 'spec')).toEqual([expect.stringContaining('not enforced')]);
     expect(bandwidthWarnings({ ...spec, hostNetwork: false }, 'spec')).toEqual([]);

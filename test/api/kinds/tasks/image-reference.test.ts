@@ -44,7 +44,7 @@ describe('the normal form of an image name', () => {
     'registry.example:port/app',
     '[::1/app',
     'x'.repeat(600),
-  ])('is none for %j, which is no reference', (text) => {
+  ])('is undefined for the invalid reference %j', (text) => {
     expect(normalReference(text)).toBeUndefined();
   });
 });
@@ -58,7 +58,7 @@ describe('an image name', () => {
     ['[fe80::1]/a', { registry: '[fe80::1]', repository: 'a', tag: 'latest' }],
     [`127.0.0.1:5000/a@${digest}`, { registry: '127.0.0.1:5000', repository: 'a', digest }],
     [`127.0.0.1:5000/a:1@${digest}`, { registry: '127.0.0.1:5000', repository: 'a', digest }],
-  ])('%s has its parts', (text, parts) => {
+  ])('%s is parsed into registry, repository, and tag or digest', (text, parts) => {
     expect(parseReference(text)).toEqual(parts);
   });
 

@@ -7,13 +7,13 @@ const taskOf = (job: string, index: number, attempt = 0) =>
   ({ metadata: { name: `${job}-${index}-${attempt}` }, spec: { job, index, attempt } }) as Task;
 
 describe('the host name of a task', () => {
-  test("is the task's name, or what its spec says", () => {
+  test("is the task's name, unless spec.hostname is set", () => {
     expect(taskHostName(taskOf('web', 3, 1))).toBe('web-3-1');
     const named = { metadata: { name: 'x' }, spec: { hostname: 'db' } } as Task;
     expect([taskHostName(named), memberHostName(named.spec)]).toEqual(['db', 'db']);
   });
 
-  test('has 63 characters at most, and differs from those of the other tasks', () => {
+  test('has at most 63 characters and is unique among the tasks', () => {
     const names = [0, 1, 10_000].flatMap((index) => {
       const task = taskOf(longJob, index, 12);
       return [taskHostName(task), memberHostName(task.spec)!];
@@ -24,7 +24,7 @@ describe('the host name of a task', () => {
     expect(memberHostName(taskOf(`${'a'.repeat(62)}b`, 0).spec)).not.toBe(names[1]);
   });
 
-  test('of a pod with a long name is its beginning', () => {
+  test('is truncated for a pod with a long name', () => {
     const pod = { metadata: { name: `${'a'.repeat(62)}.b` }, spec: {} } as Task;
     expect(taskHostName(pod)).toBe('a'.repeat(62));
   });

@@ -4,7 +4,7 @@ import { validateTaskNames } from '../../../../api/kinds/tasks/task-names.ts';
 type Names = Parameters<typeof validateTaskNames>[0];
 const fieldsOf = (spec: Names): string[] => validateTaskNames(spec, 'spec').map(({ field }) => field);
 
-test('names and addresses that the files of a task may have are let in', () => {
+test('accepts valid host names, host aliases and DNS settings', () => {
   expect(
     fieldsOf({
       hostname: 'web-0',
@@ -29,7 +29,7 @@ test.each<[string, Names, string]>([
     { hostAliases: [{ ip: '10.0.0.1', hostnames: ['a', 'b c'] }] },
     'spec.hostAliases[0].hostnames[1]',
   ],
-  ['nobody to ask', { dnsPolicy: 'None' }, 'spec.dnsConfig.nameservers'],
+  ['dnsPolicy None without name servers', { dnsPolicy: 'None' }, 'spec.dnsConfig.nameservers'],
   ['a name server by name', { dnsConfig: { nameservers: ['dns'] } }, 'spec.dnsConfig.nameservers[0]'],
   ['a search domain with a blank', { dnsConfig: { searches: ['a b'] } }, 'spec.dnsConfig.searches[0]'],
   ['33 search domains', { dnsConfig: { searches: Array(33).fill('a') } }, 'spec.dnsConfig.searches'],
@@ -43,6 +43,6 @@ test.each<[string, Names, string]>([
     { dnsConfig: { options: [{ name: 'a', value: 'b\nnameserver 10.0.0.1' }] } },
     'spec.dnsConfig.options[0].value',
   ],
-])('%s is refused at its field', (_name, spec, field) => {
+])('%s is rejected with the path of its field', (_name, spec, field) => {
   expect(fieldsOf(spec)).toEqual([field]);
 });

@@ -40,7 +40,7 @@ describe('probes', () => {
       /more than 1/,
     ],
     [
-      'a port name that is none',
+      'an invalid port name',
       { startupProbe: { tcpSocket: { port: '80 ' } } },
       'startupProbe.tcpSocket.port',
       /./,
@@ -81,7 +81,7 @@ describe('probes', () => {
       'livenessProbe.exec.command',
       /NUL/,
     ],
-  ] as [string, object, string, RegExp][])('with %s are refused', (_what, container, field, message) => {
+  ] as [string, object, string, RegExp][])('with %s are rejected', (_what, container, field, message) => {
     const causes = taskKind.strategy.validate?.(taskWith(container), undefined) ?? [];
     expect(causes.map((cause) => cause.field)).toEqual([`spec.containers[0].${field}`]);
     expect(causes[0]?.message).toMatch(message);
@@ -92,7 +92,7 @@ describe('lifecycle hooks', () => {
   const fieldsOf = (container: object) =>
     (taskKind.strategy.validate?.(taskWith(container), undefined) ?? []).map(({ field }) => field);
 
-  test('have one handler, of which sleep is one', () => {
+  test('have exactly one handler, which may be sleep', () => {
     expect(fieldsOf({ lifecycle: { preStop: { sleep: { seconds: 1 } } } })).toEqual([]);
     expect(
       fieldsOf({
@@ -102,7 +102,7 @@ describe('lifecycle hooks', () => {
   });
 
   test.each(['relative', '/../etc/passwd', '/a/../../b'])(
-    'take no last words from %s',
+    'reject the terminationMessagePath %s',
     (terminationMessagePath) => {
       expect(fieldsOf({ terminationMessagePath })).toEqual(['spec.containers[0].terminationMessagePath']);
     },
@@ -116,13 +116,13 @@ describe('init containers', () => {
       ({ field }) => field,
     );
 
-  test('take no name of another container', () => {
+  test('cannot reuse the name of another container', () => {
     expect(
       fieldsOf({ name: 'main', image: 'a' }, { name: 'b', image: 'a' }, { name: 'b', image: 'a' }),
     ).toEqual(['spec.initContainers[0].name', 'spec.initContainers[2].name']);
   });
 
-  test('are probed only when they stay', () => {
+  test('may have probes only if they are sidecars', () => {
     expect(fieldsOf({ name: 'a', image: 'a', livenessProbe })).toEqual([
       'spec.initContainers[0].livenessProbe',
     ]);

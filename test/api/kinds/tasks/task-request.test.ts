@@ -22,7 +22,7 @@ describe('taskRequests', () => {
 });
 
 describe('taskHostPorts', () => {
-  test('names a port that an init container shares with a main one once', () => {
+  test('lists a port once if an init container and a main container share it', () => {
     const ports = [{ containerPort: 80, protocol: 'TCP' as const }];
     const containers = [{ ...main('1'), ports }];
     expect(taskHostPorts({ containers, initContainers: [{ ...init('1'), ports }] })).toEqual(['TCP/80']);

@@ -1,4 +1,7 @@
-/** The examples of https://kubernetes.io/docs/concepts/services-networking/network-policies/ as a matrix: who reaches whom on which port. */
+/**
+ * Checks the examples of https://kubernetes.io/docs/concepts/services-networking/network-policies/ as a
+ * connectivity matrix of source, destination and port.
+ */
 import { describe, expect, it } from 'vitest';
 import { judgeConnection, type Party } from '../../../../../api/kinds/networking/policies/connection.ts';
 import type { NetworkPolicy, Protocol } from '../../../../../api/kinds/networking/policies/network-policy.ts';
@@ -57,7 +60,7 @@ const may = (
   protocol: Protocol = 'TCP',
 ): boolean => judgeConnection({ from: parties[from], to: parties[to], port, protocol }, policies).allowed;
 
-/** Those who reach it. */
+/** Returns the sources that may connect to `to`. */
 const reaching = (policies: NetworkPolicy[], to: Name, port?: number): Name[] =>
   (Object.keys(parties) as Name[]).filter((from) => from !== to && may(policies, from, to, port));
 const reachedBy = (policies: NetworkPolicy[], from: Name, port?: number): Name[] =>
@@ -84,7 +87,7 @@ describe('test-network-policy', () => {
     }),
   ];
 
-  it('lets in those it names on their port, and the node', () => {
+  it('allows ingress from the listed peers on the listed port, and from the node', () => {
     expect(reaching(policies, 'db', 6379)).toEqual([
       'frontend',
       'mineClient',
@@ -96,16 +99,16 @@ describe('test-network-policy', () => {
     expect(may(policies, 'frontend', 'db', 6379, 'UDP')).toBe(false);
   });
 
-  it('lets out to the addresses it names on their port, and to the node', () => {
+  it('allows egress to the listed addresses on the listed port, and to the node', () => {
     expect(reachedBy(policies, 'db', 5978)).toEqual(['store', 'node']);
     expect(reachedBy(policies, 'db', 80)).toEqual(['node']);
   });
 
-  it('leaves all others alone', () => {
+  it('does not affect pods that it does not select', () => {
     expect(reaching(policies, 'client')).toEqual(everybodyBut('client', 'db'));
   });
 
-  it('says which rule decides', () => {
+  it('reports which rule decided the connection', () => {
     const connection = { from: parties.frontend, to: parties.db, port: 6379, protocol: 'TCP' } as const;
     expect(judgeConnection(connection, policies).sides).toMatchObject([
       { why: 'NotSelected' },
@@ -118,7 +121,7 @@ describe('test-network-policy', () => {
   });
 });
 
-describe('selectors of pods and of namespaces', () => {
+describe('pod and namespace selectors', () => {
   const alice = { namespaceSelector: { matchLabels: { user: 'alice' } } };
   const client = { podSelector: { matchLabels: { role: 'client' } } };
   const db = { podSelector: { matchLabels: { role: 'db' } } };
@@ -159,7 +162,7 @@ describe('default policies', () => {
     expect(reachedBy([denyIn], 'db')).toEqual(everybodyBut('db', 'frontend', 'client'));
   });
 
-  it('allow all ingress, whatever others deny', () => {
+  it('allow all ingress, even if another policy denies it', () => {
     expect(reaching([denyIn, policy({ ingress: [{}] })], 'db')).toEqual(everybodyBut('db'));
   });
 
@@ -168,7 +171,7 @@ describe('default policies', () => {
     expect(reaching([denyOut], 'db')).toEqual(everybodyBut('db', 'frontend', 'client'));
   });
 
-  it('allow all egress, whatever others deny', () => {
+  it('allow all egress, even if another policy denies it', () => {
     const allow = policy({ egress: [{}], policyTypes: ['Egress'] });
     expect(reachedBy([denyOut, allow], 'db')).toEqual(everybodyBut('db'));
   });
@@ -178,7 +181,7 @@ describe('default policies', () => {
     expect([reaching([deny], 'db'), reachedBy([deny], 'db')]).toEqual([['node'], ['node']]);
   });
 
-  it('are for ingress alone where nothing is said of the direction, unless there are rules for egress', () => {
+  it('apply only to ingress if policyTypes is unset, unless they have egress rules', () => {
     expect(reachedBy([policy({})], 'db')).toEqual(everybodyBut('db', 'frontend', 'client'));
     expect(reachedBy([policy({ egress: [{ to: [{ ipBlock: { cidr: '10.0.0.7/32' } }] }] })], 'db')).toEqual([
       'store',
@@ -186,12 +189,12 @@ describe('default policies', () => {
     ]);
   });
 
-  it('never keep a task from itself', () => {
+  it('never block a task from connecting to itself', () => {
     expect(may([denyIn, denyOut], 'db', 'db')).toBe(true);
   });
 });
 
-describe('ports', () => {
+describe('policy ports', () => {
   it('are a range up to endPort', () => {
     const to = [{ ipBlock: { cidr: '10.0.0.0/24' } }];
     const policies = [policy({ egress: [{ to, ports: [{ port: 32_000, endPort: 32_768 }] }] })];
@@ -199,7 +202,7 @@ describe('ports', () => {
     expect(ports.map((port) => may(policies, 'db', 'store', port))).toEqual([false, true, true, false]);
   });
 
-  it('have the number behind their name that the pod has which is connected to', () => {
+  it('resolve a port name against the destination pod', () => {
     const [inwards, outwards] = [
       policy({ ingress: [{ ports: [{ port: 'http' }] }] }),
       policy({ egress: [{ to: [{ podSelector: {} }], ports: [{ port: 'http' }] }] }),
@@ -215,7 +218,7 @@ describe('ports', () => {
   });
 });
 
-it('a task that shares the network of its node is no pod to a policy', () => {
+it('network policies do not apply to a task that uses the host network', () => {
   const shared = pod('default', { role: 'frontend' }, { hostNetwork: true });
   const closed = policy({ podSelector: {} });
   const connection = { port: 80, protocol: 'TCP' } as const;
