@@ -1,4 +1,7 @@
-/** The launcher of a checkout, among empty sources and with a `node` that only says what it is to run. */
+/**
+ * Tests the `gantry` launcher script in a checkout of empty sources, with a fake `node` that only prints the
+ * script to run.
+ */
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -23,7 +26,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(checkout, { recursive: true }));
 
-it.each(sourceFolders)('builds when something in %s has changed, and only then', async (folder) => {
+it.each(sourceFolders)('the launcher rebuilds only after a file in %s has changed', async (folder) => {
   const env = { PATH: `${join(checkout, 'bin')}:${process.env['PATH']}` };
   const launch = () => execa('sh', [join(checkout, 'gantry')], { env });
   write('dist/.built');

@@ -1,4 +1,4 @@
-/** The ApiError a call throws; fails when it throws none, or something else. */
+/** Returns the ApiError that `call` throws. Fails if it throws nothing or another kind of error. */
 import { ApiError } from '../api/meta/api-error.ts';
 
 export function reasonOf(call: () => unknown): ApiError {

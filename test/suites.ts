@@ -52,7 +52,7 @@ const testFiles = readdirSync(join(root, 'test'), { recursive: true, encoding: '
 
 const knownImports = new Map<string, string[]>();
 
-/** The files under test/ that this one imports. */
+/** Returns the files under test/ that `file` imports. */
 function importsOf(file: string): string[] {
   const found =
     knownImports.get(file) ??

@@ -1,4 +1,7 @@
-/** A cluster that is stopped and started with its data: what ran goes on at once, and no volume is replaced by an empty one. */
+/**
+ * Tests stopping and starting a cluster with its data: tasks resume immediately, and no volume is silently
+ * replaced by an empty one.
+ */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -52,7 +55,7 @@ const container = async () =>
 const log = async (): Promise<string> =>
   (await cluster.gantry(['exec', 'db-0-0', '--', 'cat', '/data/log'])).stdout;
 
-it('a task that stops with its cluster may end well, and starts with it, each time without a pause', async () => {
+it('a task terminates gracefully with its cluster, and restarts with it without back-off', async () => {
   const input = JSON.stringify({ apiVersion: 'v1', kind: 'List', items: [claim, job] });
   expect(await cluster.gantry(['apply', '--wait', '-f', '-'], { input })).toMatchObject({ exitCode: 0 });
   for (const restarts of [1, 2, 3]) {
@@ -65,7 +68,7 @@ it('a task that stops with its cluster may end well, and starts with it, each ti
   expect(items.filter(({ reason }) => reason === 'BackOff')).toEqual([]);
 });
 
-it('a volume that is gone is waited for, until somebody says that it may be empty', async () => {
+it('a task waits for a missing volume until an administrator allows an empty one', async () => {
   await restart(() => rmSync(join(cluster.directory, 'nodes/n1/persistent'), { recursive: true }));
   const why = await eventually('its task waits, and says what for', async () => {
     const { message = '' } = (await container())?.state.waiting ?? {};

@@ -1,4 +1,7 @@
-/** Pulls the plug of one node: its supervisor lets go of it, then agent, shims and containers die at once. */
+/**
+ * Simulates a power loss on one node: detaches it from the supervisor, then kills its agent, shims and
+ * containers at once.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeJson } from '../../cluster/host/json-file.ts';
@@ -22,11 +25,11 @@ export async function powerOffNode(cluster: LocalCluster, node: string): Promise
     await sleep(systemClock, 300);
     return processesOf(cluster, node).length === 0;
   });
-  // `down` still has to clean up after the node.
+  // Restore the record, so that `down` still cleans up the node.
   await writeJson(join(cluster.directory, 'cluster.json'), record);
 }
 
-/** Every process in the node's network namespace. */
+/** Returns the PIDs of the node's agent, helpers and containers. */
 function processesOf(cluster: LocalCluster, node: string): number[] {
   const marker = `/gantry/${cluster.machineName}/${node}`;
   const runDirectory = `${cluster.runDirectory}/${node}/`;

@@ -27,12 +27,12 @@ describe.each([
     expect(printed).toContain(`./gantry down --name q-${store}`);
   });
 
-  it('keeps its data in the store that was asked for', () => {
+  it('keeps its data in the requested store', () => {
     expect(cluster.record.store).toMatch(store === 'etcd' ? /^etcd:\/\/127\.0\.0\.1:\d+$/ : /^embedded:\//);
     expect(Object.keys(cluster.parts.parts).some((name) => name.startsWith('etcd-'))).toBe(store === 'etcd');
   });
 
-  it('has three Ready nodes with addresses of their own', async () => {
+  it('has three Ready nodes with distinct addresses', async () => {
     const { stdout } = await cluster.succeed('get', 'nodes', '-o', 'wide', '--no-headers');
     const rows = stdout
       .trim()
@@ -42,7 +42,7 @@ describe.each([
     expect(new Set(cluster.record.nodes.map(({ address, port }) => `${address}:${port}`)).size).toBe(3);
   });
 
-  it('shows logs, one task and the whole job', async () => {
+  it('shows the logs of one task and of the whole job', async () => {
     await eventually('a beat in the log', async () =>
       (await cluster.succeed('logs', 'web-0-0', '--tail', '1')).stdout.startsWith('beat '),
     );
@@ -86,7 +86,7 @@ describe.each([
     expect(stdout.trim()).toBe('7 squared is 49');
   });
 
-  it('can be brought up again: what runs stays', async () => {
+  it('leaves running components and tasks untouched when up runs again', async () => {
     const before = cluster.parts;
     const tasks = await cluster.json<Listed>('get', 'tasks');
     await cluster.up(...flags);
@@ -103,7 +103,7 @@ describe.each([
     expect((await cluster.kubectl('get', 'gj', 'web', '-o', 'name')).stdout).toBe('job.gantry.dev/web');
   });
 
-  it('goes down without a trace', async () => {
+  it('leaves nothing behind after down', async () => {
     const { supervisor, parts } = cluster.parts;
     await cluster.succeed('down', '--name', cluster.name);
     expect([supervisor, ...Object.values(parts)].filter((part) => part && isAlive(part))).toEqual([]);

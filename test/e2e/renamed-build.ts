@@ -1,4 +1,4 @@
-/** The build that is there under another name, as a later one would call itself. */
+/** Copies the current build under another build ID, to imitate a later release. */
 import { execFileSync } from 'node:child_process';
 import {
   cpSync,
@@ -13,13 +13,13 @@ import { join, resolve } from 'node:path';
 
 const root = resolve(import.meta.dirname, '../..');
 
-/** Gives its directory, below `scratch`. */
+/** Creates the copy below `scratch` and returns its directory. */
 export function buildCalled(name: string, scratch: string): string {
   const directory = join(scratch, name);
   mkdirSync(join(directory, 'cluster'), { recursive: true });
   for (const part of ['package.json', 'cluster/system-packages.sh'])
     cpSync(join(root, part), join(directory, part));
-  // Of earlier builds, where there were any.
+  // Skip the chunks left over from earlier builds, which this file lists.
   const list = join(root, 'dist/chunks/.npmignore');
   const leftovers = new Set(existsSync(list) ? readFileSync(list, 'utf8').split('\n') : []);
   const filter = (source: string): boolean =>

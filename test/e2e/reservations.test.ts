@@ -1,4 +1,7 @@
-/** Room that is kept, and room that is made for who waits long, in a cluster of simulated nodes of 32 cores each. */
+/**
+ * Tests reservations, and moving tasks to free capacity for a long-pending task, on simulated nodes of 32
+ * cores each.
+ */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { LocalCluster } from './local-cluster.ts';
 
@@ -33,7 +36,7 @@ async function start(name: string, { type = 'Service', replicas, cpu, reservatio
 const available = (name: string, timeout: string) =>
   cluster.succeed('wait', `job/${name}`, '--for=condition=Available', `--timeout=${timeout}`);
 
-it('keeps room in a full cell for who has its label', async () => {
+it('a reservation holds capacity in a full cluster for tasks with its label', async () => {
   const input = JSON.stringify({
     apiVersion: 'gantry.dev/v1',
     kind: 'Reservation',
@@ -53,7 +56,7 @@ it('keeps room in a full cell for who has its label', async () => {
   await cluster.succeed('delete', 'job/filler', 'job/guest', 'job/stranger', 'rsv/night', '--timeout=30s');
 });
 
-it('moves a service for a large task that would wait for ever', async () => {
+it('a service task is moved to make space for a large task that would otherwise never fit', async () => {
   await start('web', { replicas: 2, cpu: 12 });
   await available('web', '30s');
   await start('large', { cpu: 24 });

@@ -1,4 +1,7 @@
-/** Clusters of one name, started at the same time from two homes on one machine, do not meet; one started twice does. */
+/**
+ * Checks that clusters with the same name in two home directories stay separate, and that starting one
+ * cluster twice creates it once.
+ */
 import { mkdirSync, rmdirSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -32,7 +35,7 @@ afterAll(async () => {
   for (const twin of twins) await twin.remove();
 });
 
-it('up of one cluster, run twice at the same moment, makes one', () => {
+it('two concurrent up commands for the same cluster create it once', () => {
   for (const twin of twins) {
     const supervisors = twin.traces().filter((trace) => trace.includes('supervisor-main'));
     expect(supervisors).toHaveLength(1);
@@ -41,7 +44,7 @@ it('up of one cluster, run twice at the same moment, makes one', () => {
   }
 });
 
-it('a subnet that a cluster took is not chosen again, whoever wants it first', async () => {
+it('a subnet that a cluster uses is not chosen again', async () => {
   for (const { machineName, record } of twins) {
     const { subnet } = await chooseBridge(machineName);
     expect(twins.map((twin) => twin.record.bridge?.subnet)).not.toContain(subnet);
@@ -49,7 +52,7 @@ it('a subnet that a cluster took is not chosen again, whoever wants it first', a
   }
 });
 
-it('a port is not given away while the part that listens there is started again', async () => {
+it("a component's port stays reserved while the component restarts", async () => {
   const [first] = twins;
   const { supervisor, parts } = first.parts;
   const ports = new ReservedPorts();
@@ -65,7 +68,7 @@ it('a port is not given away while the part that listens there is started again'
   await eventually('it is back', async () => (await first.gantry(['get', 'nodes'])).exitCode === 0);
 });
 
-it('neither sees the other, and the end of one leaves the other as it was', async () => {
+it('clusters with the same name are isolated, and removing one does not affect the other', async () => {
   const [first, second] = twins;
   const pidOf = async (twin: LocalCluster): Promise<number | undefined> => {
     const { items } = await twin.json<{ items: Task[] }>('get', 'tasks');
@@ -80,7 +83,7 @@ it('neither sees the other, and the end of one leaves the other as it was', asyn
   expect((await second.succeed('exec', 'task/one-0-0', '--', 'echo', 'here')).stdout.trim()).toBe('here');
 });
 
-it('up takes nothing that is there under its names and not recorded as its own, and says what', async () => {
+it('up refuses to take over an existing directory that is not recorded as its own, and names it', async () => {
   const stranger = new LocalCluster('twin');
   mkdirSync(stranger.runDirectory, { recursive: true });
   const { exitCode, stderr } = await stranger.gantry(['up', '--name', stranger.name, '--nodes', '1']);

@@ -1,4 +1,7 @@
-/** A service that scales by its use, on a real cluster of two nodes: to more tasks, to none, and back by a connection. */
+/**
+ * Tests autoscaling of a service on a real two-node cluster: scaling up, scaling to zero, and activation by a
+ * connection.
+ */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import type { Job } from '../../api/kinds/resources.ts';
 import { patience } from '../kit/eventually.ts';
@@ -21,7 +24,7 @@ const inMiller = (script: string) => cluster.gantry(['exec', 'miller-0-0', '--',
 const setScale = (scale: object) =>
   cluster.succeed('patch', 'job', 'mill', '--type=merge', '-p', JSON.stringify({ spec: { scale } }));
 
-it('has no tasks when nobody connects, and the first connection waits for one', async () => {
+it('an idle service scales to zero, and the first connection waits for a new task', async () => {
   await setScale({ idleAfter: '10s' });
   await vi.waitFor(async () => {
     const { status } = await millIs();
@@ -36,7 +39,7 @@ it('has no tasks when nobody connects, and the first connection waits for one', 
   });
 });
 
-it('gets more tasks by the requests that they count themselves', async () => {
+it('a service scales up on the request rate that its tasks report', async () => {
   await setScale({ idleAfter: '5m' });
   const load = cluster.lines(
     ...['exec', 'miller-0-0', '--', 'sh', '-c'],
@@ -55,7 +58,7 @@ it('gets more tasks by the requests that they count themselves', async () => {
   expect(stdout).toContain('requests_per_second was ');
 }, 200_000);
 
-it('is not scaled by hand', async () => {
+it('an autoscaled service cannot be scaled manually', async () => {
   const { exitCode, stderr } = await cluster.gantry(['scale', 'job/mill', '--replicas', '3']);
   expect([exitCode, stderr]).toEqual([
     1,

@@ -1,6 +1,6 @@
 /**
- * Machines for a test: a network namespace each, with an address on one link, and directories of its own. Only the commands
- * of a user run there.
+ * Simulated machines for tests. Each has its own directories and a network namespace with an address on a
+ * shared link, and runs only the commands that a user would run.
  */
 import {
   existsSync,
@@ -17,15 +17,15 @@ import { execa } from 'execa';
 import type { CommandResult } from './local-cluster.ts';
 
 const root = resolve(import.meta.dirname, '../..');
-/** For documentation (RFC 5737): nobody has these addresses. */
+/** A range reserved for documentation (RFC 5737), so it conflicts with no real address. */
 const subnet = '198.51.100';
-/** RFC 3849. */
+/** The IPv6 range reserved for documentation (RFC 3849). */
 const ipv6Prefix = '2001:db8:7::';
 
 export class SeparateMachine {
   readonly name: string;
   readonly address: string;
-  /** Beside it. */
+  /** The machine's IPv6 address, on the same interface as `address`. */
   readonly ipv6Address: string;
   readonly directory: string;
   readonly #namespace: string;
@@ -46,7 +46,10 @@ export class SeparateMachine {
     this.#namespace = namespace;
   }
 
-  /** `server`, `join` or `leave`, with the directories of this machine. Rejects when it fails, with what it printed. */
+  /**
+   * Runs `gantry server`, `join` or `leave` with this machine's directories. Rejects with the output if it
+   * fails.
+   */
   run(command: string, ...args: string[]): Promise<CommandResult> {
     const directories = ['config', 'data', 'run'].flatMap((kind) => [
       `--${kind}-dir`,
@@ -55,7 +58,7 @@ export class SeparateMachine {
     return this.gantry(command, ...args, ...directories);
   }
 
-  /** Waits until its tasks run. */
+  /** Applies the object and waits until its tasks run. */
   async apply(object: object): Promise<void> {
     const file = join(this.directory, 'manifest.json');
     writeFileSync(file, JSON.stringify(object));
@@ -80,54 +83,54 @@ export class SeparateMachine {
     return { exitCode, stdout, stderr };
   }
 
-  /** What it prints, as who has made this machine a server. */
+  /** Runs kubectl with the kubeconfig that `gantry server` wrote on this machine, and returns its output. */
   async kubectl(...args: string[]): Promise<string> {
     const words = this.#inside('kubectl', ...args);
     const env = { HOME: this.directory, KUBECONFIG: join(this.directory, 'kubeconfig') };
     return (await execa('nsenter', words, { env })).stdout;
   }
 
-  /** What a web server says to whoever asks from this machine; undefined when nobody answers. */
+  /** Requests the URL from this machine. Returns the response body, or undefined if the request fails. */
   async ask(url: string, ...curlFlags: string[]): Promise<string | undefined> {
     const words = this.#inside('curl', '-gsS', '--max-time', '2', url);
     const { exitCode, stdout } = await execa('nsenter', [...words, ...curlFlags], { reject: false });
     return exitCode === 0 ? stdout : undefined;
   }
 
-  /** Any program, in its network. */
+  /** Starts any program in the machine's network namespace. */
   start(...words: string[]) {
     return execa('nsenter', this.#inside(...words));
   }
 
-  /** What nsenter is told to run it there. */
+  /** Returns the nsenter arguments that run the command on this machine. */
   #inside(...words: string[]): string[] {
     return [`--net=/var/run/netns/${this.#namespace}`, ...words];
   }
 
-  /** Takes it off the link, or puts it back. */
+  /** Disconnects the machine from the link, or reconnects it. */
   async plug(state: 'down' | 'up'): Promise<void> {
     await execa('ip', ['-n', this.#namespace, 'link', 'set', 'eth0', state]);
   }
 
-  /** All its processes at once, as when it loses power. */
+  /** Kills the supervisor and all components at once, as a power loss would. */
   async kill(): Promise<void> {
     const { parts, supervisor } = this.#record;
     for (const { pid } of [supervisor, ...Object.values(parts)]) process.kill(pid, 'SIGKILL');
   }
 
-  /** With its disk. */
+  /** Kills the machine and deletes its disk. */
   async lose(): Promise<void> {
     await this.kill();
     rmSync(this.directory, { recursive: true });
   }
 
-  /** What runs there, by name: pids. */
+  /** The PIDs of the running components, by name. */
   get parts(): Record<string, number> {
     const { parts } = this.#record;
     return Object.fromEntries(Object.entries(parts).map(([name, { pid }]) => [name, pid]));
   }
 
-  /** The pid of the one that looks after them. */
+  /** The PID of the supervisor. */
   get supervisor(): number {
     return this.#record.supervisor.pid;
   }
@@ -136,7 +139,9 @@ export class SeparateMachine {
     return JSON.parse(readFileSync(join(this.directory, 'run/parts.json'), 'utf8'));
   }
 
-  /** Processes that have to do with its directories, and what is in these but the user's own files. */
+  /**
+   * Returns the processes that refer to the machine's directory, and the Gantry directories that still exist.
+   */
   traces(): string[] {
     const lines = readdirSync('/proc')
       .filter((name) => /^\d+$/.test(name))
@@ -149,7 +154,10 @@ export class SeparateMachine {
   }
 }
 
-/** Made with their links; `remove` takes everything away, whatever state the machines are in. */
+/**
+ * Creates the machines and the link between them. `remove` deletes everything, whatever state the machines
+ * are in.
+ */
 export async function separateMachines<Names extends string>(
   ...names: readonly Names[]
 ): Promise<{ machines: Record<Names, SeparateMachine>; remove: () => Promise<void> }> {

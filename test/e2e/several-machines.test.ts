@@ -1,4 +1,4 @@
-/** A cluster on several machines, from the first to the last command: server, join, remove, leave. */
+/** Tests the lifecycle of a multi-machine cluster: server, join, remove and leave. */
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { apiAccessPath } from '../../api/kinds/names.ts';
@@ -8,7 +8,7 @@ import { type SeparateMachine, separateMachines } from './separate-machines.ts';
 
 let first: SeparateMachine;
 let second: SeparateMachine;
-/** Beside the cluster, on the same link. */
+/** A machine on the same link that is not part of the cluster. */
 let visitor: SeparateMachine;
 let remove: (() => Promise<void>) | undefined;
 let token = '';
@@ -40,14 +40,14 @@ beforeAll(async () => {
 });
 afterAll(() => remove?.());
 
-it('two commands make a cluster whose tasks run, and are heard, on both machines', async () => {
+it('server and join create a cluster that runs tasks and serves their logs on both machines', async () => {
   await first.apply(job);
   const { stdout: tasks } = await first.gantry('get', 'tasks', '-o', 'wide');
   expect(tasks).toMatch(/everywhere-0-0 .* n1 [\s\S]*everywhere-1-0 .* n2 /);
   expect((await first.gantry('logs', 'task/everywhere-1-0')).stdout).toBe('here');
 });
 
-it('a server shows the dashboard to other machines, with the rights of who looks', async () => {
+it("a server serves the dashboard to other machines, with the viewer's permissions", async () => {
   await first.kubectl('create', 'serviceaccount', 'looks');
   await first.kubectl(
     'create',
@@ -68,18 +68,18 @@ it('a server shows the dashboard to other machines, with the rights of who looks
   expect(await visitor.ask(log, ...trust, ...bearer)).toBe('here');
 });
 
-it('a command that runs again changes nothing that is well', async () => {
+it('running server or join again does not restart healthy components', async () => {
   const before = [first.parts, second.parts];
   await first.run('server');
   await second.run('join');
   expect([first.parts, second.parts]).toEqual(before);
 });
 
-it('another machine answers for the address of a load balancer when the one that did is lost', async () => {
+it('a load balancer address fails over when the machine that announces it is lost', async () => {
   await first.run('server', '--load-balancer-addresses', '198.51.100.200');
   const excluded = 'node.kubernetes.io/exclude-from-external-load-balancers';
   await first.gantry('label', 'node/n1', `${excluded}=true`);
-  // Says who it is, and who asks.
+  // A server that responds with its task name and the client's address.
   const script = `mkdir -p /tmp/www/cgi-bin && cd /tmp/www && printf '#!/bin/sh\necho; echo "$GANTRY_TASK_NAME $REMOTE_ADDR"' >cgi-bin/who &&
     chmod +x cgi-bin/who && exec busybox httpd -f -p 8080`;
   const containers = [{ name: 'main', command: ['sh', '-c', script], ports: [{ containerPort: 8080 }] }];
@@ -107,7 +107,7 @@ it('another machine answers for the address of a load balancer when the one that
   await second.run('join');
 });
 
-it('a machine cannot take the name of a node that lives', async () => {
+it('a machine cannot join with the name of a running node', async () => {
   const { exitCode, stderr } = await first.tryGantry(
     'join',
     '--config-dir',
@@ -124,7 +124,7 @@ it('a machine cannot take the name of a node that lives', async () => {
   ]);
 });
 
-it('a node that was removed stays out until its machine joins with a token', async () => {
+it('a removed node can rejoin only with a token', async () => {
   await first.gantry('remove', 'node/n2');
   await expect(second.run('join')).rejects.toThrow('join again with a new token');
   await second.run('join', first.address, '--token', token);
@@ -177,7 +177,7 @@ it('the CA and the service account keys are rotated while tasks keep running', a
   expect(await containers()).toBe(running);
 });
 
-it('a revoked admin.kubeconfig is refused by the API server and by agents, and is replaced', async () => {
+it('a revoked admin.kubeconfig is rejected by the API server and by agents, and can be renewed', async () => {
   const { clientCertificate = '', clientKey = '' } = await loadConfigFile(`${first.directory}/kubeconfig`);
   const leaked = `${first.directory}/leaked.pem`;
   writeFileSync(leaked, `${clientCertificate}\n${clientKey}`);
@@ -191,7 +191,7 @@ it('a revoked admin.kubeconfig is refused by the API server and by agents, and i
   await first.gantry('get', 'nodes');
 });
 
-it('a machine that leaves takes its node with it, and keeps nothing', async () => {
+it('a machine that leaves deletes its node and all of its state', async () => {
   await second.run('leave');
   expect(second.traces()).toEqual([]);
   expect((await first.gantry('get', 'nodes', '-o', 'name')).stdout).toBe('node/n1');

@@ -1,4 +1,7 @@
-/** Three servers made with one command each: any of them may be lost, two of them too, and the first may leave. */
+/**
+ * Tests a cluster of three servers: it survives the loss of one, recovers from the loss of two, and lets the
+ * first leave.
+ */
 import { existsSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type SeparateMachine, separateMachines } from './separate-machines.ts';
@@ -38,7 +41,7 @@ const write = (machine: SeparateMachine, name: string): Promise<void> =>
 const read = async (machine: SeparateMachine, name: string): Promise<string> =>
   (await machine.gantry('get', 'configmap', name, '-o', 'name')).stdout;
 
-it('what was written through one is read through each, also while one is dead', async () => {
+it('a write through one server is readable through the others, even while one is down', async () => {
   await write(first, 'one');
   expect(await read(third, 'one')).toBe('configmap/one');
   expect(Object.keys(first.parts).sort()).toEqual([
@@ -50,12 +53,12 @@ it('what was written through one is read through each, also while one is dead', 
   ]);
   await first.kill();
   await write(second, 'two');
-  // Its own server is gone, and its kubeconfig knows the others.
+  // The local server is down, so the client falls back to the other servers in its kubeconfig.
   expect(await read(first, 'two')).toBe('configmap/two');
   await first.run('server');
 });
 
-it('a server whose machine is lost is replaced under its name', async () => {
+it('a lost server can be replaced under the same name', async () => {
   await third.lose();
   await join(third, second);
   expect(await read(third, 'two')).toBe('configmap/two');
@@ -68,7 +71,7 @@ it('the survivor of three recovers the quorum with every write, and the cluster 
   // The read makes sure that the survivor knows that the write is committed.
   expect(await read(first, 'last')).toBe('configmap/last');
   await Promise.all([second.kill(), third.lose()]);
-  // The first row is the error that every request gets.
+  // The first row of the status shows the error that every request returns.
   expect((await first.tryGantry('status')).stdout).toMatch(
     /^API server +NOT WORKING .* 'gantry server --recover-quorum'/m,
   );
@@ -79,7 +82,7 @@ it('the survivor of three recovers the quorum with every write, and the cluster 
   const { stdout } = await first.gantry('get', 'configmap', 'one', 'two', 'last', '-o', 'name');
   expect(stdout).toBe('configmap/one\nconfigmap/two\nconfigmap/last');
 
-  // Its disk has survived after all.
+  // The second server still has its old data, but must not start from it.
   await expect(second.run('server')).rejects.toThrow('server s2 was removed from the etcd');
   await join(second);
   await join(third);
@@ -89,7 +92,7 @@ it('the survivor of three recovers the quorum with every write, and the cluster 
   );
 }, 300_000);
 
-it('the first leaves, and the others go on', async () => {
+it('the first server can leave, and the others keep working', async () => {
   await first.run('leave');
   expect(first.traces()).toEqual([]);
   await write(second, 'three');

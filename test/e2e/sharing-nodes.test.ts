@@ -1,4 +1,4 @@
-/** Batch, stream and service work of docs/examples/sharing-nodes, side by side on the same two nodes. */
+/** Runs the batch, stream and service examples of docs/examples/sharing-nodes together on two nodes. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
@@ -14,7 +14,7 @@ const logOf = async (job: string): Promise<string[]> =>
 const readyOf = async (job: string): Promise<number> =>
   (await cluster.json<{ status: { readyReplicas?: number } }>('get', 'job', job)).status.readyReplicas ?? 0;
 
-it('a service has room and answers beside work that fills the cell', async () => {
+it('a service scales up and responds while batch work fills the cluster', async () => {
   await apply('service.yaml');
   await eventually('both shops', async () => (await readyOf('shop')) === 2);
   await eventually('batch work', async () => (await readyOf('crunch')) > 0);
@@ -26,13 +26,13 @@ it('a service has room and answers beside work that fills the cell', async () =>
   expect(answered).toMatch(/answered in \d+ ms$/);
 });
 
-it('workers of a batch job split files, and what they count is gathered', async () => {
+it('the workers of a batch job split the input files, and their counts are merged', async () => {
   await apply('batch.yaml', '--wait');
   const counts = (await logOf('words')).map((line) => line.replace(/^\[.*?\] /, ''));
   expect(counts.slice(0, 3)).toEqual(['9 a', '6 node', '4 is']);
 });
 
-it('readers of a stream share its partitions out anew when one comes or goes', async () => {
+it('stream readers rebalance the partitions when one is added or removed', async () => {
   await apply('stream.yaml', '--wait');
   for (const replicas of [3, 4, 2]) {
     await cluster.succeed('scale', 'job', 'readers', '--replicas', String(replicas));
@@ -46,7 +46,7 @@ it('readers of a stream share its partitions out anew when one comes or goes', a
   expect(new Set(events).size).toBe(events.length);
 });
 
-/** What each reader said last, in the order of their names. */
+/** Returns the partitions that each reader last logged, ordered by reader name. */
 function latestPartitions(log: readonly string[]): string[][] {
   const latest = new Map<string, string[]>();
   for (const line of log) {

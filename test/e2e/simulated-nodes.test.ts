@@ -1,4 +1,4 @@
-/** `gantry up --sim`: a cluster of nodes that are only objects, as one would try it. */
+/** Tests `gantry up --sim`, which starts a cluster of simulated nodes. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { LocalCluster } from './local-cluster.ts';
 
@@ -17,7 +17,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.remove());
 
-it('runs more tasks than this machine could', async () => {
+it('simulated nodes run more tasks than the real machine could', async () => {
   const { exitCode, stdout } = await cluster.gantry(['apply', '-f', '-', '--wait', '--timeout', '2m'], {
     input: manifest,
   });
@@ -25,7 +25,7 @@ it('runs more tasks than this machine could', async () => {
   expect(exitCode).toBe(0);
 });
 
-it('grows, and loses no node that was asked for', async () => {
+it('up adds simulated nodes but refuses to remove any', async () => {
   await cluster.up('--sim', '120');
   expect((await cluster.succeed('get', 'nodes', '-o', 'name')).stdout.split('\n')).toHaveLength(120);
   const fewer = await cluster.gantry(['up', '--name', cluster.name, '--sim', '10']);

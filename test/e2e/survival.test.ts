@@ -33,7 +33,7 @@ const service = JSON.stringify({
 describe.each([
   { store: 'embedded', flags: [] as string[] },
   { store: 'etcd', flags: ['--etcd'] },
-])('a service of six on the $store store', ({ store, flags }) => {
+])('a six-replica service on the $store store', ({ store, flags }) => {
   const cluster = new LocalCluster(`s-${store}`);
 
   beforeAll(async () => {
@@ -43,7 +43,7 @@ describe.each([
   });
   afterAll(() => cluster.remove());
 
-  /** `task pid restarts` of every container. */
+  /** Returns `task pid restarts` for every container. */
   async function containers(): Promise<string[]> {
     const { items } = await cluster.json<{ items: Task[] }>('get', 'tasks');
     return items
@@ -54,7 +54,7 @@ describe.each([
       .sort();
   }
 
-  it('keeps its containers while every part is killed in turn, and each part comes back', async () => {
+  it('keeps its containers while each component is killed and restarted in turn', async () => {
     const before = await containers();
     expect(before).toHaveLength(6);
     for (const name of Object.keys(cluster.parts.parts)) {
@@ -74,7 +74,7 @@ describe.each([
     expect(await containers()).toEqual(before);
   });
 
-  it('outlives its supervisor, which the next up replaces without touching what runs', async () => {
+  it('survives the loss of the supervisor, which up replaces without restarting components', async () => {
     const before = cluster.parts;
     if (before.supervisor) signal(before.supervisor, 'SIGKILL');
     await cluster.up(...flags);
@@ -84,7 +84,7 @@ describe.each([
     );
   });
 
-  it('keeps its containers while up starts again exactly the parts that a changed flag concerns', async () => {
+  it('keeps its containers while up restarts only the components that a changed flag affects', async () => {
     const before = await containers();
     const [port = 0] = await freePorts(1);
     for (const { flag, concerned } of [
@@ -108,7 +108,7 @@ describe.each([
     expect(await containers()).toEqual(before);
   });
 
-  it('loses a node that is deleted, and has it again, not cordoned, after the next up', async () => {
+  it('loses a deleted node until the next up restores it, uncordoned', async () => {
     const node = async (): Promise<string> =>
       (await cluster.gantry(['get', 'node', 'n3', '--no-headers'])).stdout.split(/\s+/)[1] ?? '';
     await cluster.succeed('drain', 'n3');

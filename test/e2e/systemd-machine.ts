@@ -1,6 +1,6 @@
 /**
- * A guest whose first process is the real systemd. Its /etc and /var are overlays that end with it, and it knows none of the
- * host's units. The test passes commands to it as numbered files in a directory that both see.
+ * A guest whose init process is the real systemd. Its /etc and /var are temporary overlays, and it has none
+ * of the host's units. The test passes it commands as numbered files in a shared directory.
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -1,4 +1,4 @@
-/** A machine of a cluster as most are: systemd runs Gantry's unit. */
+/** Tests a cluster machine on which systemd runs Gantry's unit, as on most real machines. */
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -44,13 +44,13 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
       return (await machine.try(gantry, ...wait)) === 0;
     });
 
-  it('has a unit that is started with the machine, and writes to the journal', async () => {
+  it('has a unit that starts at boot and logs to the journal', async () => {
     expect(await property('UnitFileState')).toBe('enabled');
     expect(await property('ActiveState')).toBe('active');
     expect(await machine.run('journalctl', '-u', 'gantry', '--no-pager')).toContain('started container main');
   });
 
-  it('restarts it, and tasks run on', async () => {
+  it('keeps its tasks running when the unit restarts', async () => {
     const before = await tasks();
     expect(before).toHaveLength(3);
     await machine.run('systemctl', 'restart', 'gantry');
@@ -58,7 +58,7 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
     expect(await tasks()).toEqual(before);
   });
 
-  it('starts the supervisor again when that dies, and the others run on', async () => {
+  it('restarts a killed supervisor without restarting the components', async () => {
     const others = async (): Promise<string> =>
       machine.run('pgrep', '-f', 'dist/(api|controllers|scheduler|nodeagent)/.*main.js');
     const [before, supervisor] = [await others(), await property('MainPID')];
@@ -67,7 +67,7 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
     expect(await others()).toBe(before);
   });
 
-  it('runs another build after an upgrade', async () => {
+  it('runs the new build after an upgrade', async () => {
     const before = await tasks();
     await machine.run(gantry, 'upgrade', '--to', buildCalled('ccccccc', scratch));
     expect(await property('ExecStart')).toContain('+ccccccc/dist/cluster/machines/main.js');
@@ -78,7 +78,7 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
     expect(await machine.run(gantry, 'version')).toContain('.ccccccc');
   });
 
-  it('forgets the unit when the machine leaves', async () => {
+  it('removes the unit when the machine leaves', async () => {
     await machine.run(gantry, 'leave', '--force', '--timeout', '1s');
     expect(await property('LoadState')).toBe('not-found');
     expect(await machine.try('pgrep', '-f', 'dist/(api|controllers|scheduler|nodeagent|cluster)/')).toBe(1);

@@ -1,4 +1,7 @@
-/** Another ingress controller, unmodified, beside Gantry's own; where there is one (`.ci/run` brings it). */
+/**
+ * Runs an unmodified third-party ingress controller alongside Gantry's own. Requires Traefik, which `.ci/run`
+ * installs.
+ */
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
@@ -19,7 +22,7 @@ describe('Traefik', needs(program('traefik')), () => {
   let running: Promise<unknown> | undefined;
   let port = 0;
 
-  /** With the rights and the class that docs/networking.md names. */
+  /** Starts Traefik with the permissions and IngressClass described in docs/networking.md. */
   beforeAll(async () => {
     await cluster.up('--nodes', '1', '-f', 'docs/examples/traefik.yaml');
     const { stdout: token } = await cluster.kubectl('create', 'token', 'traefik', '-n', 'kube-system');
@@ -63,7 +66,7 @@ describe('Traefik', needs(program('traefik')), () => {
       asked.on('error', reject);
     });
 
-  it('serves an Ingress of its class for a job, says where, and leaves others alone', async () => {
+  it('serves an Ingress of its class, reports its address, and ignores other classes', async () => {
     const containers = [
       {
         name: 'main',
@@ -129,7 +132,7 @@ describe('Traefik', needs(program('traefik')), () => {
       return status.loadBalancer?.ingress;
     });
     expect(addresses).toEqual([{ ip: '192.0.2.80' }]);
-    // No proxy of ours has started for any of them.
+    // Gantry's own ingress proxy must not have started for either Ingress.
     expect((await cluster.gantry(['get', 'job/ingress', '-n', 'kube-system'])).exitCode).not.toBe(0);
   });
 });

@@ -1,4 +1,4 @@
-/** `gantry upgrade` on separate machines: a build that works, and one that does not. */
+/** Tests `gantry upgrade` on separate machines, with a working build and a broken one. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -35,7 +35,7 @@ const versions = async (): Promise<string[]> => {
   return stdout.split(' ').map((version) => version.replace(/.*\+/, ''));
 };
 
-it('all machines run the new build, and tasks run on', async () => {
+it('an upgrade moves all machines to the new build while tasks keep running', async () => {
   const container = { name: 'main', command: ['sh', '-c', 'echo $$; sleep 1000'] };
   await server.apply({
     apiVersion: 'gantry.dev/v1',
@@ -63,7 +63,7 @@ it('all machines run the new build, and tasks run on', async () => {
   }
 });
 
-it('a build that does not run leaves everything as it was', async () => {
+it('an upgrade to a broken build is rolled back', async () => {
   const broken = buildCalled('bbbbbbb', scratch);
   writeFileSync(join(broken, 'dist/nodeagent/main.js'), "throw new Error('not today');\n");
   const failed = server.run('upgrade', '--to', broken);

@@ -37,7 +37,7 @@ describe('what-if on a cluster of three nodes', () => {
   });
   afterAll(() => cluster.remove());
 
-  it('why names a request that then really works when applied', async () => {
+  it('why suggests a smaller request that really fits when applied', async () => {
     await cluster.gantry(['apply', '-f', '-'], { input: huge });
     await eventually(
       'the task',
@@ -60,7 +60,7 @@ describe('what-if on a cluster of three nodes', () => {
     );
   });
 
-  it('plan on the quickstart says what then happens', async () => {
+  it('plan predicts where the tasks of the quickstart are placed', async () => {
     const manifest = ['-f', 'manifests/quickstart.yaml'];
     const { tasks } = await cluster.json<Plan>('plan', ...manifest);
     expect(tasks.map(({ task }) => task)).toEqual(['default/web-0-0', 'default/web-1-0', 'default/web-2-0']);
@@ -79,7 +79,7 @@ describe('what-if on a cluster of three nodes', () => {
     expect((await cluster.succeed('plan', ...manifest)).stdout).toBe('no new tasks, 3 unchanged');
   });
 
-  it('says where the tasks of a node would go, and why a bound one is where it is', async () => {
+  it("plan shows where a node's tasks would move, and why explains a placement", async () => {
     const node = (await cluster.succeed('get', 'task', 'web-0-0', '-o', 'jsonpath={.spec.nodeName}')).stdout;
     const { stdout } = await cluster.succeed('plan', 'drain', `node/${node}`);
     expect(stdout).toMatch(/^without node n\d: (\d) of \1 tasks would be rescheduled$/m);
@@ -98,13 +98,13 @@ describe('what-if on a cluster of three nodes', () => {
     expect((await cluster.succeed('sim', '-o', 'svg')).stdout).toMatch(/^<svg .*<\/svg>$/s);
   });
 
-  it('plan ends with 2 when something would stay pending', async () => {
+  it('plan exits with 2 when a task would stay pending', async () => {
     const { exitCode, stdout } = await cluster.gantry(['plan', '-f', '-'], { input: huge });
     expect(exitCode).toBe(2);
     expect(stdout).toMatch(/job\/huge +1 +<none> +0\/3 nodes are available: 3 insufficient cpu/);
   });
 
-  it('plan knows the priority classes of its own manifest', async () => {
+  it('plan uses the priority classes defined in the same manifest', async () => {
     expect((await cluster.gantry(['plan', '-f', 'manifests/04-placement.yaml'])).exitCode).toBe(0);
   });
 });

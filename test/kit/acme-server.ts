@@ -1,4 +1,4 @@
-/** A real ACME authority on loopback (Pebble, with a DNS server of its own). */
+/** A real ACME certificate authority on loopback: Pebble, with its own DNS server. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
@@ -9,18 +9,18 @@ import { eventually } from './eventually.ts';
 import { freePorts } from './free-port.ts';
 
 export interface AcmeServerOptions {
-  /** Where it looks for hosts, by HTTP. */
+  /** The port to which the CA sends HTTP-01 challenges. */
   httpPort: number;
-  /** Where all hosts lead to. */
+  /** The address that every host name resolves to. */
   address?: string;
-  /** Customers' keys by name, in base64url: then it takes nobody else. */
+  /** External account binding keys by key ID, in base64url. If any are set, the CA requires one. */
   customers?: Record<string, string>;
   environment?: Record<string, string>;
 }
 
 export class AcmeServer {
   readonly directory: string;
-  /** PEM of who signed the server's own certificate. */
+  /** The PEM certificate of the CA that signed the ACME server's own TLS certificate. */
   readonly ca: string;
   readonly #processes: ChildProcess[];
   readonly #files: string;
@@ -86,7 +86,7 @@ export class AcmeServer {
     return new AcmeServer({ port, ca: authority.certPem, processes, files, dnsManagement });
   }
 
-  /** Of its DNS server: where TXT records are set, by `POST /set-txt` and `/clear-txt`. */
+  /** The management URL of the DNS server. `POST /set-txt` and `/clear-txt` change TXT records. */
   get dnsUrl(): string {
     return `http://127.0.0.1:${this.#dnsManagement}`;
   }

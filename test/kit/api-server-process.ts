@@ -1,6 +1,6 @@
 /**
- * A real API server in a process of its own, over TLS and with certificates made for it; what it weighs and
- * how long its event loop was held up can be asked at any time.
+ * A real API server in a separate process, with TLS and generated certificates. Tests can query its memory
+ * usage and the longest time its event loop was blocked.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -53,7 +53,10 @@ export class ApiServerProcess {
     this.#agent = adminAgent({ authority, admin });
   }
 
-  /** `flags` come after those every server needs, `nodeFlags` are for node itself; the store is memory. */
+  /**
+   * Starts the server on a memory store. `flags` are appended to its required flags, and `nodeFlags` are
+   * passed to Node.js.
+   */
   static async start(
     flags: readonly string[] = [],
     nodeFlags: readonly string[] = [],
@@ -83,7 +86,7 @@ export class ApiServerProcess {
     return this.#child.pid!;
   }
 
-  /** What happened since the last report. */
+  /** Returns the measurements since the previous report. */
   async report(): Promise<LoopReport> {
     this.#child.send('report');
     const [report] = (await once(this.#child, 'message')) as [LoopReport];

@@ -1,4 +1,4 @@
-/** Stores of which a copy can be taken and put back, as an administrator does after a disaster; for `it.each`. */
+/** Stores whose data can be copied and restored, as in disaster recovery. Intended for `it.each`. */
 import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { TestEtcd } from './etcd.ts';
 
 export interface BackedUpStore {
   open(): Promise<Store>;
-  /** These two while no store is open. */
+  /** Call `save` and `restore` only while the store is closed. */
   save(): Promise<void>;
   restore(): Promise<void>;
   remove(): Promise<void>;

@@ -1,4 +1,7 @@
-/** Debian's Chromium, which looks up no names: it reaches addresses that a test gives it, and nothing else. */
+/**
+ * Flags for Debian's Chromium that disable name resolution and background traffic, so that it reaches only
+ * the addresses a test gives it.
+ */
 import { type Browser, chromium } from 'playwright-core';
 
 const flags = [
@@ -10,7 +13,7 @@ const flags = [
 ];
 
 export function startBrowser(): Promise<Browser> {
-  // As root it starts only without a sandbox.
+  // As root, Chromium starts only without its sandbox.
   const args = [...flags, ...(process.getuid?.() === 0 ? ['--no-sandbox'] : [])];
   return chromium.launch({ executablePath: '/usr/bin/chromium', args });
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { buildBusyboxImage } from '../../nodeagent/images/archives/busybox-image.ts';
 import { loadImage } from '../../nodeagent/images/archives/image-load.ts';
 
-/** Loads `busybox:latest` into `<directory>/images`, and gives that. */
+/** Loads `busybox:latest` into `<directory>/images`, and returns that path. */
 export async function busyboxImages(directory: string): Promise<string> {
   const archive = join(directory, 'busybox.tar');
   const images = join(directory, 'images');

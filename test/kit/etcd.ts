@@ -1,8 +1,8 @@
 /**
- * A real etcd for tests: one member or several, own temporary directories, free ports.
+ * A real etcd for tests, with one or more members, temporary directories and free ports.
  *
- * Starting waits for etcd's own word that it serves, then asks it for its name: whoever answers on the
- * port is the child started here. Ended by pid, and its directory is removed.
+ * Startup waits until etcd logs that it is serving, then checks the member name to confirm that the process
+ * on the port is this child. Stopping kills it by PID and removes its directory.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { cp, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
@@ -11,16 +11,16 @@ import { join } from 'node:path';
 import { freePorts } from './free-port.ts';
 
 export interface EtcdOptions {
-  /** Default false: tests that are not about durability need no fsync. */
+  /** Whether etcd calls fsync. Defaults to false, because only durability tests need it. */
   durable?: boolean;
   arguments?: readonly string[];
-  /** PEM files; clients then need a certificate of this authority. */
+  /** Paths of PEM files. If set, clients need a certificate signed by this CA. */
   tls?: { ca: string; cert: string; key: string };
 }
 
 /** On Linux etcd dies with the test process, even when that is killed. */
 const launcher = process.platform === 'linux' ? ['setpriv', '--pdeathsig', 'KILL', 'etcd'] : ['etcd'];
-/** A launcher's word for a program that does not exist. */
+/** The exit code of the launcher when the program does not exist. */
 const notFound = 127;
 
 interface Membership {
@@ -30,7 +30,10 @@ interface Membership {
   peers: ReadonlyMap<string, string>;
 }
 
-/** Whether every thread is stopped: the state stands after the name in brackets (proc(5), `stat`). */
+/**
+ * Returns whether every thread of the process is stopped. The state follows the parenthesized name in `stat`
+ * (see proc(5)).
+ */
 async function isStopped(pid: number): Promise<boolean> {
   const threads = await readdir(`/proc/${pid}/task`);
   const stats = await Promise.all(threads.map((id) => readFile(`/proc/${pid}/task/${id}/stat`, 'latin1')));
@@ -78,7 +81,7 @@ export class TestEtcd {
       try {
         return await TestEtcd.#tryCluster(size, options);
       } catch (error) {
-        // Somebody else may have taken a port that was free a moment ago.
+        // Retry, because another process may have taken a port that was free a moment ago.
         if (attempt === 3 || (error instanceof Error && error.message === howToInstall)) throw error;
       }
     }
@@ -119,13 +122,13 @@ export class TestEtcd {
         if (/serving insecure client requests|serving client traffic/.test(log)) resolve();
       });
     });
-    // Read on, or etcd blocks on a full pipe.
+    // Keep draining stderr, or etcd blocks on a full pipe.
     child.stderr?.removeAllListeners('data').resume();
-    // With TLS only the child has the key that clients accept.
+    // With TLS the check is unnecessary: only this child has the key that clients accept.
     if (!this.#isSecure) await this.#assertOwn();
   }
 
-  /** SIGKILL, as a power cut would. */
+  /** Kills etcd with SIGKILL, to simulate a power loss. */
   async kill(): Promise<void> {
     const child = this.#child;
     if (!child || child.exitCode !== null || child.signalCode !== null) return;
@@ -134,13 +137,13 @@ export class TestEtcd {
     await ended;
   }
 
-  /** Ends it and keeps a copy of its data; `launch` goes on from there. */
+  /** Kills etcd and copies its data to `directory`. Call `launch` to start it again. */
   async save(directory: string): Promise<void> {
     await this.kill();
     await cp(this.#directory, directory, { recursive: true });
   }
 
-  /** Ends it and puts that copy in the place of its data. */
+  /** Kills etcd and replaces its data with the copy in `directory`. */
   async restore(directory: string): Promise<void> {
     await this.kill();
     await rm(this.#directory, { recursive: true });
@@ -148,8 +151,8 @@ export class TestEtcd {
   }
 
   /**
-   * Freezes it. Resolves when every thread stands: on a busy machine one may go on, and answer, for a
-   * while after the signal was sent.
+   * Freezes etcd with SIGSTOP. Resolves once every thread has stopped, because on a busy machine a thread may
+   * keep responding for a while after the signal.
    */
   async pause(): Promise<void> {
     const child = this.#child;
@@ -167,7 +170,7 @@ export class TestEtcd {
     await rm(this.#directory, { recursive: true, force: true });
   }
 
-  /** Of several members, is this the one that leads? */
+  /** Returns whether this member is the etcd leader. */
   async isLeader(): Promise<boolean> {
     const answer = await fetch(`http://${this.endpoint}/v3/maintenance/status`, {
       method: 'POST',

@@ -1,11 +1,11 @@
 /**
- * Loaded into a child process before its own code (`--import`): measures how much CPU time the process uses
- * between two turns of its event loop. CPU time, not wall-clock time: other processes on the machine do not
- * count. Asked over IPC; each answer begins a new measurement.
+ * Preloaded into a child process with `--import`, to measure the CPU time between two iterations of its event
+ * loop. CPU time is used instead of wall-clock time so that other processes do not affect the result. The
+ * parent requests reports over IPC, and each report starts a new measurement.
  */
 
 export interface LoopReport {
-  /** The most CPU time between two turns, in milliseconds. */
+  /** The longest CPU time between two event loop iterations, in milliseconds. */
   longestTurnMs: number;
   /** Resident memory in bytes, without garbage when node runs with --expose-gc. */
   residentBytes: number;
@@ -17,7 +17,7 @@ let last = process.cpuUsage();
 
 function turn(): void {
   const now = process.cpuUsage();
-  // System time is mostly page faults and the kernel's TLS; user time is what code takes.
+  // Count only user time. System time is mostly page faults and kernel work, not the code under test.
   longestMicros = Math.max(longestMicros, now.user - last.user);
   last = now;
 }
@@ -37,5 +37,5 @@ process.on('message', (message) => {
   last = process.cpuUsage();
   process.send?.(report);
 });
-// Listening to messages keeps a process alive that would end otherwise.
+// A message listener would otherwise keep the process from exiting.
 process.channel?.unref();

@@ -1,10 +1,11 @@
 /**
- * Waiting for what real processes bring about. The limit is for what never comes: many times what anything takes on an
- * idle machine, so that a busy one fails no test, and shorter than a test's own, so that a failure says what it waited for.
+ * Polls for conditions that real processes produce. The timeout is many times the normal duration, so that a
+ * busy machine fails no test, but shorter than the test timeout, so that a failure reports what it was
+ * waiting for.
  */
 import { sleep, systemClock } from '../../lib/clock.ts';
 
-/** For `vi.waitFor` and `expect.poll`, whose own limit is one second. */
+/** Options for `vi.waitFor` and `expect.poll`, whose default timeout is only one second. */
 export const patience = { timeout: 90_000, interval: 20 };
 
 /** A probe may start a process, so a long wait probes less often: it would otherwise keep a core busy. */

@@ -1,6 +1,6 @@
 /**
- * A TCP proxy that breaks links on purpose: cut, refuse, a byte limit, answers that never arrive.
- * Needs no privileges and does exactly what it is told, when it is told.
+ * A TCP proxy that injects faults on demand: cut connections, refused connections, a byte limit and dropped
+ * responses. It is deterministic and needs no privileges.
  */
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 
@@ -11,7 +11,9 @@ export class FaultProxy {
   #port = 0;
   #dropResponses = false;
   #bytesUntilCut = Number.POSITIVE_INFINITY;
-  /** Links made, and how often one was cut: a test can see that its fault happened. */
+  /**
+   * The number of connections accepted and of cuts made, so that a test can verify that its fault happened.
+   */
   connections = 0;
   cuts = 0;
 
@@ -30,7 +32,7 @@ export class FaultProxy {
     return `127.0.0.1:${this.#port}`;
   }
 
-  /** Breaks every link there is. New ones are accepted. */
+  /** Resets all open connections. New connections are still accepted. */
   cut(): void {
     for (const { near, far } of this.#links) {
       near.resetAndDestroy();
@@ -40,13 +42,13 @@ export class FaultProxy {
     this.cuts++;
   }
 
-  /** New links go there. */
+  /** Forwards new connections to another target. */
   retarget(target: string): void {
     const [host = '', port] = target.split(':');
     this.#target = { host, port: Number(port) };
   }
 
-  /** From now on nobody gets through: connections are refused. */
+  /** Cuts open connections and refuses new ones. */
   async refuse(): Promise<void> {
     const closed = new Promise((resolve) => this.#server.close(resolve));
     this.cut();
@@ -58,12 +60,12 @@ export class FaultProxy {
     this.#port = (this.#server.address() as AddressInfo).port;
   }
 
-  /** Cuts once, when this many more bytes have come back from the target. */
+  /** Cuts all connections once, after the target has sent this many more bytes. */
   cutAfter(bytes: number): void {
     this.#bytesUntilCut = bytes;
   }
 
-  /** Requests still get through; what the target answers does not. */
+  /** Sets whether to discard the target's responses. Requests are still forwarded. */
   dropResponses(drop: boolean): void {
     this.#dropResponses = drop;
   }

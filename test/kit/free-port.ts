@@ -1,8 +1,11 @@
-/** Ports that are free right now. The caller still checks that what answers there is its own. */
+/**
+ * Returns ports that are currently free. Another process may take one, so callers should verify which server
+ * responds.
+ */
 import { type AddressInfo, createServer } from 'node:net';
 
 export async function freePorts(count: number): Promise<number[]> {
-  // All are held at once, so that no port comes twice.
+  // Hold all ports at once, so that none is returned twice.
   const servers = await Promise.all(
     Array.from(
       { length: count },

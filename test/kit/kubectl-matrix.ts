@@ -1,6 +1,6 @@
 /**
- * Verbs × versions of kubectl: every row is one way people use kubectl, every column one binary. A cell runs
- * its row with its binary in a namespace of that version; rows must not disturb each other.
+ * A compatibility matrix of kubectl commands (rows) and kubectl versions (columns). Each cell runs its row
+ * with one binary in that version's namespace, so rows must not interfere with each other.
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,12 +10,15 @@ import type { RunOptions } from './shell.ts';
 
 export interface Row {
   verb: string;
-  /** The first minor version that knows it; default all. */
+  /** The first kubectl minor version that supports the command. Defaults to all versions. */
   since?: number;
   act: (kubectl: Kubectl) => Promise<unknown>;
 }
 
-/** What became of one cell: undefined where the version does not know the verb, '' when all is well. */
+/**
+ * The result of one cell: undefined if the version lacks the command, '' on success, or else the error
+ * message.
+ */
 export type Cell = string | undefined;
 
 export interface Matrix {
@@ -23,11 +26,11 @@ export interface Matrix {
   cells: Map<string, Cell[]>;
 }
 
-/** One binary, in one namespace. */
+/** Runs one kubectl binary in its own namespace. */
 export class Kubectl {
   readonly #server: KubectlServer;
   readonly #binary: string;
-  /** Fits into names: `1-27`. */
+  /** The version in a form that is valid in object names, such as `1-27`. */
   readonly version: string;
   readonly namespace: string;
 
@@ -38,7 +41,10 @@ export class Kubectl {
     this.namespace = `matrix-${this.version}`;
   }
 
-  /** Splits `command` at spaces; `args` are taken as they are. Throws unless it ends well; gives what it says. */
+  /**
+   * Runs kubectl and returns its output. `command` is split at spaces, and `args` are passed unchanged.
+   * Throws on a non-zero exit code.
+   */
   async run(command: string, ...args: string[]): Promise<string> {
     return this.runWith({}, command, ...args);
   }
@@ -49,19 +55,22 @@ export class Kubectl {
     return output;
   }
 
-  /** Must say something like `wanted`. */
+  /** Runs the command and asserts that its output matches `wanted`. */
   async says(wanted: RegExp, command: string, ...args: string[]): Promise<string> {
     return said(await this.run(command, ...args), wanted, command);
   }
 
-  /** Must end with `code`, 1 when it is not given, and say something like `wanted`. */
+  /** Asserts that the command exits with `code` (default 1) and that its output matches `wanted`. */
   async fails(wanted: RegExp, command: string, { code = 1 } = {}): Promise<string> {
     const { exitCode, output } = await this.#start({}, command, []);
     if (exitCode !== code) throw new Error(`${command} ended with ${exitCode}: ${output}`);
     return said(output, wanted, command);
   }
 
-  /** A command that does not end by itself: the lines it prints, one by one, and what is done between them. */
+  /**
+   * Runs a long-running command. Each step is a pattern that the next output line must match, or an action to
+   * perform.
+   */
   async watches(command: string, steps: readonly (RegExp | (() => Promise<unknown>))[]): Promise<void> {
     const lines = this.#server.lines(this.#binary, ...this.#words(command));
     try {
@@ -79,7 +88,7 @@ export class Kubectl {
     for (const object of objects) await this.#server.create(object, this.namespace);
   }
 
-  /** Writes files into a fresh directory and gives its path. */
+  /** Writes files into a new directory and returns its path. */
   async directory(name: string, files: Record<string, object>): Promise<string> {
     const path = join(this.#server.directory, `${name}-${this.version}`);
     await mkdir(path, { recursive: true });
@@ -111,11 +120,14 @@ export interface MatrixOptions {
   server: KubectlServer;
   binaries: readonly string[];
   rows: readonly Row[];
-  /** Cells under way at once. */
+  /** The number of cells that run concurrently. */
   inFlight: number;
 }
 
-/** Cell after cell, those of the next version while the last of one are still under way. */
+/**
+ * Runs all cells, version by version. The next version starts while the last cells of the previous one are
+ * still running.
+ */
 export async function runMatrix({ server, binaries, rows, inFlight }: MatrixOptions): Promise<Matrix> {
   const versions = await Promise.all(binaries.map(versionOf));
   const cells = new Map<string, Cell[]>(rows.map(({ verb }) => [verb, []]));
@@ -143,7 +155,7 @@ async function cellOf({ act, since = 0 }: Row, kubectl: Kubectl): Promise<Cell> 
   }
 }
 
-/** `verb | 1.27 1.28 …` with ✓, ✗ and · for what a version does not know. */
+/** Formats the matrix as a table, with ✓ for success, ✗ for failure and · for an unsupported command. */
 export function formatMatrix({ versions, cells }: Matrix): string {
   const width = Math.max(...[...cells.keys()].map((verb) => verb.length));
   const line = (verb: string, marks: readonly string[]): string =>
@@ -159,7 +171,7 @@ export function formatMatrix({ versions, cells }: Matrix): string {
 
 const oldestPromised = 27;
 
-/** `verb with version: what went wrong`, for every red cell of a version that is promised to work. */
+/** Returns `verb with version: error` for every failed cell of a supported kubectl version. */
 export function redCells({ versions, cells }: Matrix): string[] {
   const isPromised = (version = ''): boolean => Number(version.split('.')[1]) >= oldestPromised;
   return [...cells].flatMap(([verb, marks]) =>

@@ -1,4 +1,7 @@
-/** A real API server over TLS on a memory store, and the real kubectls of this machine to talk to it. */
+/**
+ * A real API server with TLS and a memory store, and helpers that run the installed kubectl binaries against
+ * it.
+ */
 
 import { execFileSync } from 'node:child_process';
 import { readdirSync, realpathSync } from 'node:fs';
@@ -18,7 +21,7 @@ import { howToInstall, type Prerequisite } from './prerequisites.ts';
 import { type Run, type RunOptions, Shell } from './shell.ts';
 import { testAuthority } from './test-authority.ts';
 
-/** Only what hangs takes as long, however busy the machine is. */
+/** Long enough that only a hung kubectl times out, even on a busy machine. */
 const timeoutSeconds = 60;
 
 export class KubectlServer {
@@ -50,14 +53,14 @@ export class KubectlServer {
     await rm(this.directory, { recursive: true, force: true });
   }
 
-  /** Writes a manifest and gives its path. */
+  /** Writes a manifest and returns its path. */
   async manifest(name: string, content: object): Promise<string> {
     const file = join(this.directory, `${name}.json`);
     await writeFile(file, JSON.stringify(content));
     return file;
   }
 
-  /** Creates an object for kubectl to work on, without kubectl: that costs a fiftieth of a process. */
+  /** Creates an object directly through the API, which is about fifty times cheaper than starting kubectl. */
   async create(object: AnyObject, namespace?: string): Promise<void> {
     const kind = builtinKinds.find(
       (known) => known.kind === object.kind && apiVersionOf(known) === object.apiVersion,
@@ -74,13 +77,13 @@ export class KubectlServer {
   async runWith({ input, env }: RunOptions, binary: string, ...args: string[]): Promise<Run> {
     const shell = this.#idle.pop() ?? new Shell();
     const words = ['timeout', `${timeoutSeconds}`, binary, ...this.#flags(binary), ...args];
-    // A kubectl ends before collecting garbage pays; that would be a sixth of its CPU.
+    // Disable Go's garbage collector: it takes a sixth of the CPU time of such a short-lived process.
     const run = await shell.run(words, { ...(input && { input }), env: { GOGC: 'off', ...env } });
     this.#idle.push(shell);
     return run;
   }
 
-  /** Starts a kubectl that does not end by itself. */
+  /** Starts a long-running kubectl and returns its output lines. */
   lines(binary: string, ...args: string[]): Lines {
     return new Lines(
       execa(binary, [...this.#flags(binary), ...args], { reject: false, timeout: timeoutSeconds * 1000 }),
@@ -93,7 +96,7 @@ export class KubectlServer {
   }
 }
 
-/** Of all tasks: every agent of these tests has measured all of them. */
+/** Returns the UIDs of all tasks. Every fake agent in these tests reports metrics for all of them. */
 async function uidsOf(server: TestServer): Promise<string[]> {
   const { body } = await server.get('/apis/gantry.dev/v1/tasks');
   return body.items.map(({ metadata }: { metadata: { uid: string } }) => metadata.uid);
@@ -127,7 +130,10 @@ function kubeconfig(port: number, authority: KeyPair, admin: KeyPair): string {
   });
 }
 
-/** In the order of the PATH: every `kubectl.1.NN` beside a kubectl, oldest first; that one itself where there are none. */
+/**
+ * Returns the kubectl binaries in PATH order. For each `kubectl`, returns the `kubectl.1.NN` files next to
+ * it, oldest first, or `kubectl` itself if there are none.
+ */
 export function kubectls(): string[] {
   const plain = (process.env['PATH'] ?? '')
     .split(delimiter)
@@ -145,10 +151,13 @@ function withVersions(plain: string): string[] {
   return sorted.length > 0 ? sorted.map((name) => join(directory, name)) : [plain];
 }
 
-/** From this minor version on every verb is promised; of older ones (Debian has 1.20) only the basic ones. */
+/**
+ * All commands are supported from this minor version on. For older versions (Debian ships 1.20), only the
+ * basic ones are.
+ */
 const oldestPromised = 27;
 
-/** Those of `kubectls()` that every verb is promised for; may be empty. */
+/** Returns the binaries of `kubectls()` that are fully supported. May be empty. */
 export function promisedKubectls(): string[] {
   return kubectls().filter((binary) => minorVersionOf(binary) >= oldestPromised);
 }
@@ -160,7 +169,7 @@ export function supportedKubectl(): Prerequisite {
   };
 }
 
-/** From the file name where it has one: starting a kubectl costs a tenth of a second. */
+/** Returns the minor version, from the file name if possible, because starting kubectl takes about 100 ms. */
 function minorVersionOf(binary: string): number {
   const named = /kubectl\.1\.(\d+)$/.exec(binary)?.[1];
   if (named) return Number(named);
@@ -176,7 +185,7 @@ function readable(directory: string): string[] {
   }
 }
 
-/** `1.33` */
+/** Returns the version of the binary, such as `1.33`. */
 export async function versionOf(binary: string): Promise<string> {
   const { stdout } = await execa(binary, ['version', '--client', '-o', 'json']);
   const version = /"gitVersion": "v(\d+\.\d+)/.exec(stdout)?.[1];

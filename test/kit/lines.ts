@@ -1,4 +1,4 @@
-/** A program that does not end by itself, for a test that reads what it prints line by line. */
+/** Reads the output of a long-running program line by line. */
 import type { ResultPromise } from 'execa';
 
 export class Lines {
@@ -14,7 +14,7 @@ export class Lines {
     return String((await this.#lines.next()).value);
   }
 
-  /** Reads on until a line fits. */
+  /** Reads until a line matches. */
   async until(wanted: RegExp): Promise<void> {
     for (;;) {
       const { value, done } = await this.#lines.next();

@@ -1,11 +1,11 @@
-/** Small HTTP servers of a test's own, on free ports of this machine; they end with the test. */
+/** Starts small HTTP servers on free local ports. They close when the test finishes. */
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import { createServer as createHttpsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { onTestFinished } from 'vitest';
 
-/** Gives `127.0.0.1:<port>`. With a certificate, it speaks HTTPS. */
+/** Starts a server and returns `127.0.0.1:<port>`. Serves HTTPS if `tls` is given. */
 export async function listening(
   listener: RequestListener,
   tls?: { cert: string; key: string },

@@ -1,4 +1,7 @@
-/** Vitest starts the largest files first. These take minutes whatever their size: started last, they would run alone. */
+/**
+ * Starts the slowest test files first. Vitest orders files by size, so these could otherwise start last and
+ * run alone for minutes.
+ */
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 /** In the order in which they start. Files that mostly compute alternate with files that mostly wait. */

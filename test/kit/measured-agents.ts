@@ -1,15 +1,20 @@
-/** Node agents reduced to what they say is used: each node 250m and 64Mi, each task on it 100m and 32Mi. */
+/**
+ * Fake node agents that only report usage: 250m CPU and 64Mi for each node, and 100m and 32Mi for each task.
+ */
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { NodeClient } from '../../api/server/agents/node-client.ts';
 
 const mebibyte = 1024 ** 2;
 
 export interface MeasuredAgents extends NodeClient {
-  /** Addresses that were asked, in order. */
+  /** The addresses that received a request, in order. */
   asked: string[];
 }
 
-/** `uidsOn` gives the tasks of the agent at an address; undefined: it does not answer. */
+/**
+ * Creates the fake agents. `uidsOn` returns the task UIDs of the agent at an address, or undefined if that
+ * agent is unreachable.
+ */
 export function measuredAgents(uidsOn: (hostname: string) => Promise<string[] | undefined>): MeasuredAgents {
   const asked: string[] = [];
   return {

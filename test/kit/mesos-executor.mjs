@@ -1,6 +1,6 @@
 /**
- * An executor on the class of mesos-framework as it is: runs the script in the label of each task, and says back what its
- * scheduler says. Without its agent it goes on, and looks for the next one.
+ * An executor built on the unmodified mesos-framework package. It runs the script in each task's label and
+ * echoes its scheduler's messages. If the agent goes away, it keeps running and reconnects.
  */
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -11,7 +11,7 @@ const retryMs = 200;
 const running = new Map();
 
 const executor = new mesos.Executor({
-  // The class has none of its own, and takes those alone that have one parameter.
+  // The library has no default handlers, and accepts only handlers that declare exactly one parameter.
   handlers: {
     SUBSCRIBED: (_subscribed) => {},
     LAUNCH: ({ task }) => launch(task),
@@ -52,7 +52,10 @@ function end() {
   }, 20);
 }
 
-/** The class does not notice a connection that breaks, as one does whose agent was killed: its socket does. */
+/**
+ * Resubscribes when the socket closes. The library does not notice a broken connection, such as when the
+ * agent is killed.
+ */
 class Subscription extends Agent {
   createConnection(...options) {
     return super.createConnection(...options).once('close', () => setTimeout(subscribe, retryMs));

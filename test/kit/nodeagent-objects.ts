@@ -1,4 +1,4 @@
-/** Tasks and records as tests of the node agent want them: small, complete, changed in one place. */
+/** Builders of minimal, valid tasks and task records for node agent tests. */
 
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
@@ -39,7 +39,7 @@ export function task({
   };
 }
 
-/** A record whose only container is as `container` says. */
+/** Returns a task record, with `container` merged into the record of its container. */
 export function record(
   of: Task = task(),
   changes: Partial<TaskRecord> = {},

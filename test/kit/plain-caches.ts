@@ -1,4 +1,4 @@
-/** Caches of objects that a test has at hand, for code that reads what informers keep. */
+/** Builds informer caches from a fixed list of objects, for testing code that reads such caches. */
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Caches } from '../../client/controller.ts';
 import { ObjectCache } from '../../client/object-cache.ts';

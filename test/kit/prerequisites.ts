@@ -1,15 +1,16 @@
 /**
- * The one way to skip a test: `describe('a bucket', needs(program('minio')), …)`. The reason travels with the test to the
- * reporter (summary-reporter.ts), which prints it and fails a CI run unless the prerequisite is optional.
+ * The only supported way to skip a test: `describe('a bucket', needs(program('minio')), …)`. The reason is
+ * passed to the reporter (summary-reporter.ts), which prints it and fails a CI run unless the prerequisite is
+ * optional.
  */
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
 export interface Prerequisite {
   isMet: boolean;
-  /** Printed when it is not met: what is missing, and how to get it. */
+  /** What is missing and how to install it. Printed when the prerequisite is not met. */
   reason: string;
-  /** CI may run without it. */
+  /** Whether CI may skip tests that lack this prerequisite. */
   isOptional?: boolean;
 }
 
@@ -40,7 +41,10 @@ export const linux: Prerequisite = {
   reason: 'this system is not Linux',
 };
 
-/** For tests that take too long for every run. */
+/**
+ * Returns an optional prerequisite that is met when the environment variable is set. Use it for tests that
+ * are too slow for every run.
+ */
 export function onRequest(variable: string): Prerequisite {
   return { isMet: Boolean(process.env[variable]), reason: `runs only with ${variable}=1`, isOptional: true };
 }

@@ -1,4 +1,4 @@
-/** A real image registry (Debian's docker-registry) on a free port of this machine, with TLS of its own and one user. */
+/** A real image registry (Debian's docker-registry) on a free local port, with its own CA and one user. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:https';
@@ -11,7 +11,7 @@ import { type Registries, registriesOf } from '../../nodeagent/images/registry/r
 import { eventually } from './eventually.ts';
 import { freePorts } from './free-port.ts';
 
-/** bcrypt of `secret`, as htpasswd writes it. */
+/** The bcrypt salt with which the password `secret` is hashed for the htpasswd file. */
 const passwordHash = '$2y$05$abcdefghijklmnopqrstuu';
 
 export class TestRegistry {
@@ -19,11 +19,11 @@ export class TestRegistry {
   readonly user = 'user:secret';
   readonly caFile: string;
   host = '';
-  /** The log of requests, as it comes. */
+  /** The registry's access log so far. */
   log = '';
   #process: ChildProcess | undefined;
 
-  /** Keeps everything below `directory`. */
+  /** The registry stores all of its files below `directory`. */
   constructor(directory: string) {
     this.directory = join(directory, 'registry');
     this.caFile = join(this.directory, 'trusted', 'ca.crt');
@@ -57,7 +57,7 @@ export class TestRegistry {
     return this;
   }
 
-  /** At the same address, with all it had. */
+  /** Starts the registry process. After `down`, it returns at the same address with the same data. */
   async start(): Promise<void> {
     const config = join(this.directory, 'config.yml');
     this.#process = spawn('docker-registry', ['serve', config], { stdio: ['ignore', 'pipe', 'ignore'] });
@@ -67,7 +67,7 @@ export class TestRegistry {
     await eventually('the registry answers', () => this.#answers());
   }
 
-  /** Its entry in a node's registries file. */
+  /** The registry's entry in a node's registries file. */
   get configs(): Record<string, object> {
     return { [this.host]: { tls: { ca_file: this.caFile } } };
   }
@@ -76,31 +76,31 @@ export class TestRegistry {
     return registriesOf({ configs: this.configs });
   }
 
-  /** What that makes of a task's pull secret. */
+  /** Returns the credentials that the agent would read from a pull secret for this registry. */
   logins(user?: string): Credential[] {
     return loginsInSecret(this.dockerConfig(user));
   }
 
-  /** A Docker configuration that logs in here. */
+  /** Returns a Docker config.json with credentials for this registry. */
   dockerConfig(user = this.user): string {
     return JSON.stringify({ auths: { [this.host]: { auth: Buffer.from(user).toString('base64') } } });
   }
 
-  /** Gives the reference it can be pulled by. */
+  /** Pushes an image and returns the reference to pull it by. */
   async push(source: string, name: string): Promise<string> {
     const target = ['--dest-cert-dir', join(this.directory, 'trusted'), '--dest-creds', this.user];
     await runCommand('skopeo', ['copy', '--quiet', ...target, source, `docker://${this.host}/${name}`]);
     return `${this.host}/${name}`;
   }
 
-  /** The file of a blob in the registry's own storage. */
+  /** Returns the path of a blob in the registry's storage. */
   blobFile(digest: string): string {
     const hex = digest.slice('sha256:'.length);
     const path = ['docker/registry/v2/blobs/sha256', hex.slice(0, 2), hex, 'data'];
     return join(this.directory, 'data', ...path);
   }
 
-  /** How often blobs were fetched from it. */
+  /** The number of blob downloads that the registry has served. */
   get blobsServed(): number {
     return this.log.match(/"GET \/v2\/\S+\/blobs\/\S+ HTTP\/\S+" 200/g)?.length ?? 0;
   }

@@ -1,6 +1,6 @@
 /**
- * A shell that starts programs, one after the other. A test that has a server in its process should not start many
- * itself: forking a process of that size takes 25 ms, in which the server stands still; a shell does it in one.
+ * A long-lived shell that runs programs one at a time. Forking a test process that hosts a server takes 25
+ * ms, during which the server is blocked. Forking a shell takes 1 ms.
  */
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -19,7 +19,7 @@ export interface RunOptions {
 
 export class Shell {
   readonly #process = spawn('sh', { stdio: ['pipe', 'pipe', 'inherit'] });
-  /** Comes after the output of each program, with its exit code. */
+  /** A delimiter that is printed after each program's output, followed by its exit code. */
   readonly #mark = `\n${randomUUID()} `;
 
   constructor() {

@@ -1,10 +1,10 @@
-/** A persistent volume with data in a node's root directory, as its agent leaves it. */
+/** Creates a persistent volume with data in a node's root directory, as the agent would. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { PersistentVolume } from '../../api/kinds/resources.ts';
 import { persistentDirectoryIn, recordVolume } from '../../nodeagent/volumes/stored-volumes.ts';
 
-/** Volume `pvc-1` of claim `shop/data`. Gives its directory, which holds the file `rows`. */
+/** Creates volume `pvc-1` of claim `shop/data`. Returns its directory, which contains the file `rows`. */
 export async function storeVolume(rootDirectory: string): Promise<string> {
   const path = join(persistentDirectoryIn(rootDirectory), 'pvc-1');
   mkdirSync(path, { recursive: true });

@@ -1,4 +1,4 @@
-/** The stores that what must hold on a real etcd is tried on, to be given to `it.each`. */
+/** The memory store and a real etcd, for running the same test on both with `it.each`. */
 
 import { openMemoryStore } from '../../api/store/memory-store.ts';
 import { openStore } from '../../api/store/open-store.ts';

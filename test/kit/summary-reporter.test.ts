@@ -39,7 +39,7 @@ it('prints each skip with its reason, and counts skips in the last line', async 
   });
 });
 
-it('fails in CI on every skip but an optional one', async () => {
+it('fails in CI on every skip that is not optional', async () => {
   const { lines, exitCode } = await run(skips, { isCi: true });
   expect(lines.map((line) => line.split(':')[0])).toEqual([
     'UNEXPECTED SKIP',

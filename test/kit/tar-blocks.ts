@@ -1,7 +1,7 @@
 /** Builds tar archives block by block, including malformed ones that a tar library would not write. */
 
 export interface TarHeader {
-  /** At most 100 bytes, as is `linkPath`. */
+  /** The entry's path. Both this and `linkPath` are limited to 100 bytes. */
   path: string;
   /** `0` file, `1` hard link, `2` symbolic link, `3` and `4` devices, `5` directory, `x` and `g` pax records. */
   type: string;

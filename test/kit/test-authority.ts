@@ -5,7 +5,7 @@ import { createCertificateAuthority, issueCertificate, type KeyPair } from '../.
 
 export interface TestAuthority {
   authority: KeyPair;
-  /** For a server on 127.0.0.1. */
+  /** The serving certificate for 127.0.0.1. */
   serving: KeyPair;
   admin: KeyPair;
 }
@@ -20,7 +20,7 @@ export async function testAuthority(): Promise<TestAuthority> {
   return { authority, serving, admin };
 }
 
-/** Keeps connections open; to be destroyed at the end. */
+/** Returns a keep-alive HTTPS agent with the administrator's certificate. The caller must destroy it. */
 export function adminAgent({ authority, admin }: Pick<TestAuthority, 'authority' | 'admin'>): https.Agent {
   return new https.Agent({
     ca: authority.certPem,
@@ -30,7 +30,7 @@ export function adminAgent({ authority, admin }: Pick<TestAuthority, 'authority'
   });
 }
 
-/** Resolves with the answer's head; its body is still to be read. */
+/** Sends a request and resolves when the response headers arrive. The caller reads the body. */
 export function send(options: https.RequestOptions, body?: string | Buffer): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const request = https.request({ host: '127.0.0.1', ...options }, resolve);

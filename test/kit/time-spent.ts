@@ -1,9 +1,12 @@
-/** Bounds of time that hold on a busy machine too. How fast something is, is for the benchmarks to say. */
+/**
+ * Timing helpers for upper bounds that also hold on a busy machine. Measuring actual speed is left to the
+ * benchmarks.
+ */
 import { systemClock } from '../../lib/clock.ts';
 
 /**
- * How many milliseconds something takes at best, of up to three tries: whatever else runs may hold up any one of them.
- * The first that takes less than `limitMs` is enough.
+ * Returns the shortest duration of up to three runs in milliseconds, because other load may delay any single
+ * run. Stops at the first run under `limitMs`.
  */
 export async function leastMs(limitMs: number, act: () => Promise<unknown>): Promise<number> {
   let least = Number.POSITIVE_INFINITY;
@@ -15,7 +18,7 @@ export async function leastMs(limitMs: number, act: () => Promise<unknown>): Pro
   return least;
 }
 
-/** CPU time in milliseconds that this process spends on something. */
+/** Returns the user CPU time in milliseconds that this process spends on `act`. */
 export async function cpuMs(act: () => unknown): Promise<number> {
   const before = process.cpuUsage();
   await act();

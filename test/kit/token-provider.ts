@@ -1,4 +1,4 @@
-/** An OpenID Connect provider on this machine, and a person with a browser who logs in there. */
+/** A local OpenID Connect provider, and a simulated browser user who logs in to it. */
 import type { RequestListener } from 'node:http';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -10,21 +10,24 @@ export const clientId = 'gantry-cli';
 
 export interface TokenProvider {
   url: string;
-  /** PEM of the authority of its server. */
+  /** The PEM certificate of the CA that signed the provider's TLS certificate. */
   ca: string;
-  /** An ID token as the provider signs them; `claims` beside those every token has. */
+  /** Returns an ID token signed by the provider, with `claims` added to the standard ones. */
   token(claims?: JWTPayload): Promise<string>;
-  /** How often it was asked for its keys. */
+  /** Returns how many times the provider's signing keys were requested. */
   asked(): number;
-  /** From now on, no request is answered, or all are again. */
+  /** Sets whether the provider leaves all requests unanswered. */
   hang(isHanging: boolean): void;
   stop(): Promise<void>;
 }
 
-/** What we use of a package that has no types. */
+/** The part of oidc-provider that is used here. The package has no type declarations. */
 type ProviderClass = new (url: string, options: object) => { callback(): RequestListener };
 
-/** `page`: where people are sent back to, instead of a program on their own machine. */
+/**
+ * Starts the provider. `page` is the redirect URI of a web client. If unset, the client is a native one with
+ * a loopback redirect.
+ */
 export async function startTokenProvider({ page }: { page?: string } = {}): Promise<TokenProvider> {
   const authority = await createCertificateAuthority();
   const serving = await issueCertificate(authority, {
@@ -87,7 +90,7 @@ export async function startTokenProvider({ page }: { page?: string } = {}): Prom
   };
 }
 
-/** Opens `address` as a browser does, logs in, agrees to everything, and ends where the provider sends her. */
+/** Acts as a browser: opens `address`, logs in, accepts every prompt and follows the final redirect. */
 export async function logInAs(
   login: string,
   { address, ca, code = '' }: { address: string; ca: string; code?: string },
@@ -97,7 +100,7 @@ export async function logInAs(
   const cookies = new Map<string, string>();
   let [url, form]: [string, Record<string, string> | undefined] = [address, undefined];
   for (let step = 0; step < 20; step++) {
-    // Back at the program that asked.
+    // A plain HTTP URL is the loopback callback of the program that started the login.
     if (url.startsWith('http:')) {
       await fetch(url);
       return;

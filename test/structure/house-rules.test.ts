@@ -5,7 +5,10 @@ import { root, sourceFiles, textOf } from './source-tree.ts';
 
 const sayNothing = /^(utils?|helpers?|common|misc|shared|manager)\.ts$/;
 
-/** The files of code that may use what the rest has injected. */
+/**
+ * Pairs of a restricted pattern and the only files that may use it. Other code gets clocks, randomness and
+ * the environment by injection.
+ */
 const injected: [what: RegExp, allowedIn: RegExp][] = [
   [/\bDate\.now\(|(?<![.\w])set(Timeout|Interval)\(/, /^lib\/clock\.ts$/],
   [/\bMath\.random\(/, /^lib\/random\.ts$/],
@@ -15,20 +18,20 @@ const injected: [what: RegExp, allowedIn: RegExp][] = [
   ],
   [/\bconsole\.(log|warn|error|info)\(/, /^never$/],
   [/\bshell: true\b/, /^never$/],
-  // The build bundles yaml's CommonJS, of which a late import has the default export alone.
+  // The build bundles yaml's CommonJS version, so a dynamic import of it has only the default export.
   [/(?<!\{ default: yaml \} = await |typeof )import\('yaml'\)(?!\)\.default)/, /^never$/],
 ];
 
-describe('the house rules', () => {
-  it('give no file a name that says nothing', () => {
+describe('the coding conventions', () => {
+  it('forbid vague file names such as utils.ts', () => {
     expect(sourceFiles.filter((file) => sayNothing.test(basename(file)))).toEqual([]);
   });
 
-  it('open every file with what it is', () => {
+  it('require a doc comment at the top of every file', () => {
     expect(sourceFiles.filter((file) => !/^(#!.*\n)?\/\*\*/.test(textOf(file)))).toEqual([]);
   });
 
-  it.each(injected)('keep %s to the one place for it', (what, allowedIn) => {
+  it.each(injected)('restrict %s to the files that are allowed to use it', (what, allowedIn) => {
     const users = sourceFiles.filter(
       (file) => what.test(withoutComments(textOf(file))) && !allowedIn.test(file),
     );

@@ -25,7 +25,10 @@ const mayImport: Record<string, readonly string[]> = {
 
 const folders = Object.keys(mayImport);
 
-/** What has to start fast: every program but the API server, and the package. */
+/**
+ * The entry points that must start quickly: every program except the API server, and the npm package's
+ * exports.
+ */
 const programs = sourceFiles.filter(
   (file) =>
     (/(^|\/)([\w-]+-)?main\.ts$/.test(file) && !file.startsWith('api/server/')) ||
@@ -37,12 +40,12 @@ function folderOf(file: string): string {
 }
 
 describe('imports', () => {
-  it('finds the source tree', () => {
+  it('are found throughout the source tree', () => {
     expect(sourceFiles.length).toBeGreaterThan(100);
     expect(imports.length).toBeGreaterThan(300);
   });
 
-  it('never go against the table of folders', () => {
+  it('follow the layering rules', () => {
     const wrong = imports.filter(({ from, to }) => {
       const [source, target] = [folderOf(from), folderOf(to)];
       return source !== target && !mayImport[source]?.includes(target);
@@ -50,7 +53,7 @@ describe('imports', () => {
     expect(wrong.map(({ from, to }) => `${from} imports ${to}`)).toEqual([]);
   });
 
-  it('never run in a circle, those of types included', () => {
+  it('form no cycles, including type-only imports', () => {
     expect(circlesIn(imports)).toEqual([]);
   });
 

@@ -1,4 +1,7 @@
-/** Packages that are slow to load, or that users do not install, stay out of the code that must work without them. */
+/**
+ * Checks that packages that are slow to load, or that users do not install, are not imported by code that
+ * must work without them.
+ */
 import { expect, it } from 'vitest';
 import { loadedAtStart } from './source-imports.ts';
 import { sourceFiles, textOf } from './source-tree.ts';

@@ -1,11 +1,14 @@
-/** What the files of the source tree import of each other. Paths are relative to the repository. */
+/** The import graph of the source tree. Paths are relative to the repository. */
 import { dirname, relative, resolve } from 'node:path';
 import { root, sourceFiles, textOf } from './source-tree.ts';
 
 export interface Import {
   from: string;
   to: string;
-  /** `never`: of types alone. `start`: before the file's first line runs. `call`: by `await import()`. */
+  /**
+   * When the import is loaded: `never` for type-only imports, `start` for static imports, and `call` for
+   * `await import()`.
+   */
   loaded: 'never' | 'start' | 'call';
 }
 
@@ -36,16 +39,16 @@ function isImportType(text: string, at: number, whole: string): boolean {
   );
 }
 
-/** Everything that is loaded before the first line of a program runs. */
+/** Returns every file that a program loads through static imports. */
 export function loadedAtStart(program: string): string[] {
   const files = new Set([program]);
-  // A set hands out what is added to it while it is walked.
+  // Iterating over a Set also visits the entries added during the iteration.
   for (const file of files)
     for (const { from, to, loaded } of imports) if (from === file && loaded === 'start') files.add(to);
   return [...files];
 }
 
-/** Circles in a graph of names: at least one of each group that has any. */
+/** Returns cycles in a graph of names: at least one for each group of names that has any. */
 export function circlesIn(edges: Iterable<{ from: string; to: string }>): string[] {
   const next = new Map<string, Set<string>>();
   for (const { from, to } of edges) next.set(from, (next.get(from) ?? new Set()).add(to));

@@ -1,4 +1,4 @@
-/** The source tree as the structure tests see it. Paths are relative to the repository. */
+/** Lists and reads the source files for the structure tests. Paths are relative to the repository. */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 

@@ -54,13 +54,13 @@ describe.each(Object.entries(orders))('the subfolders of %s', (folder, order) =>
       .replace(/\.ts$/, '');
   const within = imports.filter(({ from, to }) => [from, to].every((file) => file.startsWith(`${folder}/`)));
 
-  it('all have their place in the order', () => {
+  it('are all listed in the order', () => {
     const entries = new Set(within.flatMap(({ from, to }) => [entryOf(from), entryOf(to)]));
     expect([...entries].filter((entry) => !rankOf.has(entry))).toEqual([]);
     expect([...rankOf.keys()].filter((entry) => !entries.has(entry))).toEqual([]);
   });
 
-  it('import only what comes after them', () => {
+  it('import only from lower layers', () => {
     const wrong = within.filter(({ from, to }) => {
       const [entry, other] = [entryOf(from), entryOf(to)];
       return entry !== other && rankOf.get(entry)! >= rankOf.get(other)!;
