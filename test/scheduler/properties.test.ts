@@ -1,4 +1,4 @@
-/** What must hold for every cluster and every sequence of events. */
+/** Tests the scheduler's invariants on random clusters and sequences of events. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { bandOf } from '../../api/kinds/scheduling/priority-bands.ts';
@@ -65,7 +65,7 @@ const anyScenario: fc.Arbitrary<Scenario> = fc.record({
   steps: fc.array(anyStep, { minLength: 20, maxLength: 150 }),
 });
 
-/** One run of a scenario through cluster state, queue and decider. */
+/** Runs a scenario through the cluster state, queue and decider. */
 class Play {
   readonly profile = new Profile();
   readonly state: ClusterState = new ClusterState(
@@ -86,7 +86,7 @@ class Play {
   });
   readonly preempts: boolean;
   readonly displacements: Displacement[] = [];
-  /** Of the last step, when it was to decide. */
+  /** The batch from the last step, if that was a `decide` step. */
   batch: Batch | undefined;
   readonly scenario: Scenario;
   readonly tasks: SchedulingTask[];
@@ -130,14 +130,14 @@ function overcommitted({ snapshot }: ClusterState): string[] {
 const holds = (numRuns: number, property: (scenario: Scenario) => void): void =>
   fc.assert(fc.property(anyScenario, property), { numRuns });
 
-describe('properties', () => {
-  it('no node is ever over-committed', () => {
+describe('scheduler invariants', () => {
+  it('no node is ever overcommitted', () => {
     holds(200, (scenario) => {
       new Play(scenario, ({ state }) => expect(overcommitted(state)).toEqual([]));
     });
   });
 
-  it('with preemption, tasks alone never over-commit a node; rooms kept for preemptors come on top', () => {
+  it('with preemption, tasks never overcommit a node, not counting capacity held for preemptors', () => {
     holds(150, (scenario) => {
       const check = ({ state }: Play): void => {
         const { snapshot, residents } = state;
@@ -154,7 +154,7 @@ describe('properties', () => {
     });
   });
 
-  it('nobody is decided on while a task of higher priority waits for its turn', () => {
+  it('no task is scheduled while a task of higher priority is in the active queue', () => {
     holds(150, (scenario) => {
       new Play(scenario, ({ batch, queue, tasks }) => {
         const decided = [...(batch?.placed ?? []), ...(batch?.refused ?? [])];
@@ -165,7 +165,7 @@ describe('properties', () => {
     });
   });
 
-  it('victims are of lower priority than the preemptor, and never of its band when that is production', () => {
+  it('victims have lower priority than the preemptor, and production never preempts production', () => {
     holds(150, (scenario) => {
       const { displacements } = new Play(scenario, () => {}, true);
       for (const { queued, preemption } of displacements) {
@@ -193,7 +193,7 @@ describe('properties', () => {
     });
   });
 
-  it('a task that is parked fits nowhere: no event that makes room is missed by the hints', () => {
+  it('a parked task fits nowhere, so queueing hints miss no event that frees capacity', () => {
     holds(100, (scenario) => {
       new Play(scenario, (play) => {
         for (const task of play.tasks) {
@@ -204,7 +204,7 @@ describe('properties', () => {
     });
   });
 
-  it('nor is one missed by those that mind where others are', () => {
+  it('queueing hints miss no event for tasks with inter-task affinity or spread constraints', () => {
     const related = fc.record({
       nodes: fc.array(anyNode, { minLength: 5, maxLength: 5 }),
       tasks: fc.array(anyRelatedTask, { minLength: 40, maxLength: 40 }),
@@ -222,7 +222,7 @@ describe('properties', () => {
     );
   });
 
-  it('when all tasks have ended, every column is back where it began', () => {
+  it('all resource and port usage returns to zero after all tasks have terminated', () => {
     holds(100, (scenario) => {
       const ends = scenario.tasks.map((_, task): Step => ({ do: 'end', task }));
       const { snapshot } = new Play({ ...scenario, steps: [...scenario.steps, ...ends] }).state;

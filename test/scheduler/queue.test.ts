@@ -1,4 +1,7 @@
-/** The queue on a virtual clock. What it has in common with kube-scheduler's is in peers/kube-queue.json. */
+/**
+ * Tests the scheduling queue on a virtual clock. The cases shared with kube-scheduler are in
+ * peers/kube-queue.json.
+ */
 import { describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../lib/clock.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
@@ -33,7 +36,7 @@ function queueOf() {
 }
 
 describe('order', () => {
-  it('higher priority goes first, then the older, then the lesser name', () => {
+  it('sorts by priority, then age, then name', () => {
     const { add, takeNames } = queueOf();
     add('b');
     add('a');
@@ -42,7 +45,7 @@ describe('order', () => {
     expect(takeNames()).toEqual(['urgent', 'older', 'a', 'b']);
   });
 
-  it('a task is handed out once, and not at all once it is removed', () => {
+  it('a task is dequeued once, and never after it is removed', () => {
     const { queue, add, takeNames } = queueOf();
     add('a');
     add('a');
@@ -52,7 +55,7 @@ describe('order', () => {
     expect(takeNames()).toEqual([]);
   });
 
-  it('a task that asks for something else is decided again at once', () => {
+  it('a parked task whose spec changes is requeued immediately', () => {
     const { add, parkAll, takeNames } = queueOf();
     add('a', { requests: { cpu: '2' } });
     parkAll();
@@ -64,7 +67,7 @@ describe('order', () => {
 });
 
 describe('backoff', () => {
-  it('each task goes on when its own backoff is over, whatever becomes of the others', async () => {
+  it('each task becomes active when its own backoff expires, independently of the others', async () => {
     const { queue, add, elapse } = queueOf();
     for (const name of ['often', 'once']) add(name);
     const retry = (name: string): void => {
@@ -84,7 +87,7 @@ describe('backoff', () => {
     expect(queue.placeOf('default/often')).toBe('backoff');
   });
 
-  it('the pause until the next task is known', async () => {
+  it('idleMs returns the time until the next task is due', async () => {
     const { queue, add, elapse } = queueOf();
     expect(queue.idleMs(30_000)).toBe(30_000);
     add('a');
@@ -97,7 +100,7 @@ describe('backoff', () => {
 });
 
 describe('parked tasks', () => {
-  it('are woken only by events that the filters which refused them take the hint from', async () => {
+  it('are requeued only by events that matter to the filters that rejected them', async () => {
     const { queue, add, parkAll, elapse } = queueOf();
     add('short', { requests: { cpu: '8' } });
     parkAll('Fit');
@@ -111,7 +114,7 @@ describe('parked tasks', () => {
     expect(queue.placeOf('default/picky')).toBe('active');
   });
 
-  it('one hint is asked for a whole class of like tasks', () => {
+  it('of the same class share one hint evaluation', () => {
     let asked = 0;
     const queue = new SchedulingQueue({
       clock: new VirtualClock(),
@@ -124,7 +127,7 @@ describe('parked tasks', () => {
     expect(asked).toBe(1);
   });
 
-  it('the rest of a class follows those that get a place, and those that leave before their turn', () => {
+  it('of a class are requeued gradually as earlier ones are placed or removed', () => {
     const { queue, add } = queueOf();
     for (let index = 0; index < 100; index++) add(`t${index}`);
     for (const queued of queue.take(100)) queue.park(queued, refusalOf(queued), { alike: true });
@@ -139,7 +142,7 @@ describe('parked tasks', () => {
     expect(queue.depths()).toMatchObject({ parked: 0 });
   });
 
-  it('a refusal by proxy costs no backoff', () => {
+  it('get no backoff if they were rejected through another task of their class', () => {
     const { queue, add, takeNames } = queueOf();
     add('a');
     for (const queued of queue.take(1)) queue.park(queued, refusalOf(queued), { alike: true });
@@ -147,7 +150,7 @@ describe('parked tasks', () => {
     expect(takeNames()).toEqual(['a']);
   });
 
-  it('whatever no event woke comes back after five minutes', async () => {
+  it('are retried after five minutes even without an event', async () => {
     const { queue, add, parkAll, elapse, takeNames } = queueOf();
     add('high', { priority: 1000 });
     add('mid', { priority: 100 });
@@ -159,7 +162,7 @@ describe('parked tasks', () => {
     expect(queue.depths()).toMatchObject({ deciding: 2, parked: 0 });
   });
 
-  it('a task removed while it is decided is not parked any more', () => {
+  it('do not include a task that was removed during its scheduling attempt', () => {
     const { queue, add } = queueOf();
     add('a');
     const [queued] = queue.take(1);

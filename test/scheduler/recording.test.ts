@@ -1,4 +1,4 @@
-/** What a scheduler wrote down leads to the same decisions again. */
+/** Tests that replaying a scheduler's recording reproduces its decisions. */
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Profile, spreadingPlugins } from '../../scheduler/core/profile.ts';
@@ -9,14 +9,14 @@ import { SchedulerCell } from './scheduler-cell.ts';
 const profile = new Profile();
 const small = { allocatable: { cpu: '4', memory: '8Gi', pods: '10' } };
 
-describe('the recording of a scheduler at work', () => {
+describe('the recording of a running scheduler', () => {
   let cell: SchedulerCell;
   beforeEach(async () => {
     cell = await SchedulerCell.open();
   });
   afterEach(() => cell.close());
 
-  it('gives the same decisions and the same hash; another profile gives others', async () => {
+  it('replays to the same decisions and hash, and to different ones with another profile', async () => {
     const lines: string[] = [];
     for (const name of ['n1', 'n2', 'n3']) await cell.createNode(name, small);
     const scheduler = cell.startScheduler('default-scheduler', cell.schedulerClient(), (line) =>
@@ -39,7 +39,7 @@ describe('the recording of a scheduler at work', () => {
   });
 });
 
-it('whatever happens, what was recorded is decided again in the same way', async () => {
+it('any recorded sequence of events replays to the same decisions', async () => {
   const anyStep = fc.record({
     does: fc.constantFrom('add', 'end', 'node', 'lose', 'decide', 'fail'),
     at: fc.nat(9),
@@ -72,7 +72,7 @@ it('whatever happens, what was recorded is decided again in the same way', async
   );
 });
 
-it('a line that is no call is refused by its number', async () => {
+it('an invalid line is rejected with its line number', async () => {
   await expect(replay(['[1,"decide",5,{}]', '[2,"constructor"]'], { profile })).rejects.toThrow('line 2');
   await expect(replay(['{'], { profile })).rejects.toThrow('line 1');
 });

@@ -1,4 +1,4 @@
-/** Arbitrary tasks that mind where others are, for the property tests. */
+/** Generators of tasks with inter-task affinity and spread constraints, for the property tests. */
 import fc from 'fast-check';
 import type { TaskWords } from './cell.ts';
 
@@ -42,7 +42,7 @@ const anyTaskAffinity = fc.record(
   { requiredKeys: [] },
 );
 
-/** Fields to spread into the words of a task. */
+/** Random labels, namespace, spread constraints and affinity to merge into a test task's options. */
 export const anyRelations = fc.record(
   {
     labels: fc.record({ app: anyApp }),

@@ -1,4 +1,6 @@
-/** Schedulers against the production API server, in this process, on a virtual clock; nodes without agents. */
+/**
+ * Runs schedulers in this process against the real API server, on a virtual clock. The nodes have no agents.
+ */
 import { Job, Node, Task } from '../../api/kinds/resources.ts';
 import type { Client, Draft } from '../../client/client.ts';
 import { LeaderElection } from '../../client/leader-election.ts';
@@ -31,7 +33,7 @@ export class SchedulerCell {
     return this.cluster.clientAs(user);
   }
 
-  /** Leads from the start. */
+  /** Starts a scheduler that acts as the leader immediately, without an election. */
   startScheduler(
     name = 'default-scheduler',
     client = this.schedulerClient(),
@@ -50,7 +52,7 @@ export class SchedulerCell {
     return scheduler;
   }
 
-  /** Leads only while it holds the lease of its name, as a scheduler's process does. */
+  /** Starts a scheduler that schedules only while it holds its lease, as in production. */
   startCandidate(identity: string, name = 'default-scheduler'): Scheduler {
     const { clock, random } = this.cluster;
     const client = this.schedulerClient();

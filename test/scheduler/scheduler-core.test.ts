@@ -1,4 +1,4 @@
-/** What happens in a cluster, in an order that is rare, and what is decided then. */
+/** Tests the scheduler core's decisions under rare orderings of cluster events. */
 import { describe, expect, it } from 'vitest';
 import { Job, PriorityClass, type Task } from '../../api/kinds/resources.ts';
 import { SchedulerCore } from '../../scheduler/scheduler-core.ts';
@@ -7,7 +7,7 @@ import { type NodeWords, nodeOf, type TaskWords, taskOf } from './cell.ts';
 const small: NodeWords = { allocatable: { cpu: '2', memory: '4Gi', pods: '1000' } };
 const cpu = (amount: string, priority = 0): TaskWords => ({ requests: { cpu: amount }, priority });
 
-/** A scheduler that has been running for an hour, and a node for each name. */
+/** A scheduler core that has been running for an hour, with one node for each given name. */
 class Play {
   nowMs = 3_600_000;
   readonly core = new SchedulerCore({ clock: { monotonicMs: () => this.nowMs } });
@@ -25,7 +25,7 @@ class Play {
     this.core.remove(taskOf(name));
   }
 
-  /** Node by task; whoever is placed is bound at once. */
+  /** Schedules one batch, binds the placed tasks immediately, and returns each task's node. */
   decide(max = 500): Record<string, string> {
     const { placed } = this.core.decide(max);
     for (const { queued } of placed) this.core.bound(queued.task);
@@ -34,7 +34,7 @@ class Play {
     );
   }
 
-  /** Until nothing more comes of it. */
+  /** Schedules repeatedly for 20 virtual seconds, and returns the node of each placed task. */
   settle(): Record<string, string> {
     const places: Record<string, string> = {};
     for (let round = 0; round < 40; round++) {
@@ -45,14 +45,14 @@ class Play {
   }
 }
 
-it('a backlog that fits nowhere does not keep younger tasks waiting', () => {
+it('an unschedulable backlog does not delay newer tasks', () => {
   const play = new Play('n1');
   for (let at = 0; at < 600; at++) play.add(`big-${at}`, cpu('8'));
   play.add('young', { ...cpu('1'), created: '2030-06-01T00:00:00Z' });
   expect([play.decide(), play.decide()]).toEqual([{}, { young: 'n1' }]);
 });
 
-it('one task that ends has few of a backlog looked at, and all are placed when there is room', () => {
+it('one terminated task requeues only a few of a backlog, and all are placed once there is capacity', () => {
   const play = new Play('n1');
   play.add('there', { ...cpu('2'), nodeName: 'n1' });
   for (let at = 0; at < 2000; at++) play.add(`t${at}`, cpu('1'));
@@ -65,7 +65,7 @@ it('one task that ends has few of a backlog looked at, and all are placed when t
   expect(Object.keys(play.settle())).toHaveLength(1998);
 });
 
-it('a task whose bind is undone by a restore of the store is placed again, and takes its room once', () => {
+it('a task whose bind is undone by a restore is placed again, and is counted once', () => {
   const play = new Play('n1');
   play.add('there', { ...cpu('1'), nodeName: 'n1', phase: 'Running' });
   play.add('there', cpu('1'));
@@ -76,7 +76,7 @@ it('a task whose bind is undone by a restore of the store is placed again, and t
   expect(play.decide()).toEqual({ next: 'n1' });
 });
 
-it('a task that was resized takes what it has now', () => {
+it('a resized task counts with its new requests', () => {
   const play = new Play('n1', 'n2');
   play.add('there', { ...cpu('500m'), nodeName: 'n1', phase: 'Running' });
   play.add('there', { ...cpu('2'), nodeName: 'n1', phase: 'Running' }, 2);
@@ -84,7 +84,7 @@ it('a task that was resized takes what it has now', () => {
   expect(play.decide()).toEqual({ next: 'n2' });
 });
 
-it('a task that changed while its bind failed is decided on as it is now', () => {
+it('a task that changed during a failed bind is rescheduled with its new spec', () => {
   const play = new Play('n1');
   play.add('t', cpu('1'));
   const [placed] = play.core.decide(1).placed;
@@ -94,7 +94,7 @@ it('a task that changed while its bind failed is decided on as it is now', () =>
   expect(play.settle()).toEqual({});
 });
 
-it('many preemptors that mind where others are take several batches, and all get their turn', () => {
+it('many preemptors with anti-affinity take several batches, and all are handled', () => {
   const nodes = Array.from({ length: 20 }, (_, at) => `n${at}`);
   const play = new Play(...nodes);
   const loud = { labels: { app: 'loud' } };
@@ -112,7 +112,7 @@ it('many preemptors that mind where others are take several batches, and all get
   expect(counts.reduce((sum, count) => sum + count)).toBe(20);
 });
 
-it('room that another scheduler has cleared is left to its task, unless one is more important', () => {
+it('capacity nominated by another scheduler is held for its task, except against higher priority', () => {
   let nowMs = 0;
   const core = new SchedulerCore({ clock: { monotonicMs: () => nowMs }, name: 'default-scheduler' });
   const decide = (): (string | undefined)[] => {
@@ -131,7 +131,7 @@ it('room that another scheduler has cleared is left to its task, unless one is m
 
 describe('a preemptor', () => {
   const important = (amount: string): TaskWords => cpu(amount, 200_000);
-  /** Of the next batch: each preemptor, and whom it displaces. */
+  /** Schedules one batch, and returns each preemptor followed by its victims. */
   const displaced = ({ core }: Play): string[][] =>
     core
       .decide(9)
@@ -139,7 +139,7 @@ describe('a preemptor', () => {
         [queued.task, ...preemption.victims].map(({ key }) => key.replace('default/', '')),
       );
 
-  it('goes on waiting for its room on a node that had been away', () => {
+  it('keeps its nomination on a node that was removed and added again earlier', () => {
     const play = new Play('n1', 'n2');
     for (const name of ['n1', 'n2']) play.core.remove(nodeOf(name));
     play.core.set(nodeOf('n1', small));
@@ -150,7 +150,7 @@ describe('a preemptor', () => {
     expect(displaced(play)).toEqual([]);
   });
 
-  describe('that had to displace somebody on n1 rather than on n2', () => {
+  describe('that was nominated to n1 rather than n2', () => {
     const large: NodeWords = { allocatable: { cpu: '4', memory: '4Gi', pods: '10' } };
     const waiting = (amount: string): Play => {
       const play = new Play();
@@ -161,7 +161,7 @@ describe('a preemptor', () => {
       return play;
     };
 
-    it('goes to n2 when somebody else took the room on n1', () => {
+    it('moves to n2 when another task takes the capacity on n1', () => {
       const play = waiting('4');
       expect(displaced(play)).toEqual([['p', 'scrap']]);
       play.settle();
@@ -171,7 +171,7 @@ describe('a preemptor', () => {
       expect(displaced(play)).toEqual([['p', 'batch']]);
     });
 
-    it('goes to n2 when n1 shrank, though others are still ending there', () => {
+    it('moves to n2 when n1 shrinks, even though other tasks are still terminating there', () => {
       const play = waiting('3');
       play.add('slow', { ...cpu('1', 250_000), nodeName: 'n1' });
       play.core.state.setEnding('uid-of-slow', true);
@@ -182,7 +182,7 @@ describe('a preemptor', () => {
     });
   });
 
-  it('is not looked at again before there is news', () => {
+  it('is not reconsidered until something changes', () => {
     const play = new Play('n1');
     play.add('scrap', { ...cpu('2'), nodeName: 'n1' });
     play.add('p', important('2'));
@@ -191,7 +191,7 @@ describe('a preemptor', () => {
     expect(play.core.decide(9).refused).toEqual([]);
   });
 
-  it('displaces others as soon as the one it could not displace has ended', () => {
+  it('preempts as soon as a task that it could not preempt has terminated', () => {
     const play = new Play('n1');
     play.add('service', { ...cpu('1', 250_000), nodeName: 'n1' });
     play.add('scrap', { ...cpu('1'), nodeName: 'n1' });
@@ -202,7 +202,7 @@ describe('a preemptor', () => {
     expect(displaced(play)).toEqual([['p', 'scrap']]);
   });
 
-  it('has its turn though many of its priority that displace nobody were there before', () => {
+  it('is reached despite many earlier non-preempting tasks of the same priority', () => {
     const play = new Play('n1');
     const patient = { kind: PriorityClass.kind, metadata: { name: 'patient' }, preemptionPolicy: 'Never' };
     play.core.set(patient as never);
@@ -215,7 +215,7 @@ describe('a preemptor', () => {
     expect(displaced(play)).toEqual([['p', 'scrap']]);
   });
 
-  it('displaces a task itself that another one could not displace after all', () => {
+  it("preempts a victim itself after another preemptor's eviction of it failed", () => {
     const play = new Play('n1');
     play.add('scrap', { ...cpu('2'), nodeName: 'n1' });
     for (const name of ['p1', 'p2']) play.add(name, important('1'));
@@ -224,7 +224,7 @@ describe('a preemptor', () => {
     expect(displaced(play)).toEqual([['p2', 'scrap']]);
   });
 
-  it('does not count on a task that was not told to end after all, nor makes others do so', () => {
+  it('retries a failed eviction after its backoff, without disturbing other preemptors', () => {
     const play = new Play('n1');
     for (const at of [1, 2]) play.add(`scrap-${at}`, { ...cpu('1', at), nodeName: 'n1' });
     for (const name of ['p1', 'p2']) play.add(name, important('1'));
@@ -247,7 +247,7 @@ describe('a gang', () => {
     gang: { minMember },
   });
 
-  it('whose members are ending comes back as a whole, or not at all', () => {
+  it('whose members are terminating is replaced as a whole or not at all', () => {
     const play = new Play('n1', 'n2', 'n3');
     for (const at of [1, 2, 3]) play.add(`old-${at}`, { ...member(3), nodeName: `n${at}` });
     for (const at of [1, 2, 3]) play.core.state.setEnding(`uid-of-old-${at}`, true);
@@ -259,14 +259,14 @@ describe('a gang', () => {
     expect(Object.keys(play.settle())).toHaveLength(3);
   });
 
-  it('with far more members than it needs is not bound in one transaction', () => {
+  it('with far more members than its minimum is not bound in one transaction', () => {
     const play = new Play(...Array.from({ length: 150 }, (_, at) => `n${at}`));
     for (let at = 0; at < 1200; at++) play.add(`m${at}`, member(2, '100m'));
     const { placed } = play.core.decide(2000);
     expect(placed).toHaveLength(250);
   });
 
-  it('counts members that succeeded, also when their tasks have been deleted', () => {
+  it('counts succeeded members even after their tasks are deleted', () => {
     const play = new Play('n1');
     const job = { apiVersion: Job.apiVersion, kind: Job.kind, metadata: { namespace: 'default', name: 'g' } };
     play.core.set({ ...job, spec: { type: 'Batch' }, status: { succeeded: 2 } } as never);
@@ -274,7 +274,7 @@ describe('a gang', () => {
     expect(play.decide()).toEqual({ last: 'n1' });
   });
 
-  it('gives up the room it waits for when one of the nodes is lost', () => {
+  it('releases its held capacity when one of its nominated nodes is lost', () => {
     const play = new Play('n1', 'n2');
     for (const at of [1, 2]) play.add(`scrap-${at}`, { ...cpu('2'), nodeName: `n${at}` });
     for (const at of [1, 2]) play.add(`m${at}`, member(2, '2', 200_000));
@@ -285,7 +285,7 @@ describe('a gang', () => {
     expect(Object.values(play.settle()).sort()).toEqual(['n1', 'n3']);
   });
 
-  it('has its turn though others like it that are incomplete were there before', () => {
+  it('is placed despite an earlier, similar gang that is incomplete', () => {
     const nodes = Array.from({ length: 40 }, (_, at) => `n${at}`);
     const play = new Play(...nodes);
     play.add('there', { ...cpu('1'), nodeName: 'n0' });
@@ -296,7 +296,7 @@ describe('a gang', () => {
     expect(Object.keys(play.settle())).toHaveLength(40);
   });
 
-  it('keeps no room for itself while one of it is held back', () => {
+  it('holds no capacity while one of its members has a scheduling gate', () => {
     const play = new Play('n1', 'n2');
     for (const at of [1, 2]) play.add(`scrap-${at}`, { ...cpu('2'), nodeName: `n${at}` });
     for (const at of [1, 2]) play.add(`m${at}`, member(2, '2', 200_000));
@@ -308,7 +308,7 @@ describe('a gang', () => {
     expect(Object.keys(play.settle())).toHaveLength(2);
   });
 
-  it('of many members is placed and displaced with a few changes for each of them', () => {
+  it('of many members is placed and preempted with only a few state changes per member', () => {
     const nodes = Array.from({ length: 500 }, (_, at) => `n${at}`);
     const play = new Play(...nodes);
     const { snapshot } = play.core.state;
@@ -320,7 +320,7 @@ describe('a gang', () => {
     expect(snapshot.changes - before).toBeLessThan(5 * 500);
   });
 
-  it('that could displace nobody after all waits its backoff, and who counted on that looks for room again', () => {
+  it('whose evictions failed backs off, and tasks that relied on them preempt again', () => {
     const play = new Play('n1', 'n2');
     for (const at of [1, 2])
       play.add(`v${at}`, { ...cpu('2'), nodeName: `n${at}`, job: 'v', gang: { minMember: 2 } });

@@ -1,4 +1,4 @@
-/** The whole scheduler against the production API server, in this process, on a virtual clock. */
+/** Tests the whole scheduler in this process against the real API server, on a virtual clock. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Event, Node, PriorityClass, Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -80,7 +80,7 @@ const cpu = (amount: string): TaskWords => ({ requests: { cpu: amount, memory: '
 const small: ResourceList = { cpu: '2', memory: '4Gi', pods: '10' };
 
 describe('binding', () => {
-  it('tasks that come within milliseconds of each other share the calls that bind them', async () => {
+  it('batches the binds of tasks that arrive within milliseconds of each other', async () => {
     const { metrics } = await startScheduler();
     await createNode('n1');
     for (let index = 0; index < 20; index++) await createTask(`t${index}`, { requests: { cpu: '10m' } });
@@ -88,7 +88,7 @@ describe('binding', () => {
     expect(metrics.plans).toBeLessThanOrEqual(3);
   });
 
-  it('binds a task, and says so in its condition and an event', async () => {
+  it('binds a task and records that in its condition and an event', async () => {
     await createNode('n1');
     await startScheduler();
     await createTask('web-0-0', cpu('100m'));
@@ -98,12 +98,12 @@ describe('binding', () => {
     expect(await eventsOf('web-0-0')).toEqual([
       { reason: 'Scheduled', message: expect.stringMatching(/^assigned default\/web-0-0 to n1: \w+ \d+/) },
     ]);
-    // The timeline of the node finds it by this.
+    // The node's timeline finds the event through `related`.
     const { items } = await cluster.client.list(Event, { namespace: 'default' });
     expect(items[0]?.related).toEqual({ kind: 'Node', name: 'n1' });
   });
 
-  it('binds a burst in few calls and never over-commits', async () => {
+  it('binds a burst in few calls and never overcommits', async () => {
     await createNode('n1', { allocatable: small });
     await createNode('n2', { allocatable: small });
     const client = cluster.clientAs(user);
@@ -135,7 +135,7 @@ describe('binding', () => {
     expect(scheduler.queue.size).toBe(0);
   });
 
-  it('two schedulers racing for the same room never over-commit, and every task that fits is bound', async () => {
+  it('two schedulers racing for the same capacity never overcommit, and every task that fits is bound', async () => {
     await createNode('n1', { allocatable: small });
     for (let index = 0; index < 10; index++) {
       await createTask(`a${index}`, cpu('300m'));
@@ -149,7 +149,7 @@ describe('binding', () => {
     expect(await boundCount()).toBe(6);
   });
 
-  it('a bind that fails is forgotten and tried again after its backoff', async () => {
+  it('a failed bind is discarded and retried after its backoff', async () => {
     await createNode('n1', { allocatable: small });
     const client = cluster.clientAs(user);
     const commit = client.commit.bind(client);
@@ -183,7 +183,7 @@ describe('preemption', () => {
   const isEnding = async (name: string): Promise<boolean> =>
     (await getTask(name)).metadata.deletionTimestamp !== undefined;
 
-  it('a production task displaces best-effort ones, which get their grace period and the reason', async () => {
+  it('a production task preempts best-effort tasks, which get their grace period and a reason', async () => {
     await fullOfScrap();
     await createTask('web-0', inClass('production', '2'));
     await cluster.until(async () => (await isEnding('scrap-0')) && (await isEnding('scrap-1')));
@@ -216,7 +216,7 @@ describe('preemption', () => {
     ]);
   });
 
-  it('ends no more tasks than it needs, once each', async () => {
+  it('evicts no more tasks than needed, and each only once', async () => {
     const scheduler = await fullOfScrap();
     await createTask('web-0', inClass('production', '1'));
     await cluster.until(() => scheduler.metrics.evicted === 1);
@@ -253,7 +253,7 @@ describe('preemption', () => {
         ],
       },
     ],
-  ])('a production task refused for %s takes the place of what it minds', async (_name, minds) => {
+  ])('a production task rejected for %s preempts the conflicting task', async (_name, minds) => {
     const labels = { app: 'db' };
     await createNode('n1', { allocatable: small });
     const scheduler = await startScheduler();
@@ -268,7 +268,7 @@ describe('preemption', () => {
     expect([scheduler.metrics.evicted, await isEnding('scrap-1')]).toEqual([1, false]);
   });
 
-  it('a class that never preempts waits', async () => {
+  it('a task with preemptionPolicy Never waits', async () => {
     await cluster.client.create(PriorityClass, {
       metadata: { name: 'patient' },
       value: 250_000,
@@ -281,7 +281,7 @@ describe('preemption', () => {
     expect(scheduler.metrics.evicted).toBe(0);
   });
 
-  it('the room of a preemptor that is deleted goes to others', async () => {
+  it('the capacity held for a deleted preemptor goes to new tasks', async () => {
     const scheduler = await fullOfScrap();
     await createTask('web-0', inClass('production', '2'));
     await cluster.until(() => scheduler.metrics.evicted === 2);
@@ -292,7 +292,7 @@ describe('preemption', () => {
     expect(await cluster.until(() => nodeNameOf('scrap-2'))).toBe('n1');
   });
 
-  it('a task that waits gets the room of a preemptor that is deleted', async () => {
+  it('the capacity held for a deleted preemptor goes to an already pending task', async () => {
     const scheduler = await fullOfScrap();
     await createTask('web-0', inClass('production', '2'));
     await cluster.until(() => scheduler.metrics.evicted === 2);
@@ -304,7 +304,7 @@ describe('preemption', () => {
     expect(await cluster.until(() => nodeNameOf('scrap-2'), { limitMs: 2000 })).toBe('n1');
   });
 
-  it('why a preemptor waits is not written before the cache has caught up with its nomination', async () => {
+  it("a preemptor's pending reason is not written until the cache has seen its nomination", async () => {
     const client = cluster.clientAs(user);
     const { watch, patch } = client;
     let release = (): void => {};
@@ -363,7 +363,7 @@ describe('preemption', () => {
     expect(await cluster.until(() => nodeNameOf('web-0'))).toBe('n1');
   });
 
-  it('a task whose bind the server cannot store says so, and is bound once it can', async () => {
+  it('a task whose bind cannot be stored reports BindFailed, and is bound once the server recovers', async () => {
     await createNode('n1', { allocatable: small });
     const client = cluster.clientAs(user);
     const commit = client.commit.bind(client);
@@ -384,7 +384,7 @@ describe('preemption', () => {
     expect((await getTask('web-0')).status.pending).toBeUndefined();
   });
 
-  it('victims that cannot be ended are left alone, and the preemptor tries again', async () => {
+  it('the preemptor retries when its evictions fail', async () => {
     await createNode('n1', { allocatable: small });
     const client = cluster.clientAs(user);
     const commit = client.commit.bind(client);
@@ -403,7 +403,7 @@ describe('preemption', () => {
     expect(await cluster.until(() => nodeNameOf('web-0'))).toBe('n1');
   });
 
-  it('a victim whose bind is still under way is told to end once it is bound', async () => {
+  it('a victim whose bind is still in flight is evicted once it is bound', async () => {
     await createNode('n1', { allocatable: small });
     const client = cluster.clientAs(user);
     const commit = client.commit.bind(client);
@@ -454,7 +454,7 @@ describe('pending tasks', () => {
     expect(await eventsOf('huge')).toEqual([{ reason: 'FailedScheduling', message: pending.message }]);
   });
 
-  it('the same reason found again is not written again', async () => {
+  it('an unchanged reason is not written again', async () => {
     await createNode('n1', { allocatable: small });
     await startScheduler();
     await createTask('huge', cpu('6'));
@@ -464,7 +464,7 @@ describe('pending tasks', () => {
     expect((await getTask('huge')).metadata.resourceVersion).toBe(resourceVersion);
   });
 
-  it('a cluster without nodes is the reason, until the first one comes', async () => {
+  it('a task reports NoNodes until the first node joins', async () => {
     await startScheduler();
     await createTask('early', cpu('1'));
     const pending = await cluster.until(async () => (await getTask('early')).status.pending);
@@ -475,7 +475,7 @@ describe('pending tasks', () => {
   });
 });
 
-describe('wake-ups', () => {
+describe('requeueing', () => {
   const full = async (): Promise<Scheduler> => {
     await createNode('n1', { allocatable: small });
     const scheduler = await startScheduler();
@@ -489,32 +489,32 @@ describe('wake-ups', () => {
   const boundSoon = (name: string): Promise<string> =>
     cluster.until(() => nodeNameOf(name), { limitMs: 500 });
 
-  it.each(['Succeeded', 'Failed'] as const)('a task that has %s makes room', async (phase) => {
+  it.each(['Succeeded', 'Failed'] as const)('a task that has %s frees capacity', async (phase) => {
     await full();
     await reportPhase('first', phase);
     expect(await boundSoon('second')).toBe('n1');
   });
 
-  it('a task that is deleted makes room', async () => {
+  it('a deleted task frees capacity', async () => {
     await full();
     await cluster.endTasks('first');
     expect(await boundSoon('second')).toBe('n1');
   });
 
-  it('a task that is being stopped makes none yet', async () => {
+  it('a task that is still terminating frees no capacity', async () => {
     await full();
     await cluster.client.delete(Task, { namespace: 'default', name: 'first' });
     await cluster.clock.advance(5000);
     expect(await nodeNameOf('second')).toBeUndefined();
   });
 
-  it('a new node wakes', async () => {
+  it('a new node requeues pending tasks', async () => {
     await full();
     await createNode('n2', { allocatable: small });
     expect(await cluster.until(() => nodeNameOf('second'), { limitMs: 3000 })).toBe('n2');
   });
 
-  it('an uncordoned node wakes', async () => {
+  it('uncordoning a node requeues pending tasks', async () => {
     await createNode('n1', { cordoned: true });
     await startScheduler();
     await createTask('t');
@@ -528,7 +528,7 @@ describe('wake-ups', () => {
     expect(await boundSoon('t')).toBe('n1');
   });
 
-  it('a deleted task that waits is never bound', async () => {
+  it('a deleted pending task is never bound', async () => {
     const scheduler = await full();
     await cluster.client.delete(Task, { namespace: 'default', name: 'second' });
     await cluster.until(() => scheduler.queue.size === 0);

@@ -1,6 +1,7 @@
 /**
- * Scores, ties and the table they are read from. Rows in quotes are kube-scheduler 1.20,
- * pkg/scheduler/framework/plugins/noderesources/most_allocated_test.go (the mirror of least_allocated_test.go).
+ * Tests scores, tie-breaking and the node table. Quoted case names are from kube-scheduler 1.20,
+ * pkg/scheduler/framework/plugins/noderesources/most_allocated_test.go (the mirror of
+ * least_allocated_test.go).
  */
 import { describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../lib/clock.ts';
@@ -29,7 +30,7 @@ describe('best fit', () => {
     expect(cell.decide()).toMatchObject({ node: 'machine2', score: 42 });
   });
 
-  it('an extended resource counts where it is asked for', () => {
+  it('an extended resource counts if the task requests it', () => {
     const gpus = (count: number) => ({
       allocatable: { cpu: '8', memory: '8Gi', 'example.com/gpu': `${count}` },
     });
@@ -44,7 +45,7 @@ describe('ties', () => {
     expect(cell.decide(asks(1000, 1000))).toMatchObject({ node: 'n2', score: 10 });
   });
 
-  it('between equal fits the lesser name wins, whatever the order the nodes came in', () => {
+  it('between equal fits the first name in sort order wins, whatever order the nodes were added in', () => {
     for (const order of [
       ['n1', 'n2', 'n10'],
       ['n10', 'n2', 'n1'],
@@ -53,7 +54,7 @@ describe('ties', () => {
       expect(new Cell(Object.fromEntries(order.map((name) => [name, {}]))).answer()).toBe('n1');
   });
 
-  it('a decision changes nothing: asked twice, the answer is the same', () => {
+  it('a decision has no side effects, so repeating it gives the same result', () => {
     const cell = new Cell({ n1: {}, n2: {} });
     expect(cell.decide(asks(100, 100))).toEqual(cell.decide(asks(100, 100)));
   });
@@ -82,7 +83,7 @@ describe('node table', () => {
     expect(table.resource('cpu')?.free[table.slotOf('n999')!]).toBe(1999 - 400);
   });
 
-  it('tasks of a node that is not known yet count as soon as it is', () => {
+  it('counts the tasks of an unknown node as soon as the node is added', () => {
     const table = new NodeTable();
     table.charge('n1', footprint);
     expect(table.nodeCount).toBe(0);
@@ -91,7 +92,7 @@ describe('node table', () => {
     expect(table.isPortTaken('TCP/80', slot)).toBe(true);
   });
 
-  it('a port taken on one address is free on the others until somebody takes it on all', () => {
+  it('a port in use on one address is free on the others, unless a task uses it on all addresses', () => {
     const table = new NodeTable();
     const slot = table.setNode(facts('n1'));
     const onSeven = { ...footprint, ports: ['TCP/80@10.0.0.7'] };
@@ -108,7 +109,7 @@ describe('node table', () => {
     expect(taken()).toEqual([false, false, false]);
   });
 
-  it('a node that left is never chosen, and its row is used again once its tasks are gone', () => {
+  it('a removed node is never chosen, and its row is reused once its tasks are deleted', () => {
     const cell = new Cell({ n1: {}, n2: {} }).run('there', 'n1', asks(100, 100));
     cell.state.removeNode('n1');
     expect(cell.answer()).toBe('n2');
@@ -120,7 +121,7 @@ describe('node table', () => {
 });
 
 describe('profile', () => {
-  it('needs exactly one order of the queue', () => {
+  it('needs exactly one queueSort plugin', () => {
     expect(() => new Profile([])).toThrow('exactly one plugin that implements queueSort');
   });
 
@@ -142,7 +143,7 @@ describe('profile', () => {
 });
 
 describe('a plugin that throws', () => {
-  it('fails the task it throws for, which is tried again later, and no other', () => {
+  it('fails only the task that it throws for, which is retried later', () => {
     const fussy = {
       name: 'Fussy',
       preScore: ({ priority }: { priority: number }) => {

@@ -1,6 +1,6 @@
 /**
- * Spreading over domains. Cases of kube-scheduler 1.20 (pkg/scheduler/framework/plugins/podtopologyspread,
- * filtering_test.go and scoring_test.go), told in our own words.
+ * Tests topology spread constraints. The cases are adapted from kube-scheduler 1.20
+ * (pkg/scheduler/framework/plugins/podtopologyspread, filtering_test.go and scoring_test.go).
  */
 import { describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -26,7 +26,7 @@ function over(topologyKey: string, words: Partial<Constraint> = {}): Constraint 
   };
 }
 
-/** Two zones of two nodes: a, b in zone1; x, y in zone2. */
+/** Two zones of two nodes: a and b are in zone1, x and y in zone2. */
 const zones: Record<string, NodeWords> = {
   'node-a': { labels: { zone: 'zone1' } },
   'node-b': { labels: { zone: 'zone1' } },
@@ -34,7 +34,7 @@ const zones: Record<string, NodeWords> = {
   'node-y': { labels: { zone: 'zone2' } },
 };
 
-/** So many tasks with the label on each node. */
+/** Builds a cluster with the given number of labeled tasks on each node. */
 function cellWith(counts: Record<string, number>, nodes = zones, words: TaskWords = { labels: foo }): Cell {
   const cell = new Cell(nodes);
   for (const [node, count] of Object.entries(counts))
@@ -42,7 +42,7 @@ function cellWith(counts: Record<string, number>, nodes = zones, words: TaskWord
   return cell;
 }
 
-/** The nodes that the plugin leaves to the task. */
+/** Returns the nodes that pass the plugin's filter. */
 function admitted(cell: Cell, constraints: Constraint[], words: TaskWords = { labels: foo }): string[] {
   const task = schedulingTask(taskOf('asked', { topologySpreadConstraints: constraints, ...words }));
   const { snapshot } = cell.state;
@@ -53,53 +53,53 @@ function admitted(cell: Cell, constraints: Constraint[], words: TaskWords = { la
 }
 
 describe('one constraint', () => {
-  it('nobody is there: every node will do', () => {
+  it('admits every node when no matching tasks exist', () => {
     expect(admitted(cellWith({}), [over('zone')])).toHaveLength(4);
   });
 
-  it('zones with 3/2, maxSkew 1: only the second', () => {
+  it('zones with 3/2, maxSkew 1: admits only the second zone', () => {
     expect(admitted(cellWith({ 'node-a': 2, 'node-b': 1, 'node-y': 2 }), [over('zone')])).toEqual([
       'node-x',
       'node-y',
     ]);
   });
 
-  it('tasks that another selector means count nothing', () => {
+  it('ignores tasks that do not match the selector', () => {
     const cell = cellWith({ 'node-a': 2, 'node-b': 1 }, zones, { labels: { bar: '' } });
     expect(admitted(cell, [over('zone')])).toHaveLength(4);
   });
 
-  it('nor do tasks of other namespaces', () => {
+  it('ignores tasks in other namespaces', () => {
     const cell = cellWith({ 'node-a': 2 }, zones, { labels: foo, namespace: 'ns1' });
     expect(admitted(cell, [over('zone')])).toHaveLength(4);
   });
 
-  it('a selector that is absent means nobody', () => {
+  it('without a selector matches no tasks', () => {
     const { labelSelector: _none, ...rest } = over('zone');
     expect(admitted(cellWith({ 'node-a': 5 }), [rest])).toHaveLength(4);
   });
 
-  it('hosts with 2/1/0/3, maxSkew 1: only the empty one', () => {
+  it('hosts with 2/1/0/3, maxSkew 1: admits only the empty host', () => {
     const cell = cellWith({ 'node-a': 2, 'node-b': 1, 'node-y': 3 });
     expect(admitted(cell, [over(host)])).toEqual(['node-x']);
   });
 
-  it('hosts with 2/1/0/3, maxSkew 2: also the one with 1', () => {
+  it('hosts with 2/1/0/3, maxSkew 2: also admits the host with 1', () => {
     const cell = cellWith({ 'node-a': 2, 'node-b': 1, 'node-y': 3 });
     expect(admitted(cell, [over(host, { maxSkew: 2 })])).toEqual(['node-b', 'node-x']);
   });
 
-  it('a task that does not count itself may make it as uneven as maxSkew', () => {
+  it('does not add to the skew for a task that does not match its own selector', () => {
     const cell = cellWith({ 'node-a': 2, 'node-b': 1, 'node-y': 3 });
     expect(admitted(cell, [over(host)], { labels: { bar: '' } })).toEqual(['node-b', 'node-x']);
   });
 
-  it('a node without the label will not do', () => {
+  it('rejects a node without the topology label', () => {
     const nodes = { ...zones, 'node-b': {} };
     expect(admitted(cellWith({}, nodes), [over('zone')])).toEqual(['node-a', 'node-x', 'node-y']);
   });
 
-  it('tasks on their way out do not count', () => {
+  it('ignores terminating tasks', () => {
     const cell = cellWith({ 'node-a': 1, 'node-b': 1 });
     expect(admitted(cell, [over('zone')])).toEqual(['node-x', 'node-y']);
     cell.state.setEnding('uid-of-node-a-0', true);
@@ -107,7 +107,7 @@ describe('one constraint', () => {
     expect(admitted(cell, [over('zone')])).toHaveLength(4);
   });
 
-  it('domains the task cannot go to are none: hosts with 2/~1~/~0~/3', () => {
+  it('ignores domains that node affinity excludes: hosts with 2/~1~/~0~/3', () => {
     const cell = cellWith({ 'node-a': 2, 'node-b': 1, 'node-y': 3 });
     const affinity = {
       nodeAffinity: {
@@ -124,7 +124,7 @@ describe('one constraint', () => {
     expect(admitted(cell, [over(host, { nodeAffinityPolicy: 'Ignore' })], words)).toEqual(['node-x']);
   });
 
-  it('tainted nodes are domains, unless the policy honors taints', () => {
+  it('counts tainted nodes as domains unless nodeTaintsPolicy is Honor', () => {
     const taints = [{ key: 'gone', effect: 'NoSchedule' as const }];
     const cell = cellWith(
       { 'node-a': 1, 'node-b': 1, 'node-y': 1 },
@@ -139,13 +139,13 @@ describe('one constraint', () => {
     ]);
   });
 
-  it('fewer domains than minDomains: the fewest is 0', () => {
+  it('treats the minimum as 0 if there are fewer domains than minDomains', () => {
     const cell = cellWith({ 'node-a': 1, 'node-x': 1 });
     expect(admitted(cell, [over('zone', { minDomains: 2 })])).toHaveLength(4);
     expect(admitted(cell, [over('zone', { minDomains: 3 })])).toEqual([]);
   });
 
-  it('matchLabelKeys: each version is spread for itself', () => {
+  it('spreads each version separately with matchLabelKeys', () => {
     const cell = cellWith({ 'node-a': 2 }, zones, { labels: { ...foo, version: '1' } });
     const constraint = over('zone', { matchLabelKeys: ['version'] });
     expect(admitted(cell, [constraint], { labels: { ...foo, version: '2' } })).toHaveLength(4);
@@ -162,7 +162,7 @@ describe('several constraints', () => {
     expect(admitted(cellWith(counts), [over('zone'), over(host)])).toEqual(expected);
   });
 
-  it('only nodes with the labels of all of them count', () => {
+  it('count only nodes that have all of their topology labels', () => {
     const nodes = { ...zones, 'node-y': { labels: { other: 'zone2' } } };
     const cell = cellWith({ 'node-a': 1, 'node-y': 5 }, nodes);
     expect(admitted(cell, [over('zone'), over(host)])).toEqual(['node-x']);
@@ -181,7 +181,7 @@ describe('soft constraints', () => {
     return Object.fromEntries(snapshot.names.map((name, slot) => [name, Math.floor(column[slot]!)]));
   }
 
-  it('nobody is there: 100 for all', () => {
+  it('score every node 100 when no matching tasks exist', () => {
     expect(scores(cellWith({}), [soft(host)])).toEqual({
       'node-a': 100,
       'node-b': 100,
@@ -190,7 +190,7 @@ describe('soft constraints', () => {
     });
   });
 
-  it('hosts with 2/1/0/3: the emptier, the better', () => {
+  it('hosts with 2/1/0/3: emptier hosts score higher', () => {
     const cell = cellWith({ 'node-a': 2, 'node-b': 1, 'node-y': 3 });
     expect(scores(cell, [soft(host)])).toEqual({ 'node-a': 33, 'node-b': 66, 'node-x': 100, 'node-y': 0 });
   });
@@ -200,7 +200,7 @@ describe('soft constraints', () => {
     expect(scores(cell, [soft('zone')])).toEqual({ 'node-a': 0, 'node-b': 0, 'node-x': 100, 'node-y': 0 });
   });
 
-  it('both zone and host have a say', () => {
+  it('combine the zone and host scores', () => {
     const cell = cellWith({ 'node-a': 2, 'node-b': 1, 'node-x': 1, 'node-y': 1 });
     const { 'node-a': a, 'node-b': b, 'node-x': x } = scores(cell, [soft('zone'), soft(host)]);
     expect(x).toBeGreaterThan(b!);
@@ -208,15 +208,15 @@ describe('soft constraints', () => {
   });
 });
 
-describe('a spread task', () => {
-  it('that fits nowhere says which constraint and of how many nodes', () => {
+describe('a task with spread constraints', () => {
+  it('that fits nowhere reports each constraint and its number of nodes', () => {
     const cell = cellWith({ 'node-a': 2 }, { 'node-a': { labels: { zone: 'zone1' } }, 'node-c': {} });
     expect(cell.answer({ labels: foo, topologySpreadConstraints: [over('zone', { minDomains: 2 })] })).toBe(
       '0/2 nodes are available: 1 missing topology label zone, 1 violating topology spread over zone (maxSkew 1)',
     );
   });
 
-  it('ten of them lie evenly over three zones of unequal size', () => {
+  it('and nine like it spread evenly over three zones of unequal size', () => {
     const nodes = Object.fromEntries(
       ['z1', 'z1', 'z1', 'z1', 'z2', 'z2', 'z3'].map((zone, at) => [`n${at}`, { labels: { zone } }]),
     );

@@ -1,7 +1,7 @@
 /**
- * Transcripts: commands in, decisions out, as text a person can read and review (transcripts/*.txt).
- * A block is commands, a line `----`, and what they answer. UPDATE=1 rewrites the answers; commit a changed
- * answer only when you understand why it changed.
+ * Runs the scheduler transcripts in transcripts/*.txt, which record commands and the resulting decisions as
+ * reviewable text. Each block has commands, a `----` line, and their output. UPDATE=1 rewrites the output.
+ * Commit a changed output only if you understand why it changed.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,10 +19,13 @@ import { type NodeWords, nodeOf, taskOf } from './cell.ts';
 const directory = join(import.meta.dirname, 'transcripts');
 const resources = ['cpu', 'memory', 'pods', 'ephemeral-storage', 'example.com/gpu'];
 
-/** `cpu=2 zone=a cordoned` as pairs; a bare word is "true". */
+/**
+ * A command's arguments, such as `cpu=2 zone=a cordoned`, as key-value pairs. A bare word has the value
+ * "true".
+ */
 type Words = Record<string, string>;
 
-/** What the commands of a transcript work on. */
+/** The scheduler state that a transcript's commands act on. */
 class Stage {
   readonly clock = new VirtualClock();
   readonly profile = new Profile();

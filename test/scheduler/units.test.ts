@@ -1,4 +1,4 @@
-/** What the scheduler makes of the units of reservations. */
+/** Tests how the scheduler accounts for reservation units. */
 import { describe, expect, it } from 'vitest';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { Cell, taskOf } from './cell.ts';
@@ -6,8 +6,8 @@ import { Cell, taskOf } from './cell.ts';
 const uses = { labels: { 'gantry.dev/reservation': 'night' } };
 const unit = { reservation: 'night', requests: { cpu: '3' } };
 
-describe('a unit of a reservation', () => {
-  it('is free room to tasks with the label, and to no others', () => {
+describe('a reservation unit', () => {
+  it('is available only to tasks with its label in its namespace', () => {
     const cell = new Cell({ n1: {} }).run('unit', 'n1', unit);
     expect(cell.answer({ requests: { cpu: '2' } })).toContain('insufficient cpu');
     expect(cell.answer({ requests: { cpu: '2' }, ...uses })).toBe('n1');
@@ -16,14 +16,14 @@ describe('a unit of a reservation', () => {
     );
   });
 
-  it('is preferred to other room', () => {
+  it('is preferred to unreserved capacity', () => {
     const cell = new Cell({ n1: {}, n2: {}, n3: {} }).run('full', 'n1', { requests: { cpu: '2' } });
     cell.run('unit', 'n3', unit);
     expect(cell.answer({ requests: { cpu: '2' } })).toBe('n1');
     expect(cell.answer({ requests: { cpu: '2' }, ...uses })).toBe('n3');
   });
 
-  it('counts once, with and without tasks in it, in whatever order they come and go', () => {
+  it('is counted once, in whatever order it and its tasks are added and removed', () => {
     const cell = new Cell({ n1: {} });
     const free = () => cell.state.snapshot.resource('cpu')?.free[0];
     cell.run('guest', 'n1', { requests: { cpu: '1' }, unit: 'unit', ...uses });
@@ -41,7 +41,7 @@ describe('a unit of a reservation', () => {
     expect(free()).toBe(4000);
   });
 
-  it('frees what nobody uses of it when it is displaced', () => {
+  it('frees only its unused capacity when it is preempted', () => {
     const cell = new Cell({ n1: {} }).run('unit', 'n1', unit);
     cell.run('guest', 'n1', { requests: { cpu: '1' }, unit: 'unit', ...uses });
     const freed = Object.fromEntries(

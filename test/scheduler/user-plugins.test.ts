@@ -1,4 +1,7 @@
-/** Plugins from a user's file: they count like the core's, and one that fails is off while the rest goes on. */
+/**
+ * Tests plugins loaded from a user's file. They apply like built-in plugins, and a failing one is disabled
+ * while scheduling continues.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -32,8 +35,8 @@ function cellWith(plugins: UserPlugins, cell: Cell) {
 
 const of = (source: string): UserPlugins => new UserPlugins(`module.exports = ${source};`, 'plugins.js');
 
-describe('plugins of a file', () => {
-  it('the example filters and scores, and says why not', async () => {
+describe('user plugins', () => {
+  it('the example filters, scores and explains its rejections', async () => {
     const plugins = await loadUserPlugins('docs/examples/scheduler-plugins.ts');
     const cell = new Cell({
       a: {},
@@ -50,7 +53,7 @@ describe('plugins of a file', () => {
     expect(decide({ labels: { licence: 'abaqus' } })).toBe('a');
   });
 
-  it('one that reads what is free is asked again whenever that changes', () => {
+  it('a plugin that reads free resources is called again whenever they change', () => {
     const plugins = of(`{
       name: 'Half', readsFree: true,
       filter: (task, { allocatable, free }) => free.cpu > allocatable.cpu / 2 ? undefined : 'half full',
@@ -64,7 +67,7 @@ describe('plugins of a file', () => {
     expect(decide()).toBe('b');
   });
 
-  it('CommonJS is taken as it stands, ES modules are bundled', async () => {
+  it('CommonJS is loaded directly, and ES modules are bundled', async () => {
     const plugin = "{ name: 'Only', filter: (task, node) => (node.name === 'b' ? undefined : 'not it') }";
     for (const [name, source] of [
       ['plain.cjs', `module.exports = ${plugin};`],
@@ -77,12 +80,12 @@ describe('plugins of a file', () => {
     }
   });
 
-  it('a file that is not there is refused by its name', async () => {
+  it('the error for a missing file names the file', async () => {
     for (const name of ['absent.cjs', 'absent.ts'])
       await expect(loadUserPlugins(join(scratch, name))).rejects.toThrow(name);
   });
 
-  it('TypeScript that imports another file is taken', async () => {
+  it('a TypeScript plugin can import another file', async () => {
     writeFileSync(join(scratch, 'names.ts'), "export const wanted: string = 'b';\n");
     const file = join(scratch, 'plugins.ts');
     writeFileSync(
@@ -98,7 +101,7 @@ describe('plugins of a file', () => {
     ['that throws when it is read', "throw new Error('bang');", /bang/],
     ['that loops when it is read', 'for (;;);', /timed out/],
     ['without a plugin in it', 'export default { name: "Idle" };', /filter\(\) or score\(\)/],
-  ])('a file %s is refused by its name', async (_name, text, problem) => {
+  ])('a file %s is rejected with the cause', async (_name, text, problem) => {
     const file = join(scratch, 'plugins.ts');
     writeFileSync(file, text);
     await expect(loadUserPlugins(file)).rejects.toThrow(problem);
@@ -111,7 +114,7 @@ describe('a plugin that', () => {
     ['loops', '() => { for (;;); }', /Bad: .*timed out/],
     ['refuses with no reason', '() => 7', /must return a non-empty reason or undefined/],
     ['reaches for the process', '() => process.exit(1)', /process is not defined/],
-  ])('%s is off, and the rest goes on', (_name, filter, problem) => {
+  ])('%s is disabled, and the other plugins keep working', (_name, filter, problem) => {
     const plugins = of(`[
       { name: 'Bad', filter: ${filter} },
       { name: 'Good', filter: (task, node) => node.name === 'b' ? undefined : 'not b' },
@@ -122,7 +125,7 @@ describe('a plugin that', () => {
     expect(failures[0]).toMatch(problem);
   });
 
-  it('fails later than others have been refused by it no longer refuses them', () => {
+  it('fails no longer rejects the tasks that it rejected earlier', () => {
     const plugins = of(`{ name: 'Bad', filter: (task, node) => {
       if (task.labels.odd) throw new Error('odd');
       return 'never';
@@ -134,7 +137,7 @@ describe('a plugin that', () => {
     expect(failures).toEqual(['Bad: odd']);
   });
 
-  it('scores beyond 100 is off', () => {
+  it('scores above 100 is disabled', () => {
     const { decide, failures } = cellWith(
       of("{ name: 'Loud', score: () => 1000 }"),
       new Cell({ a: {}, b: {} }),
@@ -143,7 +146,7 @@ describe('a plugin that', () => {
     expect(failures[0]).toContain('must return a number from 0 to 100');
   });
 
-  it('changes what it is given changes nothing', () => {
+  it("modifies its arguments does not affect the scheduler's state", () => {
     const plugins = of(
       "{ name: 'Vandal', score: (task, node) => { node.labels.zone = 'x'; task.requests.cpu = 0; return 1; } }",
     );

@@ -1,4 +1,6 @@
-/** Whom a preemption spares: disruption budgets, gangs, work that would be lost. */
+/**
+ * Tests which tasks preemption spares, based on disruption budgets, gangs and the work that would be lost.
+ */
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { PodDisruptionBudget } from '../../api/kinds/resources.ts';
@@ -31,22 +33,22 @@ describe('a disruption budget', () => {
     return cell.run('db-0', 'n1', ofJob('db', '1')).run('batch', 'n1', cpu('1', 50));
   };
 
-  it('is worth more than the priority of others: the unprotected task goes though it is more important', () => {
+  it('outweighs priority: an unprotected task of higher priority is preempted instead', () => {
     const cell = budgeted().run('high', 'n2', cpu('2', 200_000));
     expect(displacedBy(cell, cpu('1', 100_000))).toEqual(['n1', 'batch']);
   });
 
-  it('that would be broken on one node sends the preemptor to another', () => {
+  it('that would be violated on one node sends the preemptor to another', () => {
     const cell = budgeted().run('other', 'n2', cpu('2', 90));
     expect(displacedBy(cell, cpu('2', 100_000))).toEqual(['n2', 'other']);
   });
 
-  it('is broken as the last resort', () => {
+  it('is violated only as a last resort', () => {
     const cell = budgeted().run('high', 'n2', cpu('2', 200_000));
     expect(displacedBy(cell, cpu('2', 100_000))).toEqual(['n1', 'batch', 'db-0']);
   });
 
-  it('counts those that are away anyway', () => {
+  it('counts tasks that are already unavailable', () => {
     const cell = new Cell({ n1: full, n2: full });
     cell.state.setBudget('default/db', { wanted: 2, maxUnavailable: 1 });
     cell.run('db-0', 'n1', ofJob('db', '2')).run('other', 'n2', cpu('2', 90));
@@ -55,7 +57,7 @@ describe('a disruption budget', () => {
     expect(displacedBy(cell, cpu('2', 100_000))).toEqual(['n1', 'db-0']);
   });
 
-  it('that selects tasks by their labels protects them, beside that of their job', () => {
+  it("that selects tasks by label applies in addition to their job's budget", () => {
     const cell = new Cell({ n1: full, n2: full });
     const labels = { app: 'db' };
     cell.run('db-0', 'n1', ofJob('db', '2', { labels })).run('other', 'n2', cpu('2', 90));
@@ -74,7 +76,7 @@ describe('a disruption budget', () => {
     expect(nodeAfter(1)).toBe('n2');
   });
 
-  it('that changes is noticed by remembered candidates', () => {
+  it('that changes invalidates cached candidates', () => {
     const cell = budgeted().run('other', 'n2', cpu('2', 90));
     const index = new PreemptionIndex(cell.profile, cell.state);
     const task = schedulingTask(taskOf('p', cpu('2', 100_000)));
@@ -87,20 +89,20 @@ describe('a disruption budget', () => {
 describe('a gang of victims', () => {
   const gang = { minMember: 2 };
 
-  it('goes as a whole when one of it would leave too few, wherever the others are', () => {
+  it('is preempted as a whole, on all nodes, if losing one member would put it below its minimum', () => {
     const cell = new Cell({ n1: full, n2: full })
       .run('a-0', 'n1', ofJob('a', '2', { gang }))
       .run('a-1', 'n2', ofJob('a', '2', { gang }));
     expect(displacedBy(cell, cpu('2', 100_000))).toEqual(['n1', 'a-0', 'a-1']);
   });
 
-  it('loses one when enough are left', () => {
+  it('loses only one member if enough remain', () => {
     const cell = new Cell({ n1: full, n2: full, n3: full });
     for (const index of [0, 1, 2]) cell.run(`a-${index}`, `n${index + 1}`, ofJob('a', '2', { gang }));
     expect(displacedBy(cell, cpu('2', 100_000))?.length).toBe(2);
   });
 
-  it('loses one when enough have succeeded, also for remembered candidates', () => {
+  it('loses only one member if enough have succeeded, even with cached candidates', () => {
     const cell = new Cell({ n1: full, n2: full });
     for (const index of [0, 1]) cell.run(`a-${index}`, `n${index + 1}`, ofJob('a', '2', { gang }));
     const index = new PreemptionIndex(cell.profile, cell.state);
@@ -110,14 +112,14 @@ describe('a gang of victims', () => {
     expect(index.find(task)?.victims).toHaveLength(1);
   });
 
-  it('is judged by the minimum that each member was made with', () => {
+  it('is judged by the minMember that each member was created with', () => {
     const cell = new Cell({ n1: full, n2: full })
       .run('a-0', 'n1', ofJob('a', '2', { gang }))
       .run('a-1', 'n2', ofJob('a', '2', { gang: { minMember: 1 } }));
     expect(displacedBy(cell, cpu('2', 100_000))).toEqual(['n2', 'a-1']);
   });
 
-  it('is spared when a single task of its priority would do', () => {
+  it('is spared if preempting a single task of the same priority is enough', () => {
     const cell = new Cell({ n1: full, n2: full })
       .run('a-0', 'n1', ofJob('a', '1', { gang }))
       .run('a-1', 'n2', ofJob('a', '2', { gang }))
@@ -126,7 +128,7 @@ describe('a gang of victims', () => {
   });
 });
 
-it('of victims alike, those that would lose less work go', () => {
+it('among equivalent victims, those that would lose less work are preempted', () => {
   const cell = new Cell({ n1: full, n2: full })
     .run('old', 'n1', { ...cpu('1'), created: '2029-12-01T00:00:00Z' })
     .run('older', 'n1', { ...cpu('1'), created: '2029-12-01T00:00:00Z' })
@@ -135,7 +137,7 @@ it('of victims alike, those that would lose less work go', () => {
   expect(displacedBy(cell, cpu('2', 100_000))).toEqual(['n2', 'young', 'younger']);
 });
 
-it('what is lost is told as of the preemptor, whoever asked before', () => {
+it("lost work is computed as of each preemptor's creation time, even with cached candidates", () => {
   const cell = new Cell({ n1: full, n2: full })
     .run('small', 'n1', { ...cpu('1'), created: '2029-12-28T00:00:00Z' })
     .run('web', 'n1', cpu('1', 200_000))
@@ -150,7 +152,7 @@ it('what is lost is told as of the preemptor, whoever asked before', () => {
   expect(find('2030-01-05T00:00:00Z')).toBe('n1');
 });
 
-it('hours of work weigh more than one victim more, minutes do not', () => {
+it('hours of lost work outweigh one more victim, but minutes do not', () => {
   const displaced = (created: string) => {
     const cell = new Cell({ n1: full, n2: full })
       .run('one', 'n1', { ...cpu('2'), created })
@@ -162,7 +164,7 @@ it('hours of work weigh more than one victim more, minutes do not', () => {
   expect(displaced('2029-12-31T23:50:00Z')).toEqual(['n1', 'one']);
 });
 
-it('for all cells: nobody of equal or higher priority goes, and no budget is broken where a node needs none broken', () => {
+it('in any cluster, victims have lower priority, and the chosen node violates the fewest budgets', () => {
   const anyRun = fc.record({
     node: fc.nat(3),
     job: fc.constantFrom('a', 'b', 'c'),
@@ -198,7 +200,7 @@ describe('against the API server', () => {
   });
   afterEach(() => cell.close());
 
-  it('a gang is told to end at one revision, with the reason, and the preemptor is nominated', async () => {
+  it('a gang is evicted in one revision with a reason, and the preemptor is nominated', async () => {
     for (const name of ['n1', 'n2']) await cell.createNode(name, full);
     const scheduler = cell.startScheduler();
     const member = {
@@ -221,7 +223,7 @@ describe('against the API server', () => {
     expect(await cell.cluster.until(() => cell.nodeOfTask('web'))).toBe('n1');
   });
 
-  it('a budget of a job is known from its spec', async () => {
+  it("the scheduler respects the disruption budget in a job's spec", async () => {
     for (const name of ['n1', 'n2']) await cell.createNode(name, full);
     await cell.createJob('db', {
       type: 'Service',
@@ -242,7 +244,7 @@ describe('against the API server', () => {
     expect((await cell.task('batch')).metadata.deletionTimestamp).toBeDefined();
   });
 
-  it('a PodDisruptionBudget is known as well', async () => {
+  it('the scheduler respects a PodDisruptionBudget', async () => {
     for (const name of ['n1', 'n2']) await cell.createNode(name, full);
     await cell.cluster.client.create(PodDisruptionBudget, {
       metadata: { namespace: 'default', name: 'db' },

@@ -1,4 +1,7 @@
-/** Tasks go where the volumes of their claims are, and a new claim where there is room for it. */
+/**
+ * Tests that tasks are placed on the node of their claims' volumes, and a new claim on a node with enough
+ * disk.
+ */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { PersistentVolume, PersistentVolumeClaim, StorageClass, Task } from '../../api/kinds/resources.ts';
 import {
@@ -72,7 +75,7 @@ describe('a task with claims', () => {
     cell.state.claims.setStorageClass(local);
   });
 
-  it('displaces tasks that have the disk its volume needs, where volumes can be made at all', () => {
+  it('preempts tasks for the disk that its volume needs, on nodes that can provision volumes', () => {
     const scratch = (amount: string) => ({ requests: { 'ephemeral-storage': amount } });
     cell = new Cell({ n1: disk('6Gi'), n2: { ...disk('6Gi'), givesVolumes: false } })
       .run('big', 'n1', scratch('4Gi'))
@@ -85,7 +88,7 @@ describe('a task with claims', () => {
     expect([found?.node, ...(found?.victims ?? []).map(({ key }) => key)]).toEqual(['n1', 'default/big']);
   });
 
-  it('goes where its volume is', () => {
+  it("is placed on its volume's node", () => {
     cell.state.claims.setClaim(claimOf('data'));
     for (const node of ['n1', 'n2']) {
       cell.state.claims.setVolume(volumeOf('data', node));
@@ -110,7 +113,7 @@ describe('a task with claims', () => {
     expect(cell.answer(mounts('data'))).toBe('n1');
   });
 
-  it('of a new one goes where there is room for it, and says how much is missing', () => {
+  it('that are unbound goes to a node with enough disk, or reports the shortfall', () => {
     cell.state.claims.setClaim(claimOf('big', { resources: { requests: { storage: '8Gi' } } }));
     expect(cell.answer(mounts('big'))).toBe('n2');
     cell.state.claims.setVolume(volumeOf('other', 'n2'));
@@ -119,7 +122,7 @@ describe('a task with claims', () => {
     );
   });
 
-  it('of a new one follows the task that was placed with it first, seen or not', () => {
+  it('that are unbound follows the first task placed with them, even before that bind is observed', () => {
     cell.state.claims.setClaim(claimOf('data'));
     cell.state.assume(schedulingTask(taskOf('first', mounts('data'))), 'n1');
     expect(cell.answer(mounts('data'))).toBe('n1');
@@ -128,7 +131,7 @@ describe('a task with claims', () => {
     expect(cell.answer(mounts('data'))).toBe('n2');
   });
 
-  it('is of no use to two volumes on two nodes', () => {
+  it('is unschedulable if its volumes are on different nodes', () => {
     for (const [claim, node] of [
       ['left', 'n1'],
       ['right', 'n2'],
@@ -155,7 +158,7 @@ describe('a task with claims', () => {
     );
   });
 
-  it('for one task alone waits for the one that has it', () => {
+  it('that are ReadWriteOncePod waits for the task that uses them', () => {
     cell.state.claims.setClaim(claimOf('own', { accessModes: ['ReadWriteOncePod'] }));
     cell.state.claims.setVolume(volumeOf('own', 'n1'));
     cell.run('holder', 'n1', mounts('own'));
@@ -166,7 +169,7 @@ describe('a task with claims', () => {
     expect(cell.answer(mounts('own'))).toBe('n1');
   });
 
-  it('is decided by classes as by a look at every node, whatever becomes of its claim', () => {
+  it('gets the same decision from the class index as from a full scan, as its claim changes', () => {
     const index = new ClassIndex(cell.profile, cell.state.snapshot);
     const asked = schedulingTask(taskOf('asked', mounts('data')));
     const agree = (): void => expect(index.schedule(asked).node).toBe(cell.decide(mounts('data')).node);
@@ -181,7 +184,7 @@ describe('a task with claims', () => {
     agree();
   });
 
-  it('gives back the disk of volumes that are gone, and the slot of a node that is', () => {
+  it('releases disk when its volume is deleted, and the slot of a removed node is reused', () => {
     const { snapshot } = cell.state;
     const free = (): number => snapshot.resource('ephemeral-storage')?.free[0] ?? 0;
     const before = free();
@@ -198,7 +201,7 @@ describe('a task with claims', () => {
     expect(free()).toBe(1024 ** 3);
   });
 
-  it('would fit without the claim that is elsewhere: why says so', () => {
+  it('is told by gantry why that it would fit without a claim whose volume is on another node', () => {
     const task = taskOf('asked', { ...mounts('data'), nodeSelector: { 'kubernetes.io/hostname': 'n2' } });
     const claims = { claims: [claimOf('data')], volumes: [volumeOf('data', 'n1')], classes: [local] };
     const fork = new ForkedCell([nodeOf('n1', disk('6Gi')), nodeOf('n2', disk('6Gi'))], [], { claims });
@@ -226,7 +229,7 @@ describe('a scheduler', () => {
     });
   };
 
-  it('places all tasks of a new claim on one node, and one that came before its claim once that is there', async () => {
+  it('places all tasks of a new claim on one node, including tasks created before the claim', async () => {
     for (const name of ['a', 'b', 'c']) await cell.createTask(name, mounts('data'));
     await cell.cluster.until(
       async () => (await cell.task('c')).status.pending?.message.includes('not found') ?? false,

@@ -1,4 +1,7 @@
-/** However busy the cell is kept by small tasks, a large one and a gang start within a bound: that of the tasks' deadlines. */
+/**
+ * Checks that a large task or a gang starts within a bound set by task deadlines, however many small tasks
+ * keep the cluster busy.
+ */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -15,11 +18,14 @@ const epochMs = Date.UTC(2030, 0);
 interface World {
   nodes: number;
   seed: number;
-  /** Absent: nobody keeps room for who waits. */
+  /** How long a task is pending before capacity is held for it. If unset, capacity is never held. */
   movesAfterMs?: number;
 }
 
-/** Milliseconds from the arrival of `large` to the start of the last of them; undefined: not within three bounds. */
+/**
+ * Returns the milliseconds from the arrival of the `large` tasks until the last one starts, or undefined if
+ * the simulation ends first.
+ */
 function waitOf(large: readonly Task[], { nodes, seed, movesAfterMs }: World): number | undefined {
   let nowMs = 0;
   const random = seededRandom(seed);
@@ -40,7 +46,7 @@ function waitOf(large: readonly Task[], { nodes, seed, movesAfterMs }: World): n
     core.setTime(epochMs + nowMs);
     for (const [task, endMs] of running) if (endMs <= nowMs && running.delete(task)) core.remove(task);
     if (nowMs === arrivalMs) for (const task of large) add(task);
-    // More than can run: something small always waits.
+    // Submit more than can run, so that small tasks are always pending.
     while (core.queue.size < 3 * nodes) {
       const seconds = 60 * Math.ceil(random.next() * (longestSeconds / 60));
       const created = timestamp(epochMs + nowMs);
@@ -70,14 +76,17 @@ const gangOf = (count: number) =>
   Array.from({ length: count }, (_, index) =>
     taskOf(`g${index}`, { ...wholeNode, job: 'gang', gang: { minMember: count }, index }),
   );
-/** Those that were there before it have their turn first; then room is kept until the last of them must have ended. */
+/**
+ * The longest allowed wait. Tasks that arrived earlier run first, and capacity is then held until the last of
+ * them reaches its deadline.
+ */
 const boundMs = 2 * (longestSeconds * 1000 + waitsMs);
 
-it('starves without room that is kept', () => {
+it('a large task starves if no capacity is held for it', () => {
   expect(waitOf([taskOf('large', wholeNode)], { nodes: 4, seed: 1 })).toBeUndefined();
 });
 
-it('starts a task that needs a whole node within twice the longest deadline', () => {
+it('a task that needs a whole node starts within twice the longest deadline', () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 6 }), fc.nat(1000), (nodes, seed) => {
       expect(waitOf([taskOf('large', wholeNode)], { nodes, seed, movesAfterMs: waitsMs })).toBeLessThan(
@@ -88,7 +97,7 @@ it('starts a task that needs a whole node within twice the longest deadline', ()
   );
 });
 
-it('starts a gang that needs several within the same', () => {
+it('a gang that needs several nodes starts within twice the longest deadline', () => {
   fc.assert(
     fc.property(fc.integer({ min: 2, max: 5 }), fc.nat(1000), (nodes, seed) => {
       expect(waitOf(gangOf(nodes - 1), { nodes, seed, movesAfterMs: waitsMs })).toBeLessThan(boundMs);

@@ -1,4 +1,7 @@
-/** Nobody waits who need not: whatever has happened, a scheduler that starts anew finds nothing left to do. */
+/**
+ * Checks that no task stays pending needlessly: after any sequence of events, a freshly started scheduler
+ * finds nothing to do.
+ */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -21,7 +24,7 @@ const anyStep = fc.oneof(
 );
 type Step = typeof anyStep extends fc.Arbitrary<infer One> ? One : never;
 
-/** A cluster in which victims take their time to end, and binds and evictions may fail. */
+/** A simulated cluster in which victims terminate with a delay, and binds and evictions may fail. */
 class Cluster {
   readonly nodes = new Map<string, ReturnType<typeof nodeOf>>();
   readonly tasks = new Map<string, Task>();
@@ -76,7 +79,10 @@ class Cluster {
     }
   }
 
-  /** Less than the five minutes after which all are tried again. */
+  /**
+   * Runs the scheduler for less than five minutes, so that the periodic retry of all parked tasks cannot hide
+   * a missed event.
+   */
   settle(): void {
     for (let round = 0; round < 100; round++) {
       this.#decide(500, false);
@@ -85,7 +91,7 @@ class Cluster {
   }
 }
 
-it('for all histories of a cluster', () => {
+it('after any sequence of events, a new scheduler finds nothing to place or preempt', () => {
   fc.assert(
     fc.property(fc.array(anyStep, { minLength: 10, maxLength: 40 }), (steps) => {
       const cluster = new Cluster();

@@ -1,4 +1,4 @@
-/** Moves that make a cell better, decided by the production core on a copy of it. */
+/** Tests rebalancing: the real scheduler core plans moves on a copy of the cluster. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Job, Node, Task } from '../../../api/kinds/resources.ts';
@@ -19,7 +19,7 @@ interface Cell {
 
 const allocatable = { cpu: '4', memory: '8Gi', pods: '20' };
 
-/** `spots`: the node of each of its tasks. */
+/** Builds a service job with one running task on each node in `spots`. */
 function serve(
   name: string,
   cpu: string,
@@ -63,7 +63,7 @@ function plan(
 const told = (moves: readonly Move[]): string[] =>
   moves.map(({ task, from, to, gain }) => `${task.metadata.name} ${from} > ${to}: ${gain}`);
 
-/** What the scheduler makes of those that wait, and who is left. */
+/** Schedules the pending tasks, and returns the updated cluster and the tasks that are still pending. */
 function placed(cell: Cell, waiting: readonly Task[]): { cell: Cell; waiting: Task[] } {
   const planned = planTasks({ ...cell, preempts: false }, waiting);
   const bound = planned.flatMap(({ task, node }) => (node === undefined ? [] : [onNode(task, node)]));
@@ -76,14 +76,14 @@ function placed(cell: Cell, waiting: readonly Task[]): { cell: Cell; waiting: Ta
 const onNode = (task: Task, nodeName: string): Task => ({ ...task, spec: { ...task.spec, nodeName } });
 
 describe('a rebalance', () => {
-  it('spreads what came too close together when a node was gone', () => {
+  it('spreads tasks that were packed together while a node was down', () => {
     const cell = cellOf(['a1', 'a2', 'b1'], serve('web', '100m', ['a1', 'a1', 'a2']));
     expect(told(plan(cell, 'spread'))).toEqual([
       'web-0-0 a1 > b1: job/web has 3 of its 3 tasks in zone a; after the move, 2',
     ]);
   });
 
-  it('makes room for what waits', () => {
+  it('frees capacity for a pending task', () => {
     const cell = cellOf(['a1', 'a2'], serve('x', '2', ['a1']), serve('y', '1', ['a2']));
     const big = taskOf('big', { requests: { cpu: '4', memory: '1Gi' } });
     expect(told(plan(cell, 'room', { waiting: [big] }))).toEqual([
@@ -91,7 +91,7 @@ describe('a rebalance', () => {
     ]);
   });
 
-  it('moves several out of the way where one is not enough', () => {
+  it('moves several tasks if one is not enough', () => {
     const services = ['a1', 'a1', 'a2', 'a2'].map((node, at) => serve('xyzw'[at]!, '1', [node]));
     const cell = cellOf(['a1', 'a2'], ...services);
     const big = taskOf('big', { requests: { cpu: '4' } });
@@ -103,12 +103,12 @@ describe('a rebalance', () => {
     expect(plan(cell, 'room', { waiting: [big], atMost: 1 })).toEqual([]);
   });
 
-  it('frees machines whose tasks fit on others that are in use', () => {
+  it('empties machines whose tasks fit on other machines in use', () => {
     const cell = cellOf(['a1', 'a2', 'a3'], serve('x', '2', ['a1']), serve('y', '1', ['a2']));
     expect(told(plan(cell, 'pack'))).toEqual(['x-0-0 a1 > a2: a1 becomes empty']);
   });
 
-  it('brings down the fullest', () => {
+  it('moves tasks off the fullest node', () => {
     const cell = cellOf(
       ['a1', 'a2'],
       serve('x', '1', ['a1']),
@@ -120,13 +120,13 @@ describe('a rebalance', () => {
     ]);
   });
 
-  it('moves nobody who would be missed, unless that is allowed', () => {
+  it('does not move a task without a surge replacement unless gaps are allowed', () => {
     const cell = cellOf(['a1', 'a2'], serve('web', '100m', ['a1', 'a1'], { update: { maxSurge: 0 } }));
     expect(plan(cell, 'spread')).toEqual([]);
     expect(plan(cell, 'spread', { allowGaps: true })).toMatchObject([{ to: 'a2', standIn: false }]);
   });
 
-  it('leaves batch work, jobs that change, and tasks that say so where they are', () => {
+  it('does not move batch tasks, tasks of changing jobs, or do-not-disrupt tasks', () => {
     const spots = ['a1', 'a1'];
     const batch = cellOf(['a1', 'a2'], serve('sums', '100m', spots, { type: 'Batch' }));
     expect(plan(batch, 'spread', { allowGaps: true })).toEqual([]);
@@ -150,7 +150,7 @@ describe('a rebalance', () => {
     ['even'],
   );
 
-  it('comes to an end on any cell, and never back to what was before', () => {
+  it('terminates on any cluster and never revisits a placement', () => {
     fc.assert(
       fc.property(
         fc.array(service, { maxLength: 6 }),
@@ -165,7 +165,7 @@ describe('a rebalance', () => {
             const state = JSON.stringify(cell.tasks.map(({ spec }) => spec.nodeName));
             expect(seen).not.toContain(state);
             seen.add(state);
-            // As `gantry rebalance` does it: one by one, each decided anew.
+            // Apply one move and then plan again, as `gantry rebalance` does.
             const [move] = planMoves(cell, waiting, { objectives: new Set(chosen), atMost: 100 });
             if (!move) return;
             const tasks = cell.tasks.map((task) => (task === move.task ? onNode(task, move.to) : task));

@@ -1,4 +1,4 @@
-/** The cheapest whole machines with room for so much, beside trying all of them. */
+/** Compares the search for the cheapest set of machines with a given capacity against brute force. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { MachineKind } from '../../../scheduler/cluster-autoscaler/machine-cover.ts';
@@ -26,7 +26,7 @@ function byTrying([first, ...others]: readonly MachineKind[], cpu: number, memor
   return Math.min(...costs);
 }
 
-it('finds what trying all choices finds, whatever it was asked before', () => {
+it('the search finds the same cost as brute force, regardless of earlier queries', () => {
   const asked = fc.array(amounts(0, 100), { minLength: 1, maxLength: 20 });
   fc.assert(
     fc.property(fc.array(kind, { minLength: 1, maxLength: 4 }), asked, (kinds, needs) => {

@@ -1,4 +1,4 @@
-/** Policies for machines that come and go, on small made-up loads. */
+/** Tests the simulation of cluster autoscaling policies on small synthetic workloads. */
 import { describe, expect, it } from 'vitest';
 import { nodeFacts } from '../../../scheduler/core/cell/node-facts.ts';
 import { leastMachineSeconds } from '../../../scheduler/sim/elastic/foresight.ts';
@@ -25,7 +25,7 @@ describe('a study of policies', () => {
     expect(study(2)).not.toEqual(first);
   });
 
-  it('shows who ends work to save machines, and that Gantry does not', () => {
+  it('shows which policies kill work to save machines, and that Gantry does not', () => {
     const { rows } = first;
     expect(rows.map(({ policy }) => policy)).toEqual([
       'Gantry, idleAfter 10m',
@@ -42,7 +42,7 @@ describe('a study of policies', () => {
     for (const { waitingSeconds } of rows) expect(waitingSeconds.p95).toBeLessThanOrEqual(90 + 30);
   });
 
-  it('counts the work that dies with its machine, and has others fetched for those that never come', () => {
+  it('counts work lost to machine failures, and replaces machines that never join', () => {
     const trace = parseTrace(
       'arrival,cpu,memory,duration,count\n0,16,1Gi,7200,1\n600,16,1Gi,7200,59',
       'trace.csv',
@@ -64,7 +64,7 @@ describe('a study of policies', () => {
     expect(row?.waitingSeconds.p95).toBeLessThan(usualPool.arrivesWithinMs / 1000);
   });
 
-  it('reckons the least there can be from the scarcest resource, in whole machines of one kind', () => {
+  it('computes the lower bound from the scarcest resource, in whole machines of one type', () => {
     const trace = parseTrace(
       'arrival,cpu,memory,duration,count\n0,4,1Gi,3600,5\n0,1,64Gi,1800,1',
       'trace.csv',
@@ -73,7 +73,7 @@ describe('a study of policies', () => {
     expect(leastMachineSeconds(trace, pools, 1800) / 1800).toBeCloseTo(2);
   });
 
-  it('takes whole machines of several kinds too, and no more of one than there are', () => {
+  it('computes the lower bound over several machine types, within the maximum of each', () => {
     const small = nodeOf('small', { allocatable: { cpu: '4', memory: '64Gi', pods: '110' } });
     const kinds = [...pools, { ...usualPool, name: 'small', node: small, cost: 0.3, max: 2 }];
     const hoursFor = (cores: number): number =>
@@ -87,7 +87,7 @@ describe('a study of policies', () => {
     );
   });
 
-  it('shows what it takes who knows when each task ends: like ends lie together, and nothing moves', () => {
+  it('with known durations, packs tasks that finish together and moves nothing', () => {
     const trace = parseTrace(
       'arrival,cpu,memory,duration,count\n0,8,1Gi,3600,2\n0,8,1Gi,600,2\n1800,8,1Gi,1800,1\n1800,16,1Gi,1800,1',
       'trace.csv',
@@ -98,12 +98,12 @@ describe('a study of policies', () => {
     expect(knownEndsMachineHours).toBeGreaterThan(leastMachineHours);
   });
 
-  it('lets who knows all ends put tasks without an end on one machine', () => {
+  it('with known durations, packs tasks that never finish onto one machine', () => {
     const trace = parseTrace('arrival,cpu,memory,count\n0,4,1Gi,4', 'trace.csv');
     expect(knownEndsMachineSeconds(trace, pools[0]!, 7200)).toBe(7200);
   });
 
-  it('takes the kinds of a list of nodes as pools, at a price by size', () => {
+  it('derives a pool from each type of node in a list, priced by size', () => {
     const small = (name: string) => nodeOf(name, { allocatable: { cpu: '8', memory: '32Gi', pods: '110' } });
     const made = poolsOf([node, small('a'), small('b')]);
     expect(made.map(({ max, cost }) => [max, cost])).toEqual([

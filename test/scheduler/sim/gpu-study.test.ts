@@ -39,7 +39,7 @@ const anyScenario = fc.record({
   arrivals: fc.array(fc.nat(5), { minLength: 1, maxLength: 60 }),
 });
 
-/** Where every task goes when every node is asked every time. */
+/** Returns the decision hash from scoring every node for every task, without caching. */
 function decisionsByFullScan(nodes: GpuNode[], arrivals: GpuShape[], name: PolicyName): string {
   const hash = new DecisionHash();
   const cell = new GpuCell(nodes);
@@ -57,8 +57,8 @@ function decisionsByFullScan(nodes: GpuNode[], arrivals: GpuShape[], name: Polic
   return hash.toString();
 }
 
-describe('a cell with GPUs', () => {
-  it('whole GPUs are not shared, parts are', () => {
+describe('a simulated GPU cluster', () => {
+  it('shares GPUs between fractional requests, but not with whole-GPU requests', () => {
     const cell = new GpuCell([node('a', 2)]);
     cell.place(0, shape(1, 300), 0);
     expect(cell.fits(0, shape(2, 1000))).toBe(false);
@@ -69,7 +69,7 @@ describe('a cell with GPUs', () => {
     expect(cell.allocated).toBe(1300);
   });
 
-  it('a task runs on the models it names only', () => {
+  it('runs a task only on the GPU models that it names', () => {
     const cell = new GpuCell([node('a', 1, { model: 'G2' }), node('b', 1)]);
     expect([0, 1].map((at) => cell.fits(at, shape(1, 500, { models: ['T4', 'P100'] })))).toEqual([
       false,
@@ -79,7 +79,7 @@ describe('a cell with GPUs', () => {
 });
 
 describe('expected fragmentation', () => {
-  it('is what the typical task cannot use', () => {
+  it('is the GPU capacity that the typical task cannot use', () => {
     const cell = new GpuCell([node('a', 2)]);
     const fragmentation = new Fragmentation([shape(1, 600)]);
     expect(fragmentation.of(cell, 0)).toBe(0);
@@ -89,7 +89,7 @@ describe('expected fragmentation', () => {
     expect(fragmentation.of(cell, 0)).toBe(1000);
   });
 
-  it('looking ahead changes nothing', () => {
+  it('is computed for a hypothetical placement without changing the cluster', () => {
     const cell = new GpuCell([node('a', 2)]);
     const fragmentation = new Fragmentation([shape(1, 600)]);
     expect(fragmentation.afterPlacing(cell, 0, { shape: shape(1, 500), device: 1 })).toBe(500);
@@ -100,7 +100,7 @@ describe('expected fragmentation', () => {
 describe('the study', () => {
   const scored = policyNames.filter((name) => name !== 'Random');
 
-  it.each(scored)('%s places the same with kept scores as when asking every node', (name) => {
+  it.each(scored)('%s places tasks the same with cached scores as with a full scan', (name) => {
     fc.assert(
       fc.property(anyScenario, ({ nodes: gpus, shapes, arrivals: picks }) => {
         const nodes = gpus.map((count, at) => node(`n${at}`, count));
@@ -126,7 +126,7 @@ describe('the study', () => {
   });
 });
 
-describe('nodes under new names', () => {
+describe('renamed nodes', () => {
   const trace = Array.from({ length: 12 }, (_, at) => node(`n${at}`, at % 9));
   const gpusByName = (nodes: readonly GpuNode[]): number[] => [...new GpuCell(nodes).gpuCount];
 
@@ -135,7 +135,7 @@ describe('nodes under new names', () => {
     expect(sorted(renamed(trace, seededRandom(1)))).toEqual(sorted(trace));
   });
 
-  it('get the ties in an order of the seed, not of the trace', () => {
+  it('break ties in an order that depends on the seed, not on the trace', () => {
     const orders = [1, 1, 2].map((seed) => gpusByName(renamed(trace, seededRandom(seed))));
     expect(orders[0]).toEqual(orders[1]);
     expect(orders[0]).not.toEqual(orders[2]);
@@ -143,7 +143,7 @@ describe('nodes under new names', () => {
   });
 });
 
-describe('the published table', () => {
+describe('the published results', () => {
   const mean = (values: readonly number[]): number =>
     values.reduce((sum, value) => sum + value, 0) / values.length;
   const published = (policy: string): number => {
@@ -155,7 +155,7 @@ describe('the published table', () => {
   };
 
   test.each(policyNames)(
-    '%s is within 0.5 points of it in the mean of three seeds',
+    'are matched by %s within 0.5 points, averaged over three seeds',
     needs(openbTraces),
     (name) => {
       const nodes = openbNodes(readOpenb('openb_node_list_gpu_node.csv'), 'nodes');
@@ -172,7 +172,7 @@ describe('the published table', () => {
   );
 });
 
-describe('traces that are no good', () => {
+describe('trace parsing', () => {
   it.each([
     ['sn,cpu_milli\na,1', 'nodes:1: missing required column "memory_mib"'],
     ['sn,cpu_milli,memory_mib,gpu,model\na,x,1,1,', 'nodes:2: cpu_milli: "x" is not a non-negative integer'],
@@ -181,11 +181,11 @@ describe('traces that are no good', () => {
       'sn,cpu_milli,memory_mib,gpu,model\na,1,1,1,m,more',
       'nodes:2: the line has 6 fields, but the header has 5',
     ],
-  ])('%j says what and where', (text, message) => {
+  ])('rejects %j with the problem and its line', (text, message) => {
     expect(() => openbNodes(text, 'nodes')).toThrow(message);
   });
 
-  it('quoted fields keep their commas', () => {
+  it('keeps commas in quoted fields', () => {
     expect(parseCsv('a,b\n"x,""y""",2\n', 'f')).toEqual([{ a: 'x,"y"', b: '2' }]);
   });
 });

@@ -1,4 +1,4 @@
-/** Where the traces for tests are, if they are: GANTRY_DATA, or ../shared/data beside the repository. */
+/** Locates the optional openb traces: in GANTRY_DATA, or else in ../shared/data next to the repository. */
 
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';

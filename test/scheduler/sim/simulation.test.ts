@@ -17,14 +17,14 @@ const waits = ({ fates }: SimResult) =>
   fates.map(({ placedAt, arrival }) => (placedAt === undefined ? undefined : placedAt - arrival));
 
 describe('a simulation', () => {
-  it('a task waits until another has ended', () => {
+  it('keeps a task pending until another has finished', () => {
     const result = simulate(nodes(1), trace('0,100,3,1Gi,1', '10,50,3,1Gi,1'));
     expect(waits(result)).toEqual([0, 90]);
     expect(result.fates.map(({ endedAt }) => endedAt)).toEqual([100, 150]);
     expect(result.utilisation['cpu']).toEqual({ mean: 0.75, peak: 0.75 });
   });
 
-  it('a misspelt column is refused, a resource that the cell lacks is not', () => {
+  it('rejects a misspelled column, but not a resource that the cluster lacks', () => {
     const asking = (column: string) => parseTrace(`arrival,cpu,${column}\n0,1,1`, 'trace.csv');
     expect(() => refuseUnknownAmounts(nodes(1), asking('memory_mib'))).toThrow(
       '"memory_mib", which no node has',
@@ -32,17 +32,17 @@ describe('a simulation', () => {
     expect(() => refuseUnknownAmounts(nodes(1), asking('nvidia.com/gpu'))).not.toThrow();
   });
 
-  it('a task that fits nowhere is never placed and the rest goes on', () => {
+  it('never places an unschedulable task, and still places the others', () => {
     expect(waits(simulate(nodes(1), trace('0,10,5,1Gi,1', '1,10,1,1Gi,1')))).toEqual([undefined, 0]);
   });
 
-  it('tasks without duration never end', () => {
+  it('runs tasks without a duration forever', () => {
     const result = simulate(nodes(1), trace('0,,2,1Gi,3'));
     expect(waits(result)).toEqual([0, 0, undefined]);
     expect(result.samples.at(-1)).toMatchObject({ running: 2, waiting: 1, used: { cpu: 1 } });
   });
 
-  it('a gang waits until all of it fits, and starts at one moment', () => {
+  it('starts all members of a gang at the same time, once all of them fit', () => {
     const member = (name: string) =>
       taskOf(name, { job: 'mpi', gang: { minMember: 3 }, requests: { cpu: '3' } });
     const gang = ['m0', 'm1', 'm2'].map((name) => ({ task: member(name), arrival: 10, duration: 50 }));
@@ -50,7 +50,7 @@ describe('a simulation', () => {
     expect(result.fates.map(({ placedAt }) => placedAt)).toEqual([0, 100, 100, 100]);
   });
 
-  it('a gang larger than the cell is never placed, not even in part', () => {
+  it('never places any part of a gang that is larger than the cluster', () => {
     const gang = ['m0', 'm1', 'm2'].map((name) => ({
       task: taskOf(name, { job: 'mpi', gang: { minMember: 3 }, requests: { cpu: '3' } }),
       arrival: 0,
@@ -59,7 +59,7 @@ describe('a simulation', () => {
     expect(waits(result)).toEqual([undefined, undefined, undefined, 0, 0]);
   });
 
-  it('a checkpoint leaves running tasks where they are', () => {
+  it('keeps the running tasks of a checkpoint on their nodes', () => {
     const objects = [
       taskOf('runs', { nodeName: 'n1', requests: { cpu: '3' } }),
       taskOf('waits', { requests: { cpu: '3' } }),
@@ -77,7 +77,7 @@ describe('a simulation', () => {
   it.each([
     ['openb list', 'sn,cpu_milli,memory_mib,gpu,model\nn0,96000,786432,2,V100'],
     ['table', 'name,cpu,memory,gantry.dev/gpu-milli,label:gantry.dev/gpu-model\nn0,96,768Gi,2000,V100'],
-  ])('the GPUs of an %s are devices that tasks share', (_form, gpuNodes) => {
+  ])('treats the GPUs in a node file (%s) as shareable devices', (_form, gpuNodes) => {
     const asks = ['half0,4000,1024,1,500,,0,', 'half1,4000,1024,1,500,V100,1,', 'most,4000,1024,1,600,,2,'];
     const head = 'name,cpu_milli,memory_mib,num_gpu,gpu_milli,gpu_spec,creation_time,deletion_time';
     const more = ['more,4000,1024,1,500,,3,', 'other,4000,1024,1,100,T4,4,'];
@@ -88,7 +88,7 @@ describe('a simulation', () => {
     expect(waits(result)).toEqual([0, 0, 0, undefined, undefined]);
   });
 
-  it('a displaced task waits again and does its work anew; without preemption nobody is displaced', () => {
+  it('requeues a preempted task and restarts its work, unless preemption is disabled', () => {
     const lines = ['arrival,duration,cpu,memory,priority', '0,100,3,1Gi,0', '40,10,3,1Gi,200000'];
     const asked = () => parseTrace(lines.join('\n'), 'trace.csv');
     const { fates } = simulate(nodes(1), asked());
@@ -99,7 +99,7 @@ describe('a simulation', () => {
     expect(waits(simulate(nodes(1), asked(), { preempts: false }))).toEqual([0, 60]);
   });
 
-  it('an empty trace on no nodes is an empty result', () => {
+  it('returns an empty result for an empty trace and no nodes', () => {
     expect(simulate([], [])).toMatchObject({ fates: [], utilisation: {} });
   });
 
@@ -112,7 +112,7 @@ describe('a simulation', () => {
     { maxLength: 40 },
   );
 
-  it('gives the same twice, over-commits nothing, and places all that fits an empty node', () => {
+  it('is deterministic, overcommits nothing, and places every task that fits an empty node', () => {
     fc.assert(
       fc.property(anyTrace, (records) => {
         const parsed = () =>
@@ -128,8 +128,8 @@ describe('a simulation', () => {
   });
 });
 
-describe('cell compaction', () => {
-  it('finds how few nodes would do', () => {
+describe('cluster compaction', () => {
+  it('finds the smallest number of nodes that holds the tasks', () => {
     const tasks = trace('0,,1,1Gi,8').map(({ task }) => task);
     expect(compactCell(nodes(6), tasks, { trials: 5, seed: 1 })).toEqual({
       nodes: 6,
@@ -153,7 +153,7 @@ describe('the chart', () => {
     expect(rows).toHaveLength(samples.length);
   });
 
-  it('is a picture without broken numbers, its title escaped', () => {
+  it('is an SVG with valid numbers and an escaped title', () => {
     const svg = samplesAsSvg(samples, '<trace> & more');
     expect(svg).toContain('&lt;trace> &amp; more');
     expect(svg.match(/<polyline/g)).toHaveLength(5);
@@ -162,14 +162,14 @@ describe('the chart', () => {
   });
 });
 
-it('the chart of a nearly empty cell over months can be read', () => {
+it('the chart of a nearly empty cluster over months has readable axes', () => {
   const svg = samplesAsSvg(simulate(nodes(100), trace('0,12902960,1,1Gi,1')).samples, 'months');
   expect(svg).toContain('>149 days<');
   expect(svg).toContain('>1 %<');
   expect(svg).not.toContain('>100 %<');
 });
 
-describe('traces that are no good', () => {
+describe('an invalid trace', () => {
   it.each([
     ['arrival,cpu\nx,1', 'trace:2: arrival: "x" is not a non-negative integer'],
     ['arrival,cpu\n1,lots', 'trace:2: cpu: "lots" is not a valid quantity'],
@@ -178,7 +178,7 @@ describe('traces that are no good', () => {
     ['[{"kind":"Node"}]', 'trace: contains an item that is not a valid Task object'],
     ['{', 'trace: '],
     ['name,arrival,cpu\na,1,1\na,2,1', 'trace: duplicate name "sim/a"'],
-  ])('%j says what and where', (text, message) => {
+  ])('%j is rejected with the problem and its location', (text, message) => {
     expect(() => parseTrace(text, 'trace')).toThrow(message);
   });
 });

@@ -13,7 +13,7 @@ const ranks = (count: number) =>
   );
 
 describe('why a gang is pending', () => {
-  it('says how many fit, and tells what would help all of it at once', () => {
+  it('reports how many members fit, and the changes that would fit the whole gang', () => {
     const members = ranks(4);
     const there = taskOf('other', { job: 'other', nodeName: 'n2', requests: { cpu: '1' } });
     const cell = { nodes: [node('n1'), node('n2'), node('n3')], tasks: [there] };
@@ -26,7 +26,7 @@ describe('why a gang is pending', () => {
     ]);
   });
 
-  it('is not told when all of it would fit', () => {
+  it('reports that the gang fits when all members do', () => {
     const members = ranks(2);
     expect(whyGangPending({ nodes: [node('n1'), node('n2')], tasks: [] }, members[1]!, members)).toEqual({
       fits: true,
@@ -35,7 +35,7 @@ describe('why a gang is pending', () => {
   });
 });
 
-it('a bound task is ranked as if it were not there, and the first is where the scheduler would put it', () => {
+it("a bound task is ranked as if it were unbound, and the top node is the scheduler's choice", () => {
   const bound = taskOf('a', { nodeName: 'n2', requests: { cpu: '2' } });
   const nodes = [node('n1'), node('n2'), nodeOf('n3', { cordoned: true })];
   const cell = new ForkedCell(nodes, [bound]);

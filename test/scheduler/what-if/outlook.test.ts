@@ -1,4 +1,4 @@
-/** When a waiting task will start, in the words of `gantry why`. */
+/** Tests the start time estimate that `gantry why` shows for a pending task. */
 import { describe, expect, it } from 'vitest';
 import type { Job } from '../../../api/kinds/resources.ts';
 import { ForkedCell } from '../../../scheduler/what-if/forked-cell.ts';
@@ -30,7 +30,7 @@ function textIn(nodes: number, tasks: ReturnType<typeof running>[]): string | un
   return outlook && outlookText(outlook);
 }
 
-it('is between what its kind took so far and the deadline of who is in the way', () => {
+it("the estimate lies between the blocking job's past run times and its deadline", () => {
   const a = { job: 'a', requests: { memory: '4Gi' }, activeDeadlineSeconds: 4200 };
   expect(
     textIn(1, [
@@ -40,7 +40,7 @@ it('is between what its kind took so far and the deadline of who is in the way',
   ).toBe('in 10 to 60 minutes, when job/a finishes, on n1');
 });
 
-it('is soon when a service can move', () => {
+it('the estimate is short when a service can be moved', () => {
   const web = { job: 'web', restartPolicy: 'Always' as const, requests: { memory: '3Gi' } };
   const tasks = ['n1', 'n2'].map((nodeName) =>
     running(`web-${nodeName}`, { ...web, nodeName }, '2030-01-01T00:50:00Z'),
@@ -48,7 +48,7 @@ it('is soon when a service can move', () => {
   expect(textIn(2, tasks)).toBe('within 2 minutes, when task/web-n1 has moved to another node, on n1');
 });
 
-it('is not known when nobody can move or has to end', () => {
+it('there is no estimate when the blocking tasks cannot move and have no deadline', () => {
   const web = { job: 'web', restartPolicy: 'Always' as const, requests: { memory: '4Gi' }, nodeName: 'n1' };
   expect(textIn(1, [running('web-0', web, '2030-01-01T00:50:00Z')])).toBeUndefined();
 });
@@ -75,18 +75,18 @@ describe('a gang starts', () => {
     return outlook && outlookText(outlook);
   };
 
-  it('when the last of those in the way has ended', () => {
+  it('when the last blocking task has finished', () => {
     expect(textOf(cellOf(4200, 1200))).toBe('within 60 minutes, when job/j1, job/j0 finish, on n2, n1');
   });
 
-  it('at a time nobody knows when one of them need not end', () => {
+  it('at an unknown time if a blocking task has no deadline', () => {
     const endless = running('web-0', { job: 'web', nodeName: 'n3', requests: { memory: '4Gi' } }, '');
     const cell = cellOf(4200, 1200);
     expect(textOf(new ForkedCell(cell.nodes, [...cell.tasks, endless]))).toBeUndefined();
   });
 });
 
-describe('before room is kept for a task', () => {
+describe('before capacity is held for a task', () => {
   const a = { job: 'a', requests: { memory: '4Gi' }, activeDeadlineSeconds: 900 };
   const cell = new ForkedCell(
     [nodeOf('n1')],
@@ -104,13 +104,13 @@ describe('before room is kept for a task', () => {
     return outlook && outlookText(outlook);
   };
 
-  it('its bound has the time of those who may still be placed before it', () => {
+  it('its estimate includes the tasks that may still be placed ahead of it', () => {
     const bound = 'within 17 minutes, when job/a finishes, on n1';
     expect(textOf('2030-01-01T01:00:00Z', { waiting: [taskOf('a-1', a)], jobs: [] })).toBe(bound);
     expect(textOf('2030-01-01T01:00:00Z', { waiting: [], jobs: [jobA(3)] })).toBe(bound);
   });
 
-  it('and has not when nobody comes, or once the room is kept', () => {
+  it('its estimate adds nothing if no more tasks will arrive, or once capacity is held', () => {
     const bound = 'within 1 minute, when job/a finishes, on n1';
     expect(textOf('2030-01-01T01:00:00Z', { waiting: [], jobs: [jobA(2)] })).toBe(bound);
     expect(textOf('2030-01-01T00:57:00Z', { waiting: [], jobs: [jobA(3)] })).toBe(bound);

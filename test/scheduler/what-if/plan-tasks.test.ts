@@ -9,7 +9,7 @@ import { nodeOf, taskOf } from '../cell.ts';
 const node = (name: string) => nodeOf(name, { allocatable: { cpu: '2', memory: '4Gi', pods: '10' } });
 
 describe('a plan', () => {
-  it('counts every placement for the next task', () => {
+  it('accounts for each placement when placing the next task', () => {
     const cell = { nodes: [node('n1'), node('n2')], tasks: [] };
     const tasks = ['a', 'b', 'c'].map((name) => taskOf(name, { requests: { cpu: '1500m' } }));
     const planned = planTasks(cell, tasks);
@@ -18,7 +18,7 @@ describe('a plan', () => {
     expect(last && last.node === undefined && last.explanation.message).toContain('2 insufficient cpu');
   });
 
-  it('counts the GPUs of those it placed one by one', () => {
+  it('accounts for placed tasks per GPU', () => {
     const n1 = nodeOf('n1', { devices: ['gpu0', 'gpu1'] });
     const tasks = ['a', 'b', 'c'].map((name) =>
       taskOf(name, { requests: { 'gantry.dev/gpu-milli': '600' } }),
@@ -30,7 +30,7 @@ describe('a plan', () => {
     ]);
   });
 
-  it('comes to a task that fits after many that do not, whomever they could displace', () => {
+  it('reaches a task that fits after many high-priority tasks that do not', () => {
     const large = Array.from({ length: 12 }, (_, at) =>
       taskOf(`large-${at}`, { requests: { cpu: `${at + 3}` }, priority: 200_000 }),
     );
@@ -42,7 +42,7 @@ describe('a plan', () => {
     expect(planned).toHaveLength(13);
   });
 
-  it('knows the profile, plugins of one’s own included, of the scheduler that is asked about', () => {
+  it('uses the given scheduler profile, including user plugins', () => {
     const plugins = new UserPlugins(
       "module.exports = { name: 'Only', filter: (task, node) => node.name === task.labels.on ? undefined : 'not it' };",
       'plugins.cjs',
@@ -74,7 +74,7 @@ describe('a plan', () => {
     ]);
   });
 
-  it('leaves room for what runs, none for what is over', () => {
+  it('accounts for running tasks, but not for finished ones', () => {
     const running = taskOf('running', { nodeName: 'n1', requests: { cpu: '1' } });
     const over = taskOf('over', { nodeName: 'n1', requests: { cpu: '1' }, phase: 'Succeeded' });
     const cell = { nodes: [node('n1')], tasks: [running, over] };
@@ -85,7 +85,7 @@ describe('a plan', () => {
     expect(planned.map((one) => one.node)).toEqual(['n1', undefined]);
   });
 
-  it('places gangs together, and says whom production would displace', () => {
+  it('places gangs together, and lists the tasks that production would preempt', () => {
     const there = ['a', 'b'].map((name) =>
       taskOf(name, { nodeName: name === 'a' ? 'n1' : 'n2', requests: { cpu: '2' }, priority: 0 }),
     );

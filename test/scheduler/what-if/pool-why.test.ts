@@ -1,4 +1,4 @@
-/** What pools can do for a task that fits nowhere. */
+/** Tests the explanation of what node pools can do for an unschedulable task. */
 import { describe, expect, it } from 'vitest';
 import type { NodePool } from '../../../api/kinds/resources.ts';
 import { ForkedCell } from '../../../scheduler/what-if/forked-cell.ts';
@@ -22,8 +22,8 @@ function why(cpu: string, pools: NodePool[], priority = 100_000): string | undef
   return whyNoMachine(cell, taskOf('t', { requests: { cpu }, priority }), { pools, nowMs });
 }
 
-describe('a task that fits nowhere', () => {
-  it('hears which machine is on its way, and since when', () => {
+describe('the explanation for an unschedulable task', () => {
+  it('names the pool that is provisioning a machine, and the request time', () => {
     const machines = [{ id: 'big-1', phase: 'Arriving' as const, since: '2030-01-01T00:00:20Z' }];
     expect(why('8', [poolOf('small', '4'), poolOf('big', '16', { arriving: 1, machines })])).toBe(
       'waiting for a new machine from node pool "big", requested at 2030-01-01T00:00:20Z (40 s ago)',
@@ -40,11 +40,11 @@ describe('a task that fits nowhere', () => {
       },
       'node pool "big" could run this task, but provisioning failed: out of stock; retrying at 2030-01-01T00:05:00Z',
     ],
-  ])('hears why none comes: %j', (status, said) => {
+  ])('says why no machine is being provisioned: %j', (status, said) => {
     expect(why('8', [poolOf('big', '16', status as Partial<NodePool['status']>)])).toBe(said);
   });
 
-  it('hears of a hundred pools in one line', () => {
+  it('summarizes a hundred pools in one line', () => {
     const pools = Array.from({ length: 100 }, (_, at) =>
       poolOf(`p${at}`, '16', { wanted: at === 7 ? 0 : 3 }),
     );
@@ -56,7 +56,7 @@ describe('a task that fits nowhere', () => {
     );
   });
 
-  it('hears why no pool would help', () => {
+  it('says why no pool would help', () => {
     expect(why('32', [poolOf('small', '4'), poolOf('big', '16')])).toBe(
       'no node pool can run this task: small, big (insufficient cpu)',
     );

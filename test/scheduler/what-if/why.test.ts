@@ -32,12 +32,12 @@ const small: NodeWords = { allocatable: { cpu: '2', memory: '4Gi', pods: '10' } 
 const large: NodeWords = { allocatable: { cpu: '8', memory: '4Gi', pods: '10' } };
 
 describe('why', () => {
-  it('a task that fits is told where', () => {
+  it('reports the node for a task that fits', () => {
     const cell = new ForkedCell([nodeOf('n1', small)], []);
     expect(whyPending(cell, taskOf('asked', { requests: { cpu: '1' } }))).toEqual({ fits: true, node: 'n1' });
   });
 
-  it('too large a request is told the largest that fits, which is exact', () => {
+  it('suggests the exact largest request that would fit', () => {
     const words: CellWords = {
       nodes: { n1: small, n2: large },
       running: { a: { nodeName: 'n2', job: 'web', requests: { cpu: '6500m' } } },
@@ -49,7 +49,7 @@ describe('why', () => {
     ]);
   });
 
-  it('who waits for lent room is told how much is lent, and who refuses it that there is some', () => {
+  it('reports the amount of reclaimed resources, or suggests accepting them', () => {
     const lending = (reclaimable: Record<string, string>): CellWords => ({
       nodes: { n1: { ...small, reclaimable } },
       running: { a: { nodeName: 'n1', priority: 200_000, requests: { cpu: '2', memory: '4Gi' } } },
@@ -68,13 +68,13 @@ describe('why', () => {
     expect(texts(ask(little, { ...batch, priority: 200_000 }))).toEqual([added]);
   });
 
-  it('what is short of two resources on every node is told both', () => {
+  it('suggests lowering both resources if every node lacks both', () => {
     expect(texts(ask({ nodes: { n1: small } }, { requests: { cpu: '3', memory: '8Gi' } }))).toEqual([
       'if it requested cpu <= 2 and memory <= 4Gi: n1',
     ]);
   });
 
-  it('spreading, affinity and anti-affinity that stand in the way are told', () => {
+  it('suggests removing blocking spread constraints, affinity and anti-affinity', () => {
     const labelSelector = { matchLabels: { app: 'web' } };
     const nodes = { n1: { labels: { zone: 'a' } }, n2: { labels: { zone: 'b' } } };
     const words: CellWords = { nodes, running: { w: { nodeName: 'n1', labels: { app: 'web' } } } };
@@ -105,7 +105,7 @@ describe('why', () => {
     );
   });
 
-  it('a part of a GPU is told the largest that one GPU has left', () => {
+  it('suggests the largest GPU fraction that a single GPU has free', () => {
     const milli = (amount: number) => ({ 'gantry.dev/gpu-milli': `${amount}` });
     const words: CellWords = {
       nodes: { n1: { devices: ['gpu0', 'gpu1'] } },
@@ -119,7 +119,7 @@ describe('why', () => {
     );
   });
 
-  it('a taint, a cordon, a label and an absent node are each told', () => {
+  it('suggests a fix for a taint, a cordon, a not-ready node and a node selector', () => {
     const taints = [{ key: 'dedicated', value: 'gpu', effect: 'NoSchedule' as const }];
     expect(texts(ask({ nodes: { n1: { taints } } }, {}))).toEqual([
       'if taint dedicated=gpu:NoSchedule were tolerated: n1',
@@ -131,14 +131,14 @@ describe('why', () => {
     ]);
   });
 
-  it('a port that is taken is told', () => {
+  it('suggests a fix for a host port in use', () => {
     const ports = [{ containerPort: 80 }];
     const words: CellWords = { nodes: { n1: {} }, running: { a: { nodeName: 'n1', job: 'web', ports } } };
     expect(texts(ask(words, { ports }))).toContain('if it did not need host port TCP/80: n1');
     expect(texts(ask(words, { ports }))).toContain('when job default/web finishes (1 task): n1');
   });
 
-  it('two changes are told together when none is enough alone', () => {
+  it('suggests two changes together when neither is enough alone', () => {
     const taints = [{ key: 'dedicated', effect: 'NoSchedule' as const }];
     const words = { nodes: { n1: { taints, ...small } } };
     expect(texts(ask(words, { requests: { cpu: '3' } }))).toEqual([
@@ -146,7 +146,7 @@ describe('why', () => {
     ]);
   });
 
-  it('nothing is promised to a task that nothing helps', () => {
+  it('suggests nothing if no change would help', () => {
     expect(
       ask({ nodes: { n1: small } }, { requests: { 'example.com/gpu': '1' }, nodeSelector: { a: 'b' } }),
     ).toEqual([]);
@@ -178,7 +178,9 @@ const anyCell = fc.record({
   asked: anyTask,
 });
 
-/** The assumptions made true in the objects themselves. */
+/**
+ * Applies a counterfactual's assumptions to the nodes and tasks, and returns the changed cluster and task.
+ */
 function applied(
   { nodes, tasks }: { nodes: Node[]; tasks: Task[] },
   asked: Task,
@@ -195,7 +197,7 @@ function applied(
 }
 
 describe('every counterfactual', () => {
-  it('places the task when it is made true, and asking leaves the cell as it was', () => {
+  it('places the task when applied, and computing it does not change the cluster', () => {
     fc.assert(
       fc.property(anyCell, ({ nodes, running, asked: words }) => {
         const objects = {
@@ -221,7 +223,7 @@ describe('every counterfactual', () => {
   });
 });
 
-describe('a task that a reservation keeps out', () => {
+describe('a task that is blocked by a reservation', () => {
   const words: CellWords = {
     nodes: { n1: small },
     running: { 'night-unit-0': { nodeName: 'n1', reservation: 'night', requests: { cpu: '2' } } },
@@ -232,7 +234,7 @@ describe('a task that a reservation keeps out', () => {
   ];
 
   it.each<Record<string, string>>([{}, { 'gantry.dev/reservation': 'nihgt' }])(
-    'hears of it, and of its label: %j',
+    'gets the reservation and its label as suggestions: %j',
     (labels) => {
       expect(texts(ask(words, { requests: { cpu: '1' }, labels }))).toEqual([
         'if it had the label gantry.dev/reservation=night: n1',
@@ -241,7 +243,7 @@ describe('a task that a reservation keeps out', () => {
     },
   );
 
-  it('hears of no label when it is of another namespace', () => {
+  it('gets no label suggestion if it is in another namespace', () => {
     expect(texts(ask(words, { requests: { cpu: '1' }, namespace: 'other' }))).toEqual(rest);
   });
 });
@@ -259,7 +261,7 @@ it.each<[string, Record<string, string>, string | undefined]>([
     { cpu: '1' },
     "the task's label refers to reservation default/nihgt, which does not exist or holds no capacity",
   ],
-])('a task with the label %s that asks for %j hears why no unit takes it', (name, requests, said) => {
+])('a task with the label %s that requests %j is told why no unit fits it', (name, requests, said) => {
   const labelsOf = (reservation: string) => ({ 'gantry.dev/reservation': reservation });
   const { nodes, tasks } = objectsOf({
     nodes: { n1: small },
