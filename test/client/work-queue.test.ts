@@ -10,13 +10,13 @@ function queueOn(clock = new VirtualClock()): WorkQueue {
 }
 
 describe('a work queue', () => {
-  test('hands keys out in the order they were added', async () => {
+  test('returns keys in the order they were added', async () => {
     const queue = queueOn();
     for (const key of ['b', 'a', 'c']) queue.add(key);
     expect([await queue.take(), await queue.take(), await queue.take()]).toEqual(['b', 'a', 'c']);
   });
 
-  test('lets everything else have its turn between thousands of keys with nothing to do', async () => {
+  test('yields to the event loop while it processes thousands of keys', async () => {
     const queue = queueOn();
     for (let at = 0; at < 10_000; at++) queue.add(String(at));
     let turns = 0;
@@ -32,14 +32,14 @@ describe('a work queue', () => {
     expect(turns).toBeGreaterThan(100);
   });
 
-  test('hands a key that was added many times out once', async () => {
+  test('deduplicates a key that was added many times', async () => {
     const queue = queueOn();
     for (let i = 0; i < 100; i++) queue.add('a');
     expect(await queue.take()).toBe('a');
     expect(queue.depth).toBe(0);
   });
 
-  test('keeps a key back that is in flight, and hands it out again after done', async () => {
+  test('holds back a key that is in flight and returns it again after done', async () => {
     const queue = queueOn();
     queue.add('a');
     await queue.take();
@@ -53,7 +53,7 @@ describe('a work queue', () => {
     expect(queue.idle).toBe(true);
   });
 
-  test('gives a waiting taker the next key at once', async () => {
+  test('passes the next key to a waiting worker immediately', async () => {
     const queue = queueOn();
     const taken = [queue.take(), queue.take()];
     queue.add('a');
@@ -61,7 +61,7 @@ describe('a work queue', () => {
     expect(await Promise.all(taken)).toEqual(['a', 'b']);
   });
 
-  test('adds a delayed key when its time has come, and the earliest of several delays counts', async () => {
+  test('adds a delayed key after the shortest of its delays', async () => {
     const clock = new VirtualClock();
     const queue = queueOn(clock);
     queue.addAfter('a', 5_000);
@@ -74,7 +74,7 @@ describe('a work queue', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('waits longer with each failure of a key, and starts anew after forget', async () => {
+  test('backs off exponentially for a failing key, and forget resets the backoff', async () => {
     const clock = new VirtualClock();
     const queue = queueOn(clock);
     const waits: number[] = [];
@@ -105,7 +105,7 @@ describe('a work queue', () => {
     expect(await queue.take()).toBe('good');
   });
 
-  test('drains on shutdown: what is queued still comes, what is new or delayed does not', async () => {
+  test('drains queued keys on shutdown and drops new and delayed keys', async () => {
     const clock = new VirtualClock();
     const queue = queueOn(clock);
     queue.add('a');
@@ -126,7 +126,7 @@ describe('a work queue', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('wakes idle takers with nothing on shutdown', async () => {
+  test('returns undefined to idle workers on shutdown', async () => {
     const queue = queueOn();
     const taken = queue.take();
     await queue.shutdown();
@@ -157,7 +157,7 @@ describe('a work queue', () => {
         const clock = new VirtualClock();
         const queue = queueOn(clock);
         const inFlight: string[] = [];
-        /** Keys whose newest addition has not been followed by a take. */
+        /** Keys that have been added since they were last taken. */
         const owed = new Set<string>();
         const take = async (): Promise<void> => {
           const key = (await queue.take())!;

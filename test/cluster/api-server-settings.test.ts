@@ -1,4 +1,6 @@
-/** `--audit-policy-file` and `--apiserver-flag`: checked first, remembered, and passed to the API server. */
+/**
+ * Tests that `--audit-policy-file` and `--apiserver-flag` are validated, saved and passed to the API server.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';

@@ -1,4 +1,4 @@
-/** Certificates that a cluster's own machine signs: which are kept, and which are made anew. */
+/** Tests when locally signed certificates are reused and when they are reissued. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -19,7 +19,7 @@ const request = { commonName: 'a', usage: 'client', days: 1 } as const;
 const ensure = (name: string, more: { days?: number; hosts?: string[] } = {}) =>
   ensureKeyPair(authority, join(directory, name), { ...request, ...more });
 
-test('one that is good is kept; one for other names or near its end is made anew', async () => {
+test('a valid certificate is reused, and one with other hosts or near expiry is reissued', async () => {
   const first = await ensure('a');
   expect(await ensure('a')).toEqual(first);
   expect((await ensure('a', { hosts: ['b'] })).certPem).not.toBe(first.certPem);
@@ -27,7 +27,7 @@ test('one that is good is kept; one for other names or near its end is made anew
   expect((await ensure('c', { days: 0 })).certPem).not.toBe(ending.certPem);
 });
 
-test('a key that is not its own, as after a power failure, makes it anew', async () => {
+test('a certificate is reissued if its key does not match, as after a power failure', async () => {
   await ensure('d');
   await writeFile(join(directory, 'd.key'), createTokenKey());
   const { certPem, keyPem } = await ensure('d');

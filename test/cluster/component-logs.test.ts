@@ -24,7 +24,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-test('a log that is too large is emptied under its writer, who goes on writing, and is kept once beside', async () => {
+test('an oversized log is copied to one backup and truncated while its writer keeps writing', async () => {
   const log = openSync(file, 'a');
   writeSync(log, 'first\n'.repeat(100));
   await boundLog(file, 500);
@@ -37,7 +37,7 @@ test('a log that is too large is emptied under its writer, who goes on writing, 
   closeSync(log);
 });
 
-test('a log within its bounds, or none at all, is left alone', async () => {
+test('a log that is missing or within the size limit is not rotated', async () => {
   await boundLog(file, 500);
   appendFileSync(file, 'short\n');
   await boundLog(file, 500);

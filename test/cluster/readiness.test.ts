@@ -1,4 +1,4 @@
-/** Which Node status lets `gantry up`, `server` and `join` say that a node is Ready. */
+/** Tests which Node status `gantry up`, `server` and `join` accept as proof that a node is Ready. */
 import { expect, test } from 'vitest';
 import type { Node } from '../../api/kinds/resources.ts';
 import { identify } from '../../cluster/host/process-identity.ts';

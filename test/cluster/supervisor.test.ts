@@ -32,7 +32,7 @@ function part(name: string, script: string): Part {
   return { name, command: 'sh', args: ['-c', `exec ${script}`], logFile: join(home.logs, `${name}.log`) };
 }
 
-/** Minutes that nobody waits for. */
+/** The time added to the clock, so that tests need not wait for long timeouts. */
 let skippedMs = 0;
 const clock: Clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs };
 
@@ -58,7 +58,7 @@ async function running(
 }
 
 describe('the supervisor', () => {
-  it('starts what dies again, at once', async () => {
+  it('restarts a component immediately when it dies', async () => {
     await supervise(part('a', 'sleep 1000'));
     const first = await running('a');
     signal(first, 'SIGKILL');
@@ -66,7 +66,7 @@ describe('the supervisor', () => {
     expect(second.restarts).toBe(1);
   });
 
-  it('starts a part again that stays frozen for a minute', needs(linux), async () => {
+  it('restarts a component that stays frozen for a minute', needs(linux), async () => {
     await supervise(part('a', 'sleep 1000'));
     const first = await running('a');
     signal(first, 'SIGSTOP');
@@ -76,7 +76,7 @@ describe('the supervisor', () => {
     await running('a', ({ pid }) => pid !== first.pid);
   });
 
-  it('adopts the parts of the one before it', async () => {
+  it('adopts the components of the previous supervisor', async () => {
     const before = await supervise(part('a', 'sleep 1000'));
     const first = await running('a');
     await before.stop();
@@ -86,7 +86,7 @@ describe('the supervisor', () => {
     expect(await running('a')).toEqual(first);
   });
 
-  it('is written down even when there is nothing to start', async () => {
+  it('records its own pid even when there is nothing to start', async () => {
     const before = await supervise(part('a', 'sleep 1000'));
     await running('a');
     await before.stop();
@@ -96,7 +96,7 @@ describe('the supervisor', () => {
     expect((await readParts(home)).supervisor?.pid).toBe(process.pid);
   });
 
-  it('starts an adopted part again when it dies', async () => {
+  it('restarts an adopted component when it dies', async () => {
     const before = await supervise(part('a', 'sleep 1000'));
     const first = await running('a');
     await before.stop();
@@ -105,7 +105,7 @@ describe('the supervisor', () => {
     expect((await running('a', ({ pid }) => pid !== first.pid)).restarts).toBe(1);
   });
 
-  it('starts a part again when it is to run differently, and leaves the others', async () => {
+  it('restarts only the components whose configuration changed', async () => {
     const supervisor = await supervise(
       part('a', 'sleep 1000'),
       part('b', 'sleep 1000'),
@@ -123,7 +123,7 @@ describe('the supervisor', () => {
     expect(await running('b')).toEqual(b);
   });
 
-  it('starts an adopted part again that was to run differently while there was no supervisor', async () => {
+  it('restarts an adopted component whose configuration changed while no supervisor was running', async () => {
     const before = await supervise(part('a', 'sleep 1000'));
     const first = await running('a');
     await before.stop();
@@ -132,7 +132,7 @@ describe('the supervisor', () => {
     expect(isAlive(first)).toBe(false);
   });
 
-  it('ends a part that is no longer wanted, also one of an earlier supervisor', async () => {
+  it('terminates a removed component, including one that an earlier supervisor started', async () => {
     const before = await supervise(part('a', 'sleep 1000'), part('b', 'sleep 1000'), part('c', 'sleep 1000'));
     const [a, b] = [await running('a'), await running('b')];
     before.setParts([part('a', 'sleep 1000'), part('c', 'sleep 1000')]);
@@ -143,7 +143,7 @@ describe('the supervisor', () => {
     await expect.poll(() => isAlive(a), patience).toBe(false);
   });
 
-  it('lets a part that cannot be started wait, and the others run', async () => {
+  it('runs the other components when one fails to start', async () => {
     await supervise({ ...part('broken', ''), command: '/nowhere/binary' }, part('a', 'sleep 1000'));
     await running('a');
     expect((await readParts(home)).parts['broken']).toBeUndefined();

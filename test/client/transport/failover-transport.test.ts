@@ -1,4 +1,7 @@
-/** A client of a cluster with two API servers over real TLS, when one of them is gone, frozen or without its store. */
+/**
+ * Tests client failover between two API servers over real TLS, when one of them is down, frozen or cannot
+ * reach its store.
+ */
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
@@ -24,7 +27,7 @@ const isFrozen: Handler = () => {};
 const map = { metadata: { namespace: 'default', name: 'a', resourceVersion: '7' } } as ConfigMap;
 
 class FakeServer {
-  /** `METHOD path` of each request, but for questions whether it lives. */
+  /** `METHOD path` of each request, excluding /livez probes. */
   seen: string[] = [];
   pulses = 0;
   handler: Handler = answers;
@@ -86,14 +89,14 @@ async function connected(servers: string[]): Promise<HttpClient> {
   return connect(await loadConfigFile(path), { clock });
 }
 
-/** Time goes by until the server was asked whether it lives, and for longer than it may take to answer. */
+/** Advances the clock until the client probes the server's /livez, and then past the probe's timeout. */
 async function outlast(server: FakeServer): Promise<void> {
   await clock.advance(1_000);
   await vi.waitFor(() => expect(server.pulses).toBe(1), patience);
   await clock.advance(2_000);
 }
 
-test('when a server is gone, reads and writes go to another, and stay there', async () => {
+test('reads and writes fail over to another server when one is down', async () => {
   await first.stop();
   await client.create(ConfigMap, map);
   await client.get(ConfigMap, map.metadata);
@@ -106,7 +109,7 @@ test('when a server is gone, reads and writes go to another, and stay there', as
   [first, second] = await Promise.all([new FakeServer(authority).start(), new FakeServer(authority).start()]);
 });
 
-test('a frozen server is left: reads are asked elsewhere, and so are writes that harm nobody when done twice', async () => {
+test('reads and idempotent writes fail over from a frozen server, and other writes time out', async () => {
   first.handler = isFrozen;
   const answers = [client.get(ConfigMap, map.metadata), client.update(ConfigMap, map)];
   const unsure = expect(client.create(ConfigMap, map)).rejects.toMatchObject({ reason: 'Timeout' });
@@ -116,7 +119,7 @@ test('a frozen server is left: reads are asked elsewhere, and so are writes that
   expect(second.seen.map((line) => line.split(' ')[0]).sort()).toEqual(['GET', 'PUT']);
 });
 
-test('a watch of a frozen server ends, to be resumed elsewhere', async () => {
+test('a watch on a frozen server ends, so that it can resume on another server', async () => {
   first.handler = (request, response) => {
     if (request.url !== '/livez') response.write(`${JSON.stringify({ type: 'ADDED', object: map })}\n`);
   };
@@ -131,7 +134,7 @@ test('a watch of a frozen server ends, to be resumed elsewhere', async () => {
   expect(second.seen).toHaveLength(1);
 });
 
-test('a slow server that lives is waited for', async () => {
+test('the client waits for a slow server that still passes liveness probes', async () => {
   let finish = (): void => {};
   first.handler = (request, response) => {
     if (request.url === '/livez') response.end('ok');
@@ -147,7 +150,7 @@ test('a slow server that lives is waited for', async () => {
   expect(second.seen).toEqual([]);
 });
 
-test('a server that cannot get at the store is left', async () => {
+test('the client fails over from a server that cannot reach its store', async () => {
   first.handler = (_request, response) => response.writeHead(503).end('no store');
   await client.get(ConfigMap, map.metadata);
   expect(second.seen).toHaveLength(1);
@@ -155,7 +158,7 @@ test('a server that cannot get at the store is left', async () => {
   expect(second.seen).toHaveLength(2);
 });
 
-test('new servers are heard of and written down; a server that is none any more is replaced in the file', async () => {
+test('the client saves discovered servers to the kubeconfig and replaces a removed server', async () => {
   const third = 'https://127.0.0.1:1';
   second.handler = (request, response) => {
     response.setHeader('gantry-servers', `${second.url} ${third}`);
@@ -169,7 +172,7 @@ test('new servers are heard of and written down; a server that is none any more 
   expect(JSON.parse(await readFile(path, 'utf8'))).toBeTypeOf('object');
 });
 
-test('a list of servers that is none is refused by its name', async () => {
+test('an invalid server list is rejected with an error that names the field', async () => {
   await writeFile(path, (await readFile(path, 'utf8')).replaceAll('https:', 'ftp:'));
   await expect(loadConfigFile(path)).rejects.toThrow('gantry.dev/servers must be a list of https URLs');
 });

@@ -1,4 +1,4 @@
-/** What all servers of programs beside the API server have in common. */
+/** Tests the shared HTTP server that components other than the API server use. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { Readable } from 'node:stream';
@@ -32,7 +32,7 @@ async function serve(options: HttpServerOptions = {}): Promise<string> {
   return `http://127.0.0.1:${await listenOn(server, { host: '127.0.0.1', port: 0 })}`;
 }
 
-/** As it is: fetch would mend the path. */
+/** Sends a raw HTTP request, because fetch would normalize the path. */
 async function askPlainly(url: string, request: string): Promise<string> {
   const { hostname, port } = new URL(url);
   const socket = connect(Number(port), hostname);
@@ -41,7 +41,7 @@ async function askPlainly(url: string, request: string): Promise<string> {
 }
 
 test.each(['/things/a', '/nothing', '/things/%E0%A4%A', '/../x', '*'])(
-  'who may not ask learns nothing about %s',
+  'an unauthorized request for %s gets 403 before any routing',
   async (path) => {
     const admit = (): never => {
       throw new ApiError('Forbidden', 'not you');
@@ -52,18 +52,18 @@ test.each(['/things/a', '/nothing', '/things/%E0%A4%A', '/../x', '*'])(
   },
 );
 
-test('names are as long as they are, and queries are read as everywhere', async () => {
+test('the server accepts long path parameters and parses repeated query parameters', async () => {
   const url = await serve();
   const name = 'n'.repeat(8000);
   expect(await (await fetch(`${url}/things/${name}?of=a&of=b+c`)).json()).toEqual({ name, of: ['a', 'b c'] });
 });
 
-test('a slash at the end of a path changes nothing', async () => {
+test('the server ignores a trailing slash in the path', async () => {
   const url = await serve();
   expect(await (await fetch(`${url}/things/a/?of=b`)).json()).toEqual({ name: 'a', of: ['b'] });
 });
 
-test('a request that does not end is given up after the time for it', async () => {
+test('an incomplete request gets 408 after the request timeout', async () => {
   server = httpServer({ requestTimeoutMs: 50 });
   server.post('/things', async ({ body }) => body);
   Object.assign(server.server, { connectionsCheckingInterval: 10 });
@@ -75,7 +75,7 @@ test('a request that does not end is given up after the time for it', async () =
   expect(await text(socket)).toMatch(/^HTTP\/1.1 408 /);
 });
 
-test('connections that have been upgraded end with the server', async () => {
+test('closing the server closes upgraded connections', async () => {
   server = httpServer();
   onUpgrade(server, (_request, socket) => socket.write('HTTP/1.1 101 Switching Protocols\r\n\r\n'));
   const port = await listenOn(server, { host: '127.0.0.1', port: 0 });
@@ -87,7 +87,7 @@ test('connections that have been upgraded end with the server', async () => {
   await ended;
 });
 
-test('failures are answered with a Status, and told to the log when they are our own', async () => {
+test('the server responds to errors with a Status and logs only internal errors', async () => {
   const told: unknown[] = [];
   const warn = (fields: object) => told.push(fields);
   const url = await serve({ logger: { warn } as never, bodyLimitBytes: 10 });
@@ -106,7 +106,7 @@ test('failures are answered with a Status, and told to the log when they are our
   expect(told).toHaveLength(1);
 });
 
-test('a route learns that its reader has gone, not that it has been read', async () => {
+test('endOf aborts when the client disconnects, not when the request body has been read', async () => {
   server = httpServer();
   let gone: AbortSignal | undefined;
   server.post('/follow', (request, reply) => {
@@ -126,7 +126,7 @@ test('a route learns that its reader has gone, not that it has been read', async
   await over;
 });
 
-test('what is sent is over when its reader leaves in the middle', async () => {
+test('sendAll resolves when the client disconnects mid-response', async () => {
   server = httpServer();
   const endless = async function* () {
     for (;;) yield 'x'.repeat(65_536);

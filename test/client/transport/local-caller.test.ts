@@ -1,4 +1,7 @@
-/** Who counts as the operator on a loopback connection. Containers and other users need root: test/e2e/mesos.test.ts. */
+/**
+ * Tests which loopback callers are trusted as the operator. Cases with containers and other users need root
+ * and are in test/e2e/mesos.test.ts.
+ */
 import { once } from 'node:events';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
@@ -20,7 +23,10 @@ async function listening(): Promise<{ port: number; accepted: Promise<Socket> }>
   return { port: (server.address() as AddressInfo).port, accepted };
 }
 
-/** Runs a program at `path` that connects and waits. */
+/**
+ * Runs a script at `path` that opens a connection, and returns why that caller is refused, or undefined if it
+ * is accepted.
+ */
 async function refusalOfProgram(path: string): Promise<string | undefined> {
   const directory = await mkdtemp(join(tmpdir(), 'gantry-caller-'));
   onTestFinished(() => rm(directory, { recursive: true }));

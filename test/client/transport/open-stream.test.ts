@@ -1,11 +1,11 @@
-/** Streams through what stands before an API server. */
+/** Tests streams through a reverse proxy in front of the API server. */
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { expect, test } from 'vitest';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
 import { openStream } from '../../../client/transport/open-stream.ts';
 
-test('a stream is asked for under the path of the server, as any other request', async () => {
+test('a stream request keeps the path prefix of the server URL', async () => {
   const ca = await createCertificateAuthority();
   const use = { commonName: 'proxy', hosts: ['127.0.0.1'], usage: 'server', days: 1 } as const;
   const { certPem: cert, keyPem: key } = await issueCertificate(ca, { ...use, organizations: [] });

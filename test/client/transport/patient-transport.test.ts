@@ -1,4 +1,4 @@
-/** A server that says 429, on a virtual clock. */
+/** Tests retries after HTTP 429, on a virtual clock. */
 import { expect, test } from 'vitest';
 import { PatientTransport } from '../../../client/transport/patient-transport.ts';
 import type { Transport, TransportAnswer, TransportRequest } from '../../../client/transport/transport.ts';
@@ -6,7 +6,7 @@ import { VirtualClock } from '../../../lib/clock.ts';
 
 const request: TransportRequest = { method: 'POST', path: '/apis', headers: {}, body: '{}' };
 
-/** Refuses the first `refusals` requests, then takes them. */
+/** Responds with 429 to the first `refusals` requests and accepts the rest. */
 class BusyServer implements Transport {
   sent = 0;
   readonly #refusals: number;
@@ -39,7 +39,7 @@ class BusyServer implements Transport {
 
 const noJitter = { next: () => 0 };
 
-test('a refused request is sent again after the time the server names', async () => {
+test('a throttled request is retried after the Retry-After delay', async () => {
   const clock = new VirtualClock();
   const server = new BusyServer(2);
   const answer = new PatientTransport(server, clock, noJitter).request(request);
@@ -52,7 +52,7 @@ test('a refused request is sent again after the time the server names', async ()
   expect(server.sent).toBe(3);
 });
 
-test('a refused stream is opened again', async () => {
+test('a throttled stream is retried', async () => {
   const clock = new VirtualClock();
   const opened = new PatientTransport(new BusyServer(1), clock, noJitter).stream(request);
   await clock.advance(2000);
@@ -61,7 +61,7 @@ test('a refused stream is opened again', async () => {
   expect(chunks).toEqual(['done']);
 });
 
-test('the caller gets the refusal after ten attempts more', async () => {
+test('the caller gets the 429 after ten retries', async () => {
   const clock = new VirtualClock();
   const server = new BusyServer(Number.POSITIVE_INFINITY);
   const answer = new PatientTransport(server, clock, noJitter).request(request);
@@ -70,7 +70,7 @@ test('the caller gets the refusal after ten attempts more', async () => {
   expect(server.sent).toBe(11);
 });
 
-test('a refusal without a time, or with one too far off, is final', async () => {
+test('a 429 is not retried if Retry-After is missing or too long', async () => {
   const clock = new VirtualClock();
   const refusals: Record<string, string>[] = [
     {},
@@ -84,7 +84,7 @@ test('a refusal without a time, or with one too far off, is final', async () => 
   }
 });
 
-test('who gives up while waiting is let go at once, and nothing is sent', async () => {
+test('aborting during the retry delay fails the request immediately and sends no retry', async () => {
   const clock = new VirtualClock();
   const server = new BusyServer(1);
   const abort = new AbortController();
@@ -96,7 +96,7 @@ test('who gives up while waiting is let go at once, and nothing is sent', async 
   expect(clock.pendingTimers).toBe(0);
 });
 
-test('jitter adds up to half of the time that the server names', async () => {
+test('jitter adds up to half of the Retry-After delay', async () => {
   const clock = new VirtualClock();
   const server = new BusyServer(1);
   const answer = new PatientTransport(server, clock, { next: () => 0.5 }).request(request);

@@ -1,6 +1,7 @@
 /**
- * Many clients against API servers that are slow but alive, on a virtual clock. The clients are real down to the transport. A
- * simulated server accepts connections one after another from a bounded queue, and an abandoned connection costs it as much as any.
+ * Tests many clients against slow but live API servers, on a virtual clock. The clients are real down to the
+ * transport. A simulated server accepts connections one at a time from a bounded queue, and an abandoned
+ * connection costs it as much time as any other.
  */
 import { expect, test } from 'vitest';
 import { ConfigMap } from '../../../api/kinds/resources.ts';
@@ -25,7 +26,7 @@ const unavailable = () => new ApiError('ServiceUnavailable', 'the connection end
 class SimulatedServer {
   handshakeMs = 1;
   isFrozen = false;
-  /** Attempts to connect. */
+  /** The number of connection attempts. */
   connections = 0;
   readonly watches = new Set<AbortController>();
   readonly #clock: VirtualClock;
@@ -39,7 +40,10 @@ class SimulatedServer {
     for (const watch of this.watches) watch.abort();
   }
 
-  /** A pool of connections, as HttpsTransport has it: one that answered a request is kept for the next. */
+  /**
+   * Returns a transport with a connection pool like that of HttpsTransport: a connection is reused after its
+   * request completes.
+   */
   open(): Transport {
     let idle = 0;
     const acquire = async ({ signal }: TransportRequest): Promise<void> => {
@@ -63,12 +67,18 @@ class SimulatedServer {
     };
   }
 
-  /** A request on an open connection costs little, but waits for the handshakes ahead of it. */
+  /**
+   * The time until all queued handshakes finish. A request on an open connection is cheap, but still waits
+   * this long.
+   */
   get #queueMs(): number {
     return Math.max(0, this.#busyUntilMs - this.#clock.monotonicMs());
   }
 
-  /** How long the handshake takes, with the wait in the queue. */
+  /**
+   * Queues a new connection and returns the duration of its handshake in milliseconds, including the time in
+   * the queue.
+   */
   #accept(): number {
     this.connections++;
     const nowMs = this.#clock.monotonicMs();
@@ -93,7 +103,7 @@ class SimulatedServer {
   }
 }
 
-/** Three servers; all clients begin with the first. */
+/** Creates three simulated servers, and clients that all connect to the first one initially. */
 async function cluster({ clients, watchesEach }: { clients: number; watchesEach: number }) {
   const clock = new VirtualClock();
   const random = seededRandom(1);
@@ -123,7 +133,7 @@ async function cluster({ clients, watchesEach }: { clients: number; watchesEach:
   return { clock, servers, total, stop: () => Promise.all(reflectors.map((each) => each.stop())) };
 }
 
-test('servers that stay slow get all watches back after one of them restarts, and the clients come to rest', async () => {
+test('all watches resume after one of several slow servers restarts, and the clients stop reconnecting', async () => {
   const { clock, servers, total, stop } = await cluster({ clients: 6, watchesEach: 15 });
   for (const server of servers) server.handshakeMs = 300;
   servers[0].restart();
@@ -133,7 +143,7 @@ test('servers that stay slow get all watches back after one of them restarts, an
   await clock.advance(30_000);
   expect(total((server) => server.connections)).toBe(connections);
 
-  // Once the servers respond promptly again, a frozen one is left as fast as ever.
+  // Once the servers respond promptly again, clients fail over from a frozen server as quickly as before.
   for (const server of servers) server.handshakeMs = 1;
   await clock.advance(5_000);
   const [busiest] = servers.toSorted((left, right) => right.watches.size - left.watches.size);

@@ -14,7 +14,7 @@ async function collected(chunks: AsyncIterable<Buffer>, limitBytes?: number): Pr
 }
 
 describe('the lines of a watch', () => {
-  test('come out whole, wherever the bytes are cut', async () => {
+  test('are reassembled regardless of chunk boundaries', async () => {
     const text = fc.array(fc.string({ unit: 'binary', minLength: 1, maxLength: 20 }), { maxLength: 8 });
     await fc.assert(
       fc.asyncProperty(text, fc.array(fc.nat(200)), async (documents, cuts) => {
@@ -43,20 +43,20 @@ describe('the lines of a watch', () => {
     expect(await collected(chunksOf(Buffer.from('\n{}\n\r\n\n{}\n')))).toEqual(['{}', '{}']);
   });
 
-  test('end with an error when the last one has no end', async () => {
+  test('end with an error when the last line is truncated', async () => {
     await expect(collected(chunksOf(Buffer.from('{}\n{"type"')))).rejects.toMatchObject({
       reason: 'ServiceUnavailable',
     });
   });
 
-  test('are refused when one does not end', async () => {
+  test('are rejected when a line exceeds the size limit', async () => {
     const chunks = chunksOf(Buffer.alloc(60, 'x'), Buffer.alloc(60, 'x'));
     await expect(collected(chunks, 100)).rejects.toMatchObject({ reason: 'InternalError' });
   });
 });
 
 describe('a watch line', () => {
-  test('that carries an ERROR event becomes the ApiError it is', () => {
+  test('that carries an ERROR event throws the corresponding ApiError', () => {
     const object = { kind: 'Status', status: 'Failure', reason: 'Expired', code: 410, message: 'too old' };
     const parse = () => parseWatchLine(JSON.stringify({ type: 'ERROR', object }));
     expect(parse).toThrow(expect.objectContaining({ reason: 'Expired', message: 'too old' }));

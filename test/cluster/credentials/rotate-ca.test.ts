@@ -1,4 +1,7 @@
-/** A CA rotation in one process: the command, two servers and a node with their real files, and the signing controllers. */
+/**
+ * Tests CA rotation in a single process, with the command, the signing controllers, and two servers and a
+ * node that use real files.
+ */
 import { existsSync } from 'node:fs';
 import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -40,7 +43,10 @@ import { addNode, TestServer } from '../../api/server/test-server.ts';
 import { ControlPlane } from '../../controllers/control-plane.ts';
 import { eventually } from '../../kit/eventually.ts';
 
-/** Keys and files take real time, so pauses are shortened instead of virtual. */
+/**
+ * Runs timers 50 times faster. A virtual clock would not work, because key generation and file I/O take real
+ * time.
+ */
 const clock: Clock = {
   now: () => systemClock.now(),
   monotonicMs: () => systemClock.monotonicMs(),
@@ -91,7 +97,10 @@ afterEach(async () => {
   await rm(directory, { recursive: true });
 });
 
-/** As `gantry server` or `gantry join --server` leaves it, with its supervisor's part running. */
+/**
+ * Sets up a server's files as `gantry server` or `gantry join --server` would, and starts the CA rotation
+ * loop that its supervisor would run.
+ */
 async function addServer(number: number): Promise<MachineHome> {
   const place = join(directory, `s${number}`);
   const home = machineHome({ config: place, data: place, run: place });
@@ -171,7 +180,10 @@ async function expectMutualTrust(): Promise<void> {
   expect(trusted.flatMap((bundle) => chains.filter((chain) => !isTrustedBy(chain, bundle)))).toEqual([]);
 }
 
-/** Runs the command again and again, killed after one write, after two, and so on, until it ends by itself. */
+/**
+ * Reruns the command, killing it after one write, then after two, and so on, until it succeeds. Returns the
+ * number of kills.
+ */
 async function killedRepeatedly(command: (context: RotationContext) => Promise<number>): Promise<number> {
   for (let kills = 0; ; kills++) {
     let writes = 0;
@@ -210,7 +222,7 @@ it('replaces every certificate and then the CA, wherever the command is killed',
     root,
   ]);
   expect(before.filter((chain) => isTrustedBy(chain, root))).toEqual([]);
-  // For programs that read ca.crt only when they start.
+  // The old CA still verifies the serving certificate, for programs that read ca.crt only at startup.
   expect(isTrustedBy(await read(servers[1]!.pki, 'apiserver.crt'), oldRoot)).toBe(true);
   expect(existsSync(join(servers[0]!.pki, 'ca.key'))).toBe(false);
   expect((await plane.client.list(Secret, { namespace: 'kube-system' })).items).toEqual([]);
@@ -219,7 +231,7 @@ it('replaces every certificate and then the CA, wherever the command is killed',
   await eventually('namespaces have the new CA', async () => (await published()).data?.['ca.crt'] === root);
 });
 
-it('waits for a node that does not follow, names it, and continues when it does', async () => {
+it('reports a node that does not complete a phase, and resumes once it does', async () => {
   const hasReported = async () =>
     (await readCredentialsRecord(plane.client))['ca-report.10.0.0.2']?.includes('Trust');
   let isLate = false;
@@ -238,7 +250,7 @@ it('waits for a node that does not follow, names it, and continues when it does'
   ).toBe(true);
 });
 
-it('leaves out a skipped node, and begins again for a server that joined meanwhile', async () => {
+it('excludes a skipped node, and restarts for a server that joined during the rotation', async () => {
   await expect(rotateCa(context({ skip: ['n9'] }), {})).rejects.toThrow('no machine with that name');
   const skipping = context({ skip: ['n3'] });
   await rotateCa(skipping, {});
@@ -251,7 +263,7 @@ it('leaves out a skipped node, and begins again for a server that joined meanwhi
   expect((await plane.client.get(Node, { name: 'n3' })).metadata.annotations).toBeUndefined();
 });
 
-it("renew-admin replaces the certificate in admin.kubeconfig and in the user's, and no other", async () => {
+it("renew-admin replaces only the certificate in admin.kubeconfig and the user's kubeconfig", async () => {
   const [before, { pki, config }] = [await certificates(), servers[0]!];
   await renewAdmin({ machine: servers[0], local: () => Promise.reject(new Error('not local')) }, output);
   const renewed = await read(pki, 'admin.crt');

@@ -1,4 +1,7 @@
-/** A rotation of the service account keys: the command, two API servers of one store, and a node with a task. */
+/**
+ * Tests service account key rotation with the command, two API servers that share a store, and a node with a
+ * task.
+ */
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,7 +30,7 @@ const graceMs = 3000;
 
 let clock: VirtualClock;
 let store: Store;
-/** By address: the servers that run, and the keys on their disks. */
+/** The running servers by address. `disks` holds the keys that each server has saved. */
 let servers: Map<string, TestServer>;
 let disks: Map<string, TokenKeys>;
 let client: Client;
@@ -96,7 +99,7 @@ async function tokenFrom(address: string): Promise<string> {
   return (await servers.get(address)!.post(path, { spec: {} })).body.status.token;
 }
 
-/** How many of the running servers accept it. */
+/** Returns the number of running servers that accept the token. */
 async function acceptedBy(token: string): Promise<number> {
   const request = { method: 'GET', url: '/api', body: Buffer.alloc(0), signal: new AbortController().signal };
   const headers = { authorization: `Bearer ${token}` };
@@ -135,7 +138,7 @@ it('accepts old tokens until tasks and Secrets have new ones and the grace perio
   expect((await client.get(Secret, foreign)).data).toEqual(data);
 });
 
-it('names a node that does not follow, survives a restart of a server, and continues', async () => {
+it('reports a node that does not complete a phase, and resumes after a server restart', async () => {
   const [old, ofSecond] = [await tokenOfTask(), await tokenFrom('10.0.0.2')];
   await expect(onClock(clock, rotate())).rejects.toThrow(
     'node n1 (not ready) did not complete the phase Reissue',
@@ -163,7 +166,7 @@ it('retires the key of a server that is down, which gets a new one when it retur
   expect([await acceptedBy(old), await acceptedBy(await tokenFrom('10.0.0.2'))]).toEqual([0, 2]);
 });
 
-it('keeps the keys and their rotation in sa.key and sa.pub', async () => {
+it('stores the keys and the rotation number in sa.key and sa.pub', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'gantry-token-keys-'));
   try {
     const signing = createTokenKey();

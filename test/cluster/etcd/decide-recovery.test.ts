@@ -1,4 +1,4 @@
-/** When `gantry server --recover-quorum` refuses. */
+/** Tests when `gantry server --recover-quorum` refuses to run. */
 import { expect, test } from 'vitest';
 import { type Peer, recoveryRefusal } from '../../../cluster/etcd/decide-recovery.ts';
 

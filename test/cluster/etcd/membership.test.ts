@@ -1,4 +1,7 @@
-/** Real etcd members over TLS, started as servers of one cluster start theirs. */
+/**
+ * Tests membership changes with real etcd members over TLS, started with the same arguments that Gantry
+ * servers use.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -84,12 +87,12 @@ async function joinAs(member: StoreMember): Promise<void> {
   await giveVotes(access, systemClock);
 }
 
-/** `m1`, or `(m1)` for one without a vote. */
+/** Returns the sorted member names, with learners in parentheses: `m1`, `(m2)`. */
 async function council(): Promise<string[]> {
   return (await membersOf(access)).map(({ name, isLearner }) => (isLearner ? `(${name})` : name)).sort();
 }
 
-test('one member becomes three, one is replaced after it lost its disk, one moves, and one leaves', async () => {
+test('etcd grows to three members, replaces one that lost its disk, changes the address of one, and removes one', async () => {
   const [first, second, third, spare] = members as [StoreMember, StoreMember, StoreMember, StoreMember];
   await start(first);
   const store = await openStore(storeUrl([first], directory), { clock: systemClock, logger: silentLogger });

@@ -1,4 +1,4 @@
-/** From the embedded store into etcd. */
+/** Tests migration from the embedded store to etcd. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,7 +22,7 @@ beforeAll(async () => {
 });
 afterAll(() => etcd?.stop());
 
-describe('a moved store', () => {
+describe('a migrated store', () => {
   let directory: string;
   let from: Store;
   let url: string;
@@ -44,7 +44,7 @@ describe('a moved store', () => {
     return openStore(url, options);
   }
 
-  test('has every key, and its versions are newer than any before', async () => {
+  test('has every key, with revisions higher than any in the source store', async () => {
     for (let at = 0; at < 150; at++) await write(from, put(`/a/${at}`, `${at}`));
     await write(from, put('/large', Buffer.alloc(1_400_000)), remove('/a/0'));
     const lease = await from.grantLease(60);
@@ -58,7 +58,7 @@ describe('a moved store', () => {
     await to.close();
   });
 
-  test('takes no version from before for one of its own', async () => {
+  test('rejects revisions from before the migration', async () => {
     const old = await write(from, put('/a', '1'));
     const to = await moved();
     expect(await compareAndPut(to, '/a', old, '2')).toMatchObject({ succeeded: false });
@@ -71,7 +71,7 @@ describe('a moved store', () => {
     await to.close();
   });
 
-  test('that was not moved to its end cannot be used, and the move can be run again', async () => {
+  test('is unavailable after an interrupted migration, which can be rerun', async () => {
     await write(from, put('/a', '1'));
     let lists = 0;
     const list = async (prefix: string, asked: ListOptions) => {
@@ -92,7 +92,7 @@ describe('a moved store', () => {
   });
 });
 
-describe('a store that continues another', () => {
+describe('a store with a revision offset', () => {
   let stores = 0;
   storeContract(
     async () => {

@@ -14,7 +14,7 @@ async function listening<T>(body: (port: number) => Promise<T>): Promise<T> {
 }
 
 describe('ports', () => {
-  it('reserves the wanted port when it is free, a later one when it is not', async () => {
+  it('reserves the preferred port if it is free, and a higher one otherwise', async () => {
     await listening(async (taken) => {
       const ports = new ReservedPorts();
       expect(await isPortFree(taken)).toBe(false);
@@ -27,7 +27,7 @@ describe('ports', () => {
     });
   });
 
-  it('reserves a port for one of two at the same time, until that one releases it', async () => {
+  it('reserves a port for only one caller until that caller releases it', async () => {
     const [first, second] = [new ReservedPorts(), new ReservedPorts()];
     const [port = 0] = await freePorts(1);
     const [one, other] = await Promise.all([first.reserve(port), second.reserve(port)]);
@@ -37,7 +37,7 @@ describe('ports', () => {
     second.release();
   });
 
-  it('knows whose a listening port is', async () => {
+  it('detects whether a process listens on a port', async () => {
     await listening(async (port) => {
       expect(listensOn(process.pid, port)).toBe(true);
       expect(listensOn(process.ppid, port)).toBe(false);

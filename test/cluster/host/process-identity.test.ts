@@ -17,7 +17,7 @@ afterEach(() => {
 });
 
 describe('a process identity', () => {
-  it('is the same for the same process and tells it from another with its pid', () => {
+  it('is stable for a process and differs from another process with the same pid', () => {
     const pid = start('sleep 100');
     const identity = identify(pid);
     expect(identity).toEqual(identify(pid));
@@ -26,7 +26,7 @@ describe('a process identity', () => {
     expect(identity && isAlive(identity)).toBe(true);
   });
 
-  it('is dead when the process has ended', async () => {
+  it('is not alive after the process has exited', async () => {
     const child = spawn('true', { stdio: 'ignore' });
     const identity = identify(child.pid as number);
     await once(child, 'exit');
@@ -34,7 +34,7 @@ describe('a process identity', () => {
     expect(identify(child.pid as number)).toBeUndefined();
   });
 
-  it('is terminated even when the process does not listen', async () => {
+  it('is terminated even if the process ignores SIGTERM', async () => {
     const identity = identify(start("trap '' TERM; while true; do sleep 0.05; done"));
     if (!identity) throw new Error('the process is gone');
     await terminate(identity, 100, systemClock);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { installPackages } from '../../../cluster/host/system-packages.ts';
 
-it('a machine that needs no system packages gets none', async () => {
+it('installPackages runs the install script only if packages are needed', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-packages-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const [script, asked] = [join(directory, 'install.sh'), join(directory, 'asked')];

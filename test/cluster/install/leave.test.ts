@@ -1,4 +1,4 @@
-/** What `gantry leave` does with volume data, on a machine whose cluster cannot be reached. */
+/** Tests how `gantry leave` handles volume data on a machine whose cluster is unreachable. */
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
@@ -23,14 +23,14 @@ beforeEach(async () => {
     run: join(scratch, 'run'),
   });
   await createMachineHome(home);
-  // The name is that of a cgroup, which no other test may have.
+  // The node name is also used as a cgroup name, so it must be unique across tests.
   await writeJson(home.recordFile, { cluster: 'c', name: basename(scratch), address: '127.0.0.1' });
   mkdirSync(join(home.nodeRoot, 'images'), { recursive: true });
   volume = await storeVolume(home.nodeRoot);
 });
 afterEach(() => rmSync(scratch, { recursive: true }));
 
-/** Gives what it printed. */
+/** Runs `gantry leave` and returns its output. */
 async function leave(flags: Partial<LeaveFlags> = {}): Promise<string> {
   let printed = '';
   const print = (text: string): void => void (printed += text);
@@ -40,14 +40,14 @@ async function leave(flags: Partial<LeaveFlags> = {}): Promise<string> {
   return printed;
 }
 
-it('refuses, names the claims, and changes nothing', async () => {
+it('refuses to leave while volumes hold data, lists their claims, and changes nothing', async () => {
   await expect(leave()).rejects.toThrow(`  claim shop/data: ${volume}\npass --keep-volumes`);
   await expect(leave({ keepVolumes: true, deleteVolumes: true })).rejects.toThrow('mutually exclusive');
   expect(existsSync(home.recordFile)).toBe(true);
 });
 
 it.each([{ force: true }, { keepVolumes: true }])(
-  'with %o keeps the data alone, until it is asked to delete it',
+  'with %o keeps only the volume data, until --delete-volumes is passed',
   async (flags) => {
     expect(await leave(flags)).toContain(`was kept:\n  claim shop/data: ${volume}\n`);
     expect(readdirSync(scratch)).toEqual(['data']);
@@ -59,7 +59,7 @@ it.each([{ force: true }, { keepVolumes: true }])(
   },
 );
 
-it('with --delete-volumes leaves nothing', async () => {
+it('with --delete-volumes removes everything', async () => {
   await leave({ deleteVolumes: true });
   expect(readdirSync(scratch)).toEqual([]);
 });

@@ -1,4 +1,7 @@
-/** What a machine is to be, from flags, what it is already, and what its network says. */
+/**
+ * Tests how a machine's configuration is derived from flags, its saved configuration and its network
+ * addresses.
+ */
 import { describe, expect, it } from 'vitest';
 import { ipv6RangeAnnotation, serviceRangeAnnotation } from '../../../api/kinds/services/service-labels.ts';
 import type { ServerFlags } from '../../../cluster/install/machine-flags.ts';
@@ -18,7 +21,7 @@ function plan(flags: Partial<ServerFlags> = {}, known?: MachineRecord): MachineR
 }
 
 describe('a server', () => {
-  it('is called after its machine, on the address on the way out, and runs tasks', () => {
+  it("defaults to the machine's hostname and first address, and runs an agent", () => {
     expect(plan()).toEqual({
       cluster: 'gantry',
       name: 'alpha',
@@ -28,14 +31,14 @@ describe('a server', () => {
     });
   });
 
-  it('stays as it was in what is not said again', () => {
+  it('keeps saved settings for flags that are not repeated', () => {
     const flags = { port: '7443', agent: false, tlsSan: ['api.example.com'], address: '192.168.1.5' };
     const known = plan(flags);
     expect(plan({}, known)).toEqual(known);
     expect(plan({ agent: true }, known)).toMatchObject({ agent: { driver: 'auto' }, server: { port: 7443 } });
   });
 
-  it('has an address of each IP family, however that is written', () => {
+  it('accepts one address of each IP family and normalizes them', () => {
     const machine = { ...facts, addresses: ['10.0.0.10', '2001:db8::10'] };
     const flags = {
       wait: '60s',
@@ -50,7 +53,7 @@ describe('a server', () => {
     });
   });
 
-  it('has a store that others can join, where etcd can be had', () => {
+  it('uses etcd when it is available, so that other servers can join', () => {
     const options = { wait: '60s', configDir: '', dataDir: '', runDir: '' };
     const machine = planServer(undefined, options, { home, facts: { ...facts, canHaveMember: true } });
     expect(machine.server).toMatchObject({
@@ -91,11 +94,11 @@ describe('a server', () => {
     [{ nodeName: 'a_b' }, '--node-name "a_b" must be lower case letters'],
     [{ tlsSan: ['a b'] }, '--tls-san "a b" is not a valid host name or IP address'],
     [{ name: 'Prod' }, '--name must be lower case letters'],
-  ])('refuses %j, and names the flag', (flags, message) => {
+  ])('rejects %j with an error that names the flag', (flags, message) => {
     expect(() => plan(flags)).toThrow(message);
   });
 
-  it('joins with addresses of the families that the cluster has, in their order', () => {
+  it("can join only with addresses that match the cluster's IP families and their order", () => {
     const [ipv4, ipv6] = [{ [serviceRangeAnnotation]: 'a' }, { [ipv6RangeAnnotation]: 'b' }];
     const joins = (annotations: object, ipFamilies: string[] | undefined, ...own: string[]): void => {
       const [address = '', secondAddress] = own;
@@ -114,7 +117,7 @@ describe('a server', () => {
     expect(() => joins(ipv6, ['IPv6'], a)).toThrow('the cluster uses IPv6');
   });
 
-  it('does not become another cluster, node, or a server of a cluster that it only runs tasks for', () => {
+  it('cannot change its cluster or node name, and a joined node cannot become a server', () => {
     const known = plan({ name: 'prod', nodeName: 'n1' });
     expect(() => plan({ name: 'test' }, known)).toThrow('a server of cluster prod, not of test');
     expect(() => plan({ nodeName: 'n2' }, known)).toThrow('this machine is already named n1');
@@ -123,7 +126,7 @@ describe('a server', () => {
   });
 });
 
-it('each process has flags that it takes', () => {
+it('each component is started, and the agent gets flags that it accepts', () => {
   const machine = plan({ agentFlag: ['cpu-policy=static', 'port=10251'] });
   const setting = { installation, isRoot: true, hasLogs: false };
   const parts = machineParts(home, machine, setting);
@@ -144,7 +147,7 @@ it('each process has flags that it takes', () => {
   });
 });
 
-it('the unit names programs and directories as systemd reads them', () => {
+it('the unit file quotes and escapes paths for systemd', () => {
   const directories = { ...usualDirectories, data: '/srv/our data/100%' };
   const text = unitText(directories, installation);
   expect(text).toContain(

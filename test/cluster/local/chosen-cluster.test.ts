@@ -28,13 +28,13 @@ it.each([
   ['else that of the current context', ['a', 'b'], 'gantry-b', 'b'],
   ['else the only one', ['a'], 'work', 'a'],
   ['else the default one, which is said to be missing', ['a', 'b'], 'work', 'dev'],
-])('a cluster that nobody names is %s', async (_fact, names, current, chosen) => {
+])('without --name, the selected cluster is %s', async (_fact, names, current, chosen) => {
   clusters(names, current);
   expect(await clusterThere({}, environment)).toBe(chosen);
   expect(await clusterToStart({}, environment)).toBe('dev');
 });
 
-it('a context chooses its cluster, for down as for every other command', async () => {
+it('--context selects its local cluster', async () => {
   clusters(['a', 'dev'], '');
   expect(await clusterThere({ context: 'gantry-a' }, environment)).toBe('a');
   await expect(clusterThere({ context: 'work' }, environment)).rejects.toThrow(

@@ -28,7 +28,7 @@ async function newHome(record: object = {}): Promise<ClusterHome> {
   return home;
 }
 
-it('a cluster is not removed while an up prepares one on this machine, but right after', async () => {
+it('down waits for the machine lock before it removes a cluster', async () => {
   const home = await newHome();
   const clock = new VirtualClock();
   const ending = await withMachineLock(systemClock, async () => {
@@ -44,7 +44,7 @@ it('a cluster is not removed while an up prepares one on this machine, but right
   expect(await ending.removal).toBe(0);
 });
 
-it('every kubeconfig that has the context of a cluster loses it with the cluster', async () => {
+it("down removes the cluster's context from every kubeconfig that has it", async () => {
   const directory = scratchDirectory();
   const kubeconfigs = ['one', 'two'].map((name) => join(directory, name));
   const home = await newHome({ kubeconfigs });

@@ -11,7 +11,7 @@ afterEach(async () => {
   await kept.keep([]);
 });
 
-it('another cluster does not get the port of a part that is just being started again', async () => {
+it('another cluster cannot take the port of a component that is restarting', async () => {
   const [port = 0] = await freePorts(1);
   await kept.keep([port]);
   expect(await others.tryReserve(port)).toBe(false);
@@ -19,7 +19,7 @@ it('another cluster does not get the port of a part that is just being started a
   expect(await others.tryReserve(port)).toBe(true);
 });
 
-it('a port that somebody has reserved is kept as soon as it is released', async () => {
+it('the supervisor holds a port once another reservation releases it', async () => {
   const [port = 0] = await freePorts(1);
   await others.tryReserve(port);
   await kept.keep([port]);
@@ -28,7 +28,7 @@ it('a port that somebody has reserved is kept as soon as it is released', async 
   expect(await others.tryReserve(port)).toBe(false);
 });
 
-it('the part that is down finds its port again, while there is a supervisor that keeps it', async () => {
+it('a stopped component keeps its port as long as a supervisor holds it', async () => {
   const [port = 0] = await freePorts(1);
   const supervisor = identify(process.pid)!;
   await kept.keep([port]);

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { withMachineLock } from '../../../cluster/local/machine-lock.ts';
 import { systemClock } from '../../../lib/clock.ts';
 
-it('of all who want the machine at once, one has it at a time, also after one that failed', async () => {
+it('the machine lock has one holder at a time and is released when a holder fails', async () => {
   let holders = 0;
   const seen: number[] = [];
   const hold = (isFailing: boolean): Promise<void> =>

@@ -1,4 +1,4 @@
-/** What `gantry up --monitoring` makes of the one configuration there is. */
+/** Tests how `gantry up --monitoring` adapts the example monitoring configuration to a local cluster. */
 import { expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { EndpointSlice, Namespace } from '../../../api/kinds/resources.ts';
@@ -12,7 +12,7 @@ const objectsFor = async (client: Client) =>
     each.toJS(),
   );
 
-it('tells Prometheus the targets that it cannot look for, and leaves who gets alerts to the user', async () => {
+it('configures static Prometheus targets and does not overwrite an existing Alertmanager configuration', async () => {
   const cluster = await testCluster();
   const objects = await objectsFor(cluster.client);
   const { data } = objects.find(
@@ -36,7 +36,7 @@ it('tells Prometheus the targets that it cannot look for, and leaves who gets al
   await cluster.stop();
 });
 
-it('says where they are once their endpoints are known', async () => {
+it('reports the Prometheus and Alertmanager URLs once both have endpoints', async () => {
   const { client, stop } = await testCluster();
   const namespace = 'monitoring';
   await client.create(Namespace, { metadata: { name: namespace } } as never);

@@ -11,7 +11,7 @@ const home = clusterHome('dev', { home: '/home/ann', isRoot: false });
 
 const runs: Plan['hasPort'] = async () => true;
 
-/** By default of a cluster that does not run. */
+/** Plans a cluster. By default, `hasPort` reports that no component is running. */
 async function plan(
   flags: Omit<Plan['options'], 'name'>,
   known?: ClusterRecord,
@@ -26,18 +26,18 @@ async function plan(
 }
 
 describe('the plan of a cluster', () => {
-  it('has three nodes on the embedded store when nothing is said', async () => {
+  it('defaults to three nodes and the embedded store', async () => {
     const record = await plan({});
     expect(record.nodes.map(({ name }) => name)).toEqual(['n1', 'n2', 'n3']);
     expect(record.store).toBe('embedded:/home/ann/.gantry/dev/store');
     expect(new Set(record.nodes.map(({ port }) => port)).size).toBe(3);
   });
 
-  it('names a port for schedulers of Mesos when any will do: nobody could find port 0', async () => {
+  it('resolves Mesos port 0 to a concrete port, so that frameworks can find it', async () => {
     expect((await plan({ mesos: '0' })).mesosPort).toBeGreaterThan(0);
   });
 
-  it('keeps the nodes that node pools have fetched, beside its own', async () => {
+  it('keeps the nodes that node pools have provisioned', async () => {
     const known = await plan({ nodes: '1' });
     const machine = { index: 101, agentFlags: ['labels=pool=big'] };
     const fetched = { ...known.nodes[0]!, name: 'big-1', port: 12_345, machine };
@@ -47,14 +47,14 @@ describe('the plan of a cluster', () => {
     expect(parts.at(-1)?.args.at(-1)).toBe('--labels=pool=big');
   });
 
-  it('gives no port to two parts, also where many nodes share the network of the machine', async () => {
+  it('assigns a unique port to each component, even with many nodes on the host network', async () => {
     const { apiPort, schedulerMetricsPort, nodes, etcd } = await plan({ nodes: '12', etcd: '3' });
     const members = etcd.flatMap(({ clientPort, peerPort }) => [clientPort, peerPort]);
     const ports = [apiPort, schedulerMetricsPort, ...nodes.map(({ port }) => port), ...members];
     expect(new Set(ports).size).toBe(20);
   });
 
-  it('leaves the controllers out that it is told to, also when it is planned again, and knows their names', async () => {
+  it('remembers disabled controllers and rejects unknown controller names', async () => {
     const record = await plan({ nodes: '0' }, await plan({ nodes: '0', controllers: '*,-deployment' }));
     const parts = partsOf(home, record, { node: 'node', dist: '/dist' });
     expect(parts[1]?.args.slice(-2)).toEqual(['--controllers', '*,-deployment']);
@@ -67,7 +67,7 @@ describe('the plan of a cluster', () => {
     expect(parts.map(({ name }) => name)).toEqual(['apiserver', 'controllers', 'scheduler']);
   });
 
-  it('has the scheduler tell about itself on a free port of this machine alone, for good', async () => {
+  it('serves scheduler metrics on a stable loopback port', async () => {
     const record = await plan({ nodes: '0' });
     const scheduler = partsOf(home, record, { node: 'node', dist: '/dist' }).at(-1);
     expect(scheduler?.args.slice(-2)).toEqual([
@@ -77,7 +77,7 @@ describe('the plan of a cluster', () => {
     expect((await plan({}, record)).schedulerMetricsPort).toBe(record.schedulerMetricsPort);
   });
 
-  it('starts the schedulers it is asked for, each with its profile, and keeps them', async () => {
+  it('starts the requested schedulers with their profiles and remembers them', async () => {
     const asked = ['default-scheduler=spread', 'batch=docs/examples/scheduler-profile.yaml'];
     const record = await plan({}, await plan({ scheduler: asked }));
     const parts = partsOf(home, record, { node: 'node', dist: '/dist' });
@@ -92,7 +92,7 @@ describe('the plan of a cluster', () => {
     await expect(plan({ scheduler: ['batch=fast'] })).rejects.toThrow('unknown scheduler profile "fast"');
   });
 
-  it('joins three etcd members into one cluster, started before all else', async () => {
+  it('joins three etcd members into one cluster and starts them first', async () => {
     const record = await plan({ etcd: '3', nodes: '0' });
     expect(record.store).toMatch(/^etcd:\/\/127\.0\.0\.1:\d+,127\.0\.0\.1:\d+,127\.0\.0\.1:\d+$/);
     const [first] = partsOf(home, record, { node: 'node', dist: '/dist' });
@@ -123,7 +123,7 @@ describe('the plan of a cluster', () => {
     expect(again.nodes).toHaveLength(4);
   });
 
-  it('has names on the machine that another home does not share', async () => {
+  it('uses a machine-wide name that is unique to its home directory', async () => {
     const other = clusterHome('dev', { home: '/home/bob', isRoot: true });
     const same = clusterHome('dev', { home: '/', gantryHome: '/home/bob/.gantry/', isRoot: true });
     expect(other.machineName).toMatch(/^dev-[0-9a-f]{6}$/);
@@ -133,7 +133,7 @@ describe('the plan of a cluster', () => {
   });
 
   it.each([{ store: 'etcd://127.0.0.1:2379' }, { nodes: '2' }, { driver: 'oci' }, { etcd: '3' }] as const)(
-    'refuses what a cluster cannot change: %j',
+    'rejects a change that a cluster does not support: %j',
     async (options) => {
       const known = await plan({ etcd: true });
       await expect(plan(options, known)).rejects.toMatchObject({ reason: 'Conflict' });
@@ -142,7 +142,7 @@ describe('the plan of a cluster', () => {
     },
   );
 
-  it('moves the API server of a running cluster when asked to, and every part with it', async () => {
+  it('changes the API server port of a running cluster and updates every component', async () => {
     const known = await plan({ nodes: '1' });
     const [port = 0] = await freePorts(1);
     const moved = await plan({ port: String(port) }, known, runs);
@@ -153,7 +153,7 @@ describe('the plan of a cluster', () => {
       expect(part).not.toEqual(before[index]);
   });
 
-  it('refuses a flag that the agents do not know', async () => {
+  it('rejects an unknown agent flag', async () => {
     await expect(plan({ agentFlag: ['cpu-polizy=static'] })).rejects.toThrow(/cpu-polizy/);
   });
 

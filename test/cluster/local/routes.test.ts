@@ -11,7 +11,7 @@ const node = (index: number) => ({
   taskCidr: `10.88.${index}.0/24`,
 });
 
-test('nodes have a way out and to the tasks of the others, and the machine has one to the services', () => {
+test("nodes get a default route and routes to each other's tasks, and the host gets a route to Services", () => {
   const tables = routeTables({ bridge, nodes: [node(1), node(2)], serviceRange: '10.112.64.0/18' });
   expect(tables).toEqual([
     {
@@ -27,7 +27,7 @@ test('nodes have a way out and to the tasks of the others, and the machine has o
   expect(routeTables({ nodes: [{ name: 'n1', address: '127.0.0.1', port: 1 }] })).toEqual([]);
 });
 
-test('nodes with IPv6 have the same ways there, but none out', () => {
+test('dual-stack nodes get the same routes for IPv6, except for a default route', () => {
   const dual = (index: number) => ({
     ...node(index),
     secondAddress: `fd01::1${index}`,
@@ -46,12 +46,12 @@ test('nodes with IPv6 have the same ways there, but none out', () => {
   });
 });
 
-test('where agents have ranges from elsewhere, only they know the ways to tasks', () => {
+test('no task routes are added when agents use task-cidr=auto', () => {
   const [table] = routeTables({ bridge, nodes: [node(1), node(2)], agentFlags: ['task-cidr=auto'] });
   expect(table?.gateways).toEqual({ default: '10.200.0.1' });
 });
 
-test('routes are read as the kernel lists them', () => {
+test("parseRoutes parses the kernel's routing table", () => {
   const listed = `Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT
 eth0\t00000000\t0100C80A\t0003\t0\t0\t0\t00000000\t0\t0\t0
 lo\t0040700A\t00000000\t0001\t0\t0\t0\t00C0FFFF\t0\t0\t0

@@ -1,4 +1,4 @@
-/** What `gantry status` says of a cluster, from its files alone. */
+/** Tests the output of `gantry status`, mostly from a cluster's files alone. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -32,15 +32,15 @@ async function statusOf(record: object): Promise<string> {
 test.each([
   [{ nodes: [{ name: 'n1' }, { name: 'n2' }] }, 'embedded:, 2 nodes\n'],
   [{ nodes: [], simulated: 1000 }, 'embedded:, 1000 nodes (1000 simulated)\n'],
-])('of %j it says %j', async (record, words) => {
+])('for the cluster record %j, status prints %j', async (record, words) => {
   expect(await statusOf(record)).toContain(`https://127.0.0.1:6443, ${words}`);
 });
 
-test('of a cluster that is down it names no address of the scheduler', async () => {
+test("status omits the scheduler's address when the cluster is down", async () => {
   expect(await statusOf({ nodes: [], schedulerMetricsPort: 10259 })).not.toContain('10259');
 });
 
-test('of a cluster that was not started here it says who leads, and whose lease has run out', async () => {
+test('for a remote cluster, status reports the leaders and expired leases', async () => {
   const { client, clock, stop } = await testCluster();
   for (const name of ['gantry-controllers', 'gantry-scheduler']) {
     const spec = { holderIdentity: 'm0', leaseDurationSeconds: 15, renewTime: microTimestamp(clock.now()) };

@@ -15,7 +15,7 @@ const node = (name: string, build: string, { address = name, ready = 'True', gan
 
 const names = (nodes: readonly Node[]): string[] => nodes.map(({ metadata }) => metadata.name);
 
-it('servers come first; who runs the build already, or does not answer, is left alone', () => {
+it('upgrades servers first and skips nodes that are up to date or unreachable', () => {
   const nodes = [
     node('a', 'old'),
     node('b', 'new'),
@@ -38,7 +38,7 @@ it.each([
   ['0.2.0', '0.1.0', true],
   ['0.1.0', '0.3.0', false],
   ['0.9.0', '1.0.0', false],
-])('from %s to %s: %s', (runs, version, isAllowed) => {
+])('an upgrade from %s to %s is allowed: %s', (runs, version, isAllowed) => {
   const order = () =>
     upgradeOrder([node('a', 'old', { gantry: runs })], { servers: [], version: `${version}+new` });
   if (isAllowed) expect(names(order().others)).toEqual(['a']);

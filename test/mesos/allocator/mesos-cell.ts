@@ -5,18 +5,21 @@ import type { OfferedRoom } from '../../../mesos/allocator/offered-room.ts';
 
 const mebibyte = 1024 ** 2;
 
-/** `2/1024`: CPUs and MiB, as Mesos' documentation has them. */
+/** Parses `2/1024` as 2 CPUs and 1024 MiB, the units of the Mesos documentation. */
 export function amountsOf(text: string): ResourceAmounts {
   const [cpus = '', mebibytes = ''] = text.split('/');
   return { cpu: Math.round(Number(cpus) * 1000), memory: Math.round(Number(mebibytes) * mebibyte) };
 }
 
-/** A cell in the words of Mesos' tests: agents come, and somebody is offered them. */
+/**
+ * An allocator test fixture in the terms of Mesos's own tests: a test adds agents and frameworks, and checks
+ * which framework is offered each agent.
+ */
 export class MesosCell {
   #nowMs = 0;
   readonly allocator: Allocator;
   readonly total: ResourceAmounts = { cpu: 0, memory: 0 };
-  /** Those that are out. */
+  /** The outstanding offers. */
   readonly offers = new Set<OfferedRoom>();
 
   constructor(options: Partial<AllocatorOptions> = {}) {
@@ -27,12 +30,12 @@ export class MesosCell {
     });
   }
 
-  /** Nothing runs by itself here: time only passes. */
+  /** Advances the clock without running an allocation. */
   wait(ms: number): void {
     this.#nowMs += ms;
   }
 
-  /** `agent1 2/1024` */
+  /** Adds an agent from its name and CPUs/MiB, such as `agent1 2/1024`. */
   addAgent(text: string): void {
     const [name = '', size = ''] = text.split(' ');
     const total = amountsOf(size);
@@ -40,13 +43,16 @@ export class MesosCell {
     for (const [resource, amount] of Object.entries(total)) this.total[resource]! += amount;
   }
 
-  /** `framework1 role1` */
+  /** Adds a framework from its ID and roles, such as `framework1 role1`. */
   addFramework(text: string): void {
     const [id = '', ...roles] = text.split(' ');
     this.allocator.setFramework(id, { roles });
   }
 
-  /** `framework1 agent1`, in the order of their names. */
+  /**
+   * Runs an allocation and returns the new offers as a sorted, comma-separated list of entries such as
+   * `framework1 agent1`.
+   */
   offer(): string {
     const offers = this.allocator.allocate();
     for (const offer of offers) this.offers.add(offer);
@@ -56,7 +62,7 @@ export class MesosCell {
       .join(', ');
   }
 
-  /** `framework1 agent1` */
+  /** Declines the offers that match a framework and an agent, such as `framework1 agent1`. */
   decline(text: string, refuseSeconds = 5): void {
     for (const offer of [...this.offers].filter(({ framework, node }) => `${framework} ${node}` === text)) {
       this.offers.delete(offer);
@@ -64,7 +70,7 @@ export class MesosCell {
     }
   }
 
-  /** The dominant share of what the role is offered, with two digits. */
+  /** Returns the dominant share of the role's outstanding offers, with two decimals. */
   shareOf(role: string): string {
     const shares = Object.entries(this.total).map(([resource, total]) => {
       const own = [...this.offers].filter((offer) => offer.role === role);

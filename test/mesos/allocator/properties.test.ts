@@ -6,7 +6,7 @@ import { amountsOf, MesosCell } from './mesos-cell.ts';
 const seeds = Array.from({ length: 10 }, (_, seed) => seed);
 const roles = ['*', 'research', 'research/crawl', 'web', 'web/shop', 'batch'];
 
-/** Does at random what masters do, and remembers which offers are out. */
+/** Performs random master operations on the allocator and tracks the outstanding offers. */
 class RandomMaster {
   readonly cell: MesosCell;
   readonly random: Random;
@@ -67,8 +67,8 @@ class RandomMaster {
   }
 }
 
-describe('whatever happens', () => {
-  it.each(seeds)('no more is offered than is free, and nothing twice (seed %i)', (seed) => {
+describe('the allocator under random conditions', () => {
+  it.each(seeds)('never offers more than is free, or the same resources twice (seed %i)', (seed) => {
     const master = new RandomMaster(seed);
     const wrong: string[] = [];
     for (let step = 0; step < 300; step++) {
@@ -86,21 +86,21 @@ describe('whatever happens', () => {
     expect(wrong).toEqual([]);
   });
 
-  it.each(seeds)('nobody starves beside frameworks that want nothing (seed %i)', (seed) => {
+  it.each(seeds)('does not let idle frameworks starve a busy one (seed %i)', (seed) => {
     const random = seededRandom(seed);
     const cell = new MesosCell({ random, offerTimeoutMs: 3000 });
     for (let at = 0; at < 5; at++) cell.addAgent(`n${at} 4/4096`);
     const idle = Array.from({ length: 10 }, (_, at) => `idle${at}`);
     for (const framework of idle) cell.addFramework(`${framework} ${roles[Math.floor(random.next() * 6)]}`);
     cell.addFramework('hungry batch');
-    // It has more than all others together.
+    // This framework uses more than all others combined, so DRF ranks it last.
     cell.allocator.setUsed('hungry', 'batch', amountsOf('10/10240'));
     let wasAsked = false;
     for (let second = 0; second < 60 && !wasAsked; second++) {
       cell.allocator.takeVoid();
       for (const offer of cell.allocator.allocate()) {
         wasAsked ||= offer.framework === 'hungry';
-        // Some refuse for a while, some for no time, some do not answer.
+        // Idle frameworks decline with no filter, decline with a 5-second filter, or never respond.
         const way = Number(offer.framework.slice('idle'.length)) % 3;
         if (way < 2) cell.allocator.giveBack(offer, { refuseSeconds: way * 5 });
       }

@@ -4,15 +4,18 @@ import { amountsOf, MesosCell } from './mesos-cell.ts';
 const interval = 1000;
 
 describe('the worked example of the DRF paper', () => {
-  /** 9 CPUs and 18 GB; tasks of A ask for 1 CPU and 4 GB, those of B for 3 CPUs and 1 GB. */
+  /**
+   * The node has 9 CPUs and 18 GB. Each task of A requests 1 CPU and 4 GB, and each task of B 3 CPUs and 1
+   * GB.
+   */
   const total = '9/18';
   const tasks: Record<string, string> = { A: '1/4', B: '3/1' };
 
-  it('gives A three tasks and B two, so that both have two thirds of what they want most', () => {
+  it('gives A three tasks and B two, so that both have a dominant share of two thirds', () => {
     const cell = new MesosCell();
     cell.addFramework('A A');
     cell.addAgent(`node ${total}`);
-    // Both have nothing yet. The paper begins with B: so A has been asked before.
+    // Both shares are zero, and the paper starts with B. Give A an earlier offer, so that B wins the tie.
     cell.offer();
     cell.decline('A node', 0);
     cell.addFramework('B B');
@@ -43,11 +46,11 @@ describe('the worked example of the DRF paper', () => {
   });
 });
 
-describe('the sequences of the allocator of Mesos', () => {
-  it('offer each new agent to the role with the least, and there to the framework with the least', () => {
+describe("the allocator, in the scenarios of Mesos's tests,", () => {
+  it('offers each new agent to the role with the lowest share, then to its framework with the lowest share', () => {
     const cell = new MesosCell();
     const rows = [
-      // who comes, with which agent        is offered it         role1   role2
+      // Columns: new framework, new agent, expected offer, share of role1, share of role2.
       ['framework1 role1', 'agent1 2/1024', 'framework1 agent1', '1.00', '0.00'],
       ['framework2 role2', 'agent2 1/512', 'framework2 agent2', '0.67', '0.33'],
       [undefined, 'agent3 3/2048', 'framework2 agent3', '0.33', '0.71'],
@@ -61,7 +64,7 @@ describe('the sequences of the allocator of Mesos', () => {
     }
   });
 
-  it('give each framework an agent when there are as many', () => {
+  it('offers one agent to each framework when their numbers are equal', () => {
     const cell = new MesosCell();
     cell.addAgent('agent1 2/1024');
     cell.addAgent('agent2 2/1024');
@@ -73,7 +76,7 @@ describe('the sequences of the allocator of Mesos', () => {
     expect(cell.offer()).toMatch(/^framework1 agent(1|2), framework2 agent(?!\1)/);
   });
 
-  it('ask two that have nothing and want nothing in turn', () => {
+  it('alternates between two frameworks that decline every offer', () => {
     const cell = new MesosCell();
     cell.addFramework('framework1 *');
     cell.addFramework('framework2 *');
@@ -87,7 +90,7 @@ describe('the sequences of the allocator of Mesos', () => {
     expect(asked.filter((offer) => offer === 'framework2 agent')).toHaveLength(5);
   });
 
-  it('do not repeat an offer that was refused for twice the interval', () => {
+  it('does not repeat a declined offer until its filter of two intervals expires', () => {
     const cell = new MesosCell();
     cell.addFramework('framework role');
     cell.addAgent('agent 1/512');
@@ -99,7 +102,7 @@ describe('the sequences of the allocator of Mesos', () => {
     expect(cell.offer()).toBe('framework agent');
   });
 
-  it('heed a refusal for one allocation, however short its time', () => {
+  it('applies a decline filter for at least one allocation, however short its duration', () => {
     const cell = new MesosCell();
     cell.addFramework('framework1 role');
     cell.addAgent('agent1 1/512');
@@ -108,7 +111,7 @@ describe('the sequences of the allocator of Mesos', () => {
     cell.addAgent('agent2 1/512');
     const minute = 60_000;
     const rows = [
-      // after an interval        is refused for
+      // Columns: the expected offer in each allocation, and the seconds for which it is declined.
       ['framework2 agent2', 1],
       ['framework1 agent2', 0],
       ['framework2 agent2', 0],
@@ -121,7 +124,7 @@ describe('the sequences of the allocator of Mesos', () => {
   });
 });
 
-describe('what is guaranteed to a role, as in the sequences of Mesos', () => {
+describe("a role's guaranteed quota, in the scenarios of Mesos's tests,", () => {
   function cellWith(guaranteed: string, limit: string | undefined = undefined): MesosCell {
     const cell = new MesosCell();
     const terms = { weight: 1, limit: limit === undefined ? {} : amountsOf(limit) };
@@ -131,7 +134,7 @@ describe('what is guaranteed to a role, as in the sequences of Mesos', () => {
     return cell;
   }
 
-  it('comes first, however much the role has beside others', () => {
+  it("is satisfied first, regardless of the role's share", () => {
     const cell = cellWith('2/1024');
     cell.addAgent('agent1 1/512');
     expect(cell.offer()).toBe('framework1 agent1');
@@ -154,14 +157,14 @@ describe('what is guaranteed to a role, as in the sequences of Mesos', () => {
     expect(cell.offer()).toBe('framework1b agent3');
   });
 
-  it('is a whole agent, though less would do', () => {
+  it('is offered as a whole agent, even if less would satisfy it', () => {
     const cell = cellWith('0.5/200');
     cell.addAgent('agent 1/512');
     expect(cell.offer()).toBe('framework1 agent');
     expect([...cell.offers][0]!.amounts).toEqual(amountsOf('1/512'));
   });
 
-  it('is all there is for a role whose limit is the same', () => {
+  it('is the most that the role gets if its limit is the same', () => {
     const cell = cellWith('0.25/128', '0.25/128');
     cell.allocator.setUsed('framework1', 'quota', amountsOf('0.25/128'));
     cell.allocator.setNode('agent1', { total: amountsOf('1/512'), free: amountsOf('0.75/384'), ports: [] });
@@ -170,7 +173,7 @@ describe('what is guaranteed to a role, as in the sequences of Mesos', () => {
     expect(cell.offer()).toBe('framework2 agent2');
   });
 
-  it('goes to others while the role does not want it', () => {
+  it('is offered to other roles while the role declines it', () => {
     const cell = cellWith('2/1024');
     cell.addAgent('agent1 1/512');
     expect(cell.offer()).toBe('framework1 agent1');
@@ -178,7 +181,7 @@ describe('what is guaranteed to a role, as in the sequences of Mesos', () => {
     expect(cell.offer()).toBe('framework2 agent1');
   });
 
-  it('keeps a role from starving beside one that has nothing and refuses for no time', () => {
+  it('is not needed to prevent starvation by a framework that declines without a filter', () => {
     const cell = new MesosCell();
     cell.addFramework('framework1 quota');
     cell.addAgent('agent1 1/512');
@@ -189,7 +192,7 @@ describe('what is guaranteed to a role, as in the sequences of Mesos', () => {
       expect(cell.offer()).toBe('framework2 agent2');
       cell.decline('framework2 agent2', 0);
     }
-    // Without a guarantee as well: who has refused twice lets others go first.
+    // Even without a guarantee, a framework that has declined twice is ranked behind the others.
     expect(cell.offer()).toBe('framework1 agent2');
   });
 });

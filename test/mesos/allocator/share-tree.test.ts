@@ -2,7 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { ShareTree } from '../../../mesos/allocator/share-tree.ts';
 import { amountsOf } from './mesos-cell.ts';
 
-/** `a 5/5, b*2 6/6 (3)`: role b has weight 2 and 6 CPUs, and was made 3 offers. */
+/**
+ * Matches one role in a test case. In `a 5/5, b*2 6/6 (3)`, role b has weight 2, uses 6 CPUs and 6 MiB, and
+ * has received 3 offers.
+ */
 const entry = /^(\S+?)(?:\*(\S+))? (\S+)(?: \((\d+)\))?$/;
 
 function orderOf(total: string, roles: string): string {
@@ -19,7 +22,7 @@ function orderOf(total: string, roles: string): string {
   return order.join(' ');
 }
 
-describe('who is next by dominant shares, as in the sorter of Mesos', () => {
+describe('roles are sorted by dominant share, as in the Mesos sorter', () => {
   it.each([
     ['100/100', 'a 5/5, b 6/6', 'a b'],
     ['100/100', 'a 5/5, b 6/6, c 1/1, d 3/1', 'c d a b'],
@@ -28,7 +31,9 @@ describe('who is next by dominant shares, as in the sorter of Mesos', () => {
     ['50/200', 'b 2/2, c 1/16, d 3/1, e 1/5, f 5/1', 'e b d c f'],
     ['10/100', 'a 2/1, b 1/2', 'b a'],
     ['100/10', 'a 2/1, b 1/2', 'a b'],
-  ])('of %s, %s: %s', (total, roles, order) => expect(orderOf(total, roles)).toBe(order));
+  ])('with a total of %s, sorts %s as %s', (total, roles, order) =>
+    expect(orderOf(total, roles)).toBe(order),
+  );
 
   it.each([
     ['a 5/5, b*2 6/6', 'b a'],
@@ -36,18 +41,18 @@ describe('who is next by dominant shares, as in the sorter of Mesos', () => {
     ['a 5/5, b*2 6/6, c 4/4, d*10 10/20', 'd b c a'],
     ['a 5/5, c 4/4, d*10 20/45', 'c d a'],
     ['a 5/5, c 4/4, d*10 20/45, e*0.1 1/1', 'c d a e'],
-  ])('by weight: %s: %s', (roles, order) => expect(orderOf('100/100', roles)).toBe(order));
+  ])('with weights, sorts %s as %s', (roles, order) => expect(orderOf('100/100', roles)).toBe(order));
 
   it.each([
     ['a 3/3, b 3/3, c 3/3 (3), d 3/3 (2), e 3/3', 'a b e d c'],
     ['a 3/3, b 3/3, c 0/0 (3), d 3/3 (2), e 3/3', 'c a b e d'],
     ['a 3/3 (2), b 3/3, c 3/3 (5), d 3/3 (2), e 3/3', 'b e a d c'],
-  ])('with equal shares, by how often they were asked: %s: %s', (roles, order) =>
+  ])('with ties broken by offer count, sorts %s as %s', (roles, order) =>
     expect(orderOf('100/100', roles)).toBe(order),
   );
 });
 
-describe('parts of roles share what their parent has, as in Mesos', () => {
+describe("child roles divide their parent's share, as in Mesos", () => {
   it.each([
     ['a 0/0, b/c 0/0, b/d 0/0', 'a b/c b/d'],
     ['a 6/6, b/c 0/0, b/d 0/0', 'b/c b/d a'],
@@ -67,5 +72,5 @@ describe('parts of roles share what their parent has, as in Mesos', () => {
     ['a*2 -, b*3 -, a/x 10/10, b/y 10/10', 'b/y a/x'],
     ['a*2 -, b*3 4/4, a/x 10/10, b/y 10/10, b/z 5/5', 'a/x b b/z b/y'],
     ['a*2 -, b*3 4/4, a/x 10/10, a/zz 2/2, b/y 10/10, b/z 5/5', 'a/zz a/x b b/z b/y'],
-  ])('%s: %s', (roles, order) => expect(orderOf('100/100', roles)).toBe(order));
+  ])('sorts %s as %s', (roles, order) => expect(orderOf('100/100', roles)).toBe(order));
 });

@@ -21,14 +21,14 @@ describe('a node', () => {
     expect(cell.offer()).toBe(isOffered ? 'f n' : '');
   });
 
-  it('without room for one more pod is not offered', () => {
+  it('that has reached its pod limit is not offered', () => {
     const cell = new MesosCell();
     cell.addFramework('f *');
     cell.allocator.setNode('n', room('4/4096', { free: { ...amountsOf('4/4096'), pods: 0 } }));
     expect(cell.offer()).toBe('');
   });
 
-  it('with GPUs is kept for frameworks that know of them', () => {
+  it('with GPUs is offered only to frameworks with the GPU_RESOURCES capability', () => {
     const cell = new MesosCell();
     const total = { ...amountsOf('4/4096'), [gpuMilli]: 2000 };
     cell.allocator.setNode('n', room('4/4096', { total, free: total }));
@@ -42,7 +42,7 @@ describe('a node', () => {
     ['east', 'f1 n'],
     [undefined, 'f1 n'],
     ['west', 'f2 n'],
-  ])('of region %s, seen from the east, goes to %s', (region, expected) => {
+  ])('in region %s, with the master in the east, results in the offer %s', (region, expected) => {
     const cell = new MesosCell({ region: 'east' });
     cell.allocator.setFramework('f1', { roles: ['*'] });
     cell.allocator.setFramework('f2', { roles: ['*'], capabilities: ['REGION_AWARE'] });
@@ -51,13 +51,13 @@ describe('a node', () => {
   });
 });
 
-describe('what a framework has refused', () => {
+describe('a decline filter', () => {
   it.each([
     ['as much', '2/2048', ''],
     ['less', '2/1024', ''],
     ['more memory', '2/4096', 'f n'],
     ['more CPU, and less memory', '3/1024', 'f n'],
-  ])('is offered again only when there is more: %s (%s)', (_, size, expected) => {
+  ])('allows a new offer only if it has more of some resource: %s (%s)', (_, size, expected) => {
     const cell = new MesosCell();
     cell.addFramework('f *');
     cell.allocator.setNode('n', room('2/2048'));
@@ -67,7 +67,7 @@ describe('what a framework has refused', () => {
     expect(cell.offer()).toBe(expected);
   });
 
-  it('is refused for one node and one role', () => {
+  it('applies to one node and one role', () => {
     const cell = new MesosCell();
     cell.addFramework('f a b');
     cell.allocator.setNode('n1', room('2/2048'));
@@ -80,7 +80,7 @@ describe('what a framework has refused', () => {
     expect(cell.offer()).toBe('f n2');
   });
 
-  it('is what was left, when tasks were launched on the rest', () => {
+  it('covers only the remaining resources if tasks were launched on the offer', () => {
     const cell = new MesosCell();
     cell.addFramework('f *');
     cell.allocator.setNode('n', room('4/4096'));
@@ -92,7 +92,7 @@ describe('what a framework has refused', () => {
     expect(cell.offer()).toBe('f n');
   });
 
-  it('is forgotten when it asks for offers again', () => {
+  it('is cleared when the framework revives offers', () => {
     const cell = new MesosCell();
     cell.addFramework('f a b');
     cell.allocator.setNode('n', room('2/2048'));
@@ -118,7 +118,7 @@ describe('a framework', () => {
     expect(cell.offer()).toBe('f n');
   });
 
-  it('that lets offers run out loses them, and has half as many for a while', () => {
+  it('that lets offers expire temporarily gets half as many each time', () => {
     const minute = 60_000;
     const cell = new MesosCell({ offerTimeoutMs: minute });
     cell.addFramework('hoarder *');
@@ -136,7 +136,7 @@ describe('a framework', () => {
     expect(cell.allocator.allocate()).toHaveLength(8);
   });
 
-  it('that lets offers run out leaves them to others', () => {
+  it('that lets an offer expire loses it to another framework', () => {
     const cell = new MesosCell({ offerTimeoutMs: 1000 });
     cell.addFramework('hoarder *');
     cell.allocator.setNode('n', room('2/2048'));
@@ -149,7 +149,7 @@ describe('a framework', () => {
   });
 });
 
-describe('offers are void', () => {
+describe('offer invalidation', () => {
   function offered(): MesosCell {
     const cell = new MesosCell();
     cell.addFramework('f a b');
@@ -159,17 +159,25 @@ describe('offers are void', () => {
   }
 
   it.each<[string, (cell: MesosCell) => void, number]>([
-    ['somebody has taken of the room', ({ allocator }) => allocator.setNode('n', room('3/4096')), 1],
     [
-      'somebody has taken a port',
+      'another task uses some of the offered resources',
+      ({ allocator }) => allocator.setNode('n', room('3/4096')),
+      1,
+    ],
+    [
+      'another task uses an offered port',
       ({ allocator }) => allocator.setNode('n', room('4/4096', { ports: [] })),
       1,
     ],
     ['the node is gone', ({ allocator }) => allocator.removeNode('n'), 1],
     ['the framework is gone', ({ allocator }) => allocator.removeFramework('f'), 1],
     ['it has left the role', ({ allocator }) => allocator.setFramework('f', { roles: ['b'] }), 1],
-    ['(not:) there is more room', ({ allocator }) => allocator.setNode('n', room('5/4096')), 0],
-    ['(not:) it wants no more', ({ allocator }) => allocator.suppress('f'), 0],
+    [
+      'free capacity grows, the offer stays valid',
+      ({ allocator }) => allocator.setNode('n', room('5/4096')),
+      0,
+    ],
+    ['the framework suppresses offers, the offer stays valid', ({ allocator }) => allocator.suppress('f'), 0],
   ])('when %s', (_, change, count) => {
     const cell = offered();
     change(cell);
@@ -181,7 +189,7 @@ describe('offers are void', () => {
 describe('the limit of a queue', () => {
   const mib = 1024 ** 2;
 
-  it('leaves its frameworks what its jobs do not have', () => {
+  it("caps offers at the capacity that the queue's jobs do not use", () => {
     const cell = new MesosCell();
     const limit = { cpu: 3000, memory: 8192 * mib };
     const used = { cpu: 2000, memory: 1024 * mib };
@@ -195,7 +203,7 @@ describe('the limit of a queue', () => {
     expect(cell.offer()).toBe('other n1, other n2');
   });
 
-  it('counts tasks of frameworks once, whether the queue has heard of them or not', () => {
+  it("counts framework tasks once, whether or not the queue's usage includes them yet", () => {
     const cell = new MesosCell();
     const queue = { name: 'research', weight: 1, guaranteed: {}, limit: { cpu: 3000 } };
     cell.addFramework('f research');

@@ -14,17 +14,17 @@ describe('a master without credentials', () => {
   const admit = admission(undefined);
 
   it.each(['127.0.0.1:5050', 'localhost:5050', '[::1]:5050', '127.0.0.2'])(
-    'lets in who calls it %s',
+    'accepts the Host header %s',
     (host) => {
       expect(admit({ host })).toBeUndefined();
     },
   );
 
   it.each([
-    ['by another name, as a page with a name of its own does', { host: 'evil.example:5050' }],
-    ['without a name', {}],
-    ['from a page', { host: 'localhost:5050', origin: 'http://localhost:3000' }],
-  ])('refuses who comes %s', (_how, headers) => {
+    ['for another hostname, as in DNS rebinding', { host: 'evil.example:5050' }],
+    ['without a Host header', {}],
+    ['from a web page', { host: 'localhost:5050', origin: 'http://localhost:3000' }],
+  ])('rejects a request %s', (_how, headers) => {
     expect(() => admit(headers)).toThrow(/accepts only requests to a loopback address/);
   });
 
@@ -53,7 +53,7 @@ it('--operators is refused for a principal without credentials', async () => {
 describe('credentials', () => {
   const given = parseCredentials('marathon s3cret\n\naurora  pass:word\n');
 
-  it('are read in both of the forms that Mesos has', () => {
+  it('are parsed in both Mesos formats', () => {
     const text = JSON.stringify({ credentials: [{ principal: 'marathon', secret: 's3cret' }] });
     expect([...parseCredentials(text)]).toEqual([['marathon', 's3cret']]);
     expect([...given]).toEqual([
@@ -63,13 +63,13 @@ describe('credentials', () => {
   });
 
   it.each(['', 'marathon', 'a b c', '{"credentials":[{"principal":"a"}]}', '{', '{"credentials":1}'])(
-    'are refused as %j',
+    'are rejected if the file contains %j',
     (text) => {
       expect(() => parseCredentials(text)).toThrow(/--credentials/);
     },
   );
 
-  it('say who it is', () => {
+  it('authenticate a principal', () => {
     const admit = admission(given);
     expect(admit(basic('marathon:s3cret'))).toBe('marathon');
     expect(admit(basic('aurora:pass:word'))).toBe('aurora');
@@ -84,22 +84,22 @@ describe('credentials', () => {
   });
 });
 
-describe('an address to listen on', () => {
-  it('is an address and a port', () => {
+describe('a listen address', () => {
+  it('consists of an IP address and a port', () => {
     expect(parseListenAddress('127.0.0.1:5050')).toEqual({ host: '127.0.0.1', port: 5050 });
     expect(parseListenAddress('[::1]:0')).toEqual({ host: '::1', port: 0 });
   });
 
   it.each(['5050', '127.0.0.1', 'example.org:5050', '127.0.0.1:99999', ':5050', '::1:5050'])(
-    'is not %s',
+    'cannot be %s',
     (text) => {
       expect(() => parseListenAddress(text)).toThrow(/--listen/);
     },
   );
 });
 
-describe('where a master is', () => {
-  it('is told with its port, and to old clients as a number', () => {
+describe("a master's address", () => {
+  it('includes the port, and a numeric IP address for old clients', () => {
     expect([hostAndPort('127.0.0.1', 5050), hostAndPort('::1', 5050)]).toEqual([
       '127.0.0.1:5050',
       '[::1]:5050',

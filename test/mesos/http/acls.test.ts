@@ -32,7 +32,7 @@ describe('ACLs', () => {
     ['{"register_frameworks": {}}', /register_frameworks: must be a list/],
     ['{"register_frameworks": [{"principals": "foo"}]}', /register_frameworks\[0\]\.principals: must be/],
     [JSON.stringify(acls(rule({ type: 'ANY' }, values()), { principals: { type: 'ANY' } })), /\[1\]\.roles/],
-  ])('says what is wrong with %s', (text, message) => {
+  ])('report what is invalid in %s', (text, message) => {
     expect(() => parseAcls(text)).toThrow(message);
   });
 
