@@ -5,13 +5,13 @@ const nowMs = Date.UTC(2030, 0, 1);
 const laterMs = nowMs + 60_000;
 
 describe('conditions', () => {
-  test('a new one gets the time of its first status', () => {
+  test('a new condition gets the current time as its lastTransitionTime', () => {
     expect(withCondition(undefined, { type: 'Ready', status: 'True' }, nowMs)).toEqual([
       { type: 'Ready', status: 'True', lastTransitionTime: '2030-01-01T00:00:00Z' },
     ]);
   });
 
-  test('the transition time moves with the status, not with reason or message', () => {
+  test('lastTransitionTime changes with the status, not with the reason or message', () => {
     const first = withCondition([], { type: 'Ready', status: 'True', reason: 'A' }, nowMs);
     const same = withCondition(first, { type: 'Ready', status: 'True', reason: 'B' }, laterMs);
     expect(same[0]).toMatchObject({ reason: 'B', lastTransitionTime: '2030-01-01T00:00:00Z' });
@@ -19,7 +19,7 @@ describe('conditions', () => {
     expect(changed[0]).toMatchObject({ status: 'Unknown', lastTransitionTime: '2030-01-01T00:01:00Z' });
   });
 
-  test('one of no known transition time gets one', () => {
+  test('an existing condition without lastTransitionTime gets the current time', () => {
     const [condition] = withCondition(
       [{ type: 'Ready', status: 'True' }],
       { type: 'Ready', status: 'True' },
@@ -28,7 +28,7 @@ describe('conditions', () => {
     expect(condition?.lastTransitionTime).toBe('2030-01-01T00:00:00Z');
   });
 
-  test('the others and their order stay, and the list that was given is not changed', () => {
+  test('setting a condition preserves the order of the others and does not mutate the input', () => {
     const before: Condition[] = [
       { type: 'A', status: 'True' },
       { type: 'B', status: 'True' },
@@ -39,7 +39,7 @@ describe('conditions', () => {
     expect(before[1]?.status).toBe('True');
   });
 
-  test('absent and unknown are not true', () => {
+  test('a missing or Unknown condition is not true', () => {
     expect(isConditionTrue(undefined, 'Ready')).toBe(false);
     expect(isConditionTrue([{ type: 'Ready', status: 'Unknown' }], 'Ready')).toBe(false);
     expect(isConditionTrue([{ type: 'Ready', status: 'True' }], 'Ready')).toBe(true);

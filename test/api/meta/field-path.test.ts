@@ -8,7 +8,7 @@ describe('field paths', () => {
     ['/spec/containers/0/image', 'spec.containers[0].image'],
     ['/metadata/labels/app.kubernetes.io~1name', 'metadata.labels[app.kubernetes.io/name]'],
     ['/a~01', '[a~1]'],
-  ])('%j is written %j', (pointer, path) => {
+  ])('the pointer %j is formatted as %j', (pointer, path) => {
     expect(fieldPath(pointer)).toBe(path);
   });
 
@@ -24,7 +24,7 @@ describe('field paths', () => {
     ['spec.containers.constructor', undefined],
     ['spec.__proto__.x', undefined],
     ['nothing.at.all', undefined],
-  ])('%j leads to %j', (path, value) => {
+  ])('%j resolves to %j', (path, value) => {
     expect(valueAt(object, path)).toBe(value);
   });
 

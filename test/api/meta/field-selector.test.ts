@@ -28,7 +28,7 @@ describe('a field selector', () => {
     [',', true],
     ['spec.url=http://x?a\\=b\\,c\\\\', true],
     ['spec.url!=http://x?a\\=b\\,c\\\\,metadata.name=web-0-0', false],
-  ])('%j is %s', (text, expected) => {
+  ])('%j evaluates to %s', (text, expected) => {
     expect(matches(text)).toBe(expected);
   });
 
@@ -40,11 +40,11 @@ describe('a field selector', () => {
     '__proto__=x',
     'metadata.name~a',
     Array(65).fill('metadata.name=a').join(','),
-  ])('%j is refused', (text) => {
+  ])('%j is rejected', (text) => {
     expect(reasonOf(() => parseFieldSelector(text, supported)).reason).toBe('BadRequest');
   });
 
-  test('on a field nobody indexes names those that are', () => {
+  test('on an unsupported field is rejected with the list of supported fields', () => {
     const { message } = reasonOf(() => parseFieldSelector('spec.x=1', supported));
     expect(message).toBe(
       'field label not supported: "spec.x"; supported fields are metadata.name, spec.nodeName, status.phase, spec.url',

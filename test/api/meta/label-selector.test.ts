@@ -38,7 +38,7 @@ describe('a label selector', () => {
     ['constructor', false],
     ['toString=x', false],
     ['app in (web),tier in (front,back),!gone,example.com/weight', true],
-  ])('%j is %s', (text, matches) => {
+  ])('%j evaluates to %s', (text, matches) => {
     expect(matchesLabels(parseLabelSelector(text), labels)).toBe(matches);
   });
 
@@ -73,17 +73,17 @@ describe('a label selector', () => {
     'a>b',
     'a<1.5',
     Array(65).fill('a').join(','),
-  ])('%j is refused', (text) => {
+  ])('%j is rejected', (text) => {
     const error = reasonOf(() => parseLabelSelector(text));
     expect(error.reason).toBe('BadRequest');
     expect(error.message.length).toBeLessThan(700);
   });
 
-  test('of 10,000 terms is refused', () => {
+  test('with 10,000 terms is rejected', () => {
     expect(reasonOf(() => parseLabelSelector(Array(10_000).fill('a=b').join(','))).message).toContain('64');
   });
 
-  test('is parsed or refused, whatever the text', () => {
+  test('is either parsed or rejected, for any input', () => {
     fc.assert(
       fc.property(fc.string({ unit: fc.constantFrom(...'ab=!,()<> in/.-'), maxLength: 60 }), (text) => {
         try {
@@ -95,7 +95,7 @@ describe('a label selector', () => {
     );
   });
 
-  test('means the same in a spec', () => {
+  test('is equivalent to matchLabels and matchExpressions in a spec', () => {
     const requirements = requirementsOf({
       matchLabels: { app: 'web' },
       matchExpressions: [{ key: 'tier', operator: 'NotIn', values: ['back'] }],
@@ -103,7 +103,7 @@ describe('a label selector', () => {
     expect(requirements).toEqual(parseLabelSelector('app=web,tier notin (back)'));
   });
 
-  test('an object without labels matches what asks for nothing', () => {
+  test('matches an object without labels only if it requires no label', () => {
     expect(matchesLabels(parseLabelSelector('!app'))).toBe(true);
     expect(matchesLabels(parseLabelSelector('app'))).toBe(false);
   });

@@ -12,7 +12,7 @@ import { seededRandom } from '../../../lib/random.ts';
 
 const long = (length: number): string => 'a'.repeat(length);
 
-/** Per rule: names that are fine, and names that are not. */
+/** The valid and invalid names for each naming rule. */
 const rules: [string, (name: string) => string | undefined, good: string[], bad: string[]][] = [
   [
     'a DNS label',

@@ -21,7 +21,7 @@ const pulseOf = (answers: boolean) => {
   return { clock, pulse, told };
 };
 
-it('a peer that says nothing and does not answer is given up', async () => {
+it('the liveness check gives up on a peer that sends nothing and fails its ping', async () => {
   const { clock, pulse, told } = pulseOf(false);
   const startMs = clock.monotonicMs();
   pulse.begin();
@@ -29,7 +29,7 @@ it('a peer that says nothing and does not answer is given up', async () => {
   expect(told).toEqual({ asked: 1, silentMs: [startMs + 3_000] });
 });
 
-it('one that answers, or says something by itself, is not; nor is anybody asked when nothing is under way', async () => {
+it('the liveness check keeps a peer that responds, and pings only a quiet peer while a request is in flight', async () => {
   const { clock, pulse, told } = pulseOf(true);
   pulse.begin();
   for (let second = 0; second < 10; second++) {
@@ -44,7 +44,7 @@ it('one that answers, or says something by itself, is not; nor is anybody asked 
   expect(told.asked).toBe(2);
 });
 
-/** A process that is held up: all of its timers come late. */
+/** Simulates a stalled process: returns a clock whose timers all fire `ms` late. */
 const lateBy = (ms: number): VirtualClock => {
   const clock = new VirtualClock();
   const after = clock.after.bind(clock);
@@ -52,9 +52,9 @@ const lateBy = (ms: number): VirtualClock => {
 };
 
 it.each([
-  ['nor when the process itself is always late', 'never', 1],
-  ['unless its answer was there, and only nobody had looked', 'late', 0],
-])('a frozen peer is not waited for, %s', async (_when, answer, given) => {
+  ['even if the local timers always fire late', 'never', 1],
+  ['unless its response arrived while the local process was stalled', 'late', 0],
+])('the liveness check gives up on a frozen peer, %s', async (_when, answer, given) => {
   const clock = lateBy(600);
   let silent = 0;
   const pulse = new Pulse({

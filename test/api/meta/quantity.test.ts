@@ -13,7 +13,7 @@ import {
 import { reasonOf } from '../../reason-of.ts';
 
 describe('the canonical form', () => {
-  // The cases of Kubernetes' resource.Quantity tests, where the two grammars meet.
+  // The test cases of Kubernetes' resource.Quantity that are valid in both grammars.
   test.each<[string | number, string]>([
     ['0', '0'],
     ['-0', '0'],
@@ -57,13 +57,13 @@ describe('the canonical form', () => {
     expect(canonicalQuantity(canonical)).toBe(canonical);
   });
 
-  test('loses nothing a double would lose', () => {
+  test('is exact for values that a double cannot represent', () => {
     expect(parseQuantity('0.1').nano + parseQuantity('0.2').nano).toBe(parseQuantity('0.3').nano);
     expect(canonicalQuantity('9007199254740993')).toBe('9007199254740993');
     expect(canonicalQuantity('9223372036854775807')).toBe('9223372036854775807');
   });
 
-  test('rounds what is finer than a nano away from zero', () => {
+  test('rounds amounts below one nano-unit away from zero', () => {
     expect(canonicalQuantity('0.0000000001')).toBe('1n');
     expect(canonicalQuantity('-0.0000000001')).toBe('-1n');
     expect(canonicalQuantity('1e-30')).toBe('1e-9');
@@ -116,7 +116,7 @@ describe('a round trip', () => {
   });
 });
 
-describe('refused', () => {
+describe('the quantity parser rejects', () => {
   test.each<[unknown]>([
     [''],
     [' '],
@@ -160,13 +160,16 @@ describe('refused', () => {
     expect(reasonOf(() => parseQuantity(text as string)).message.length).toBeLessThan(400);
   });
 
-  test.each([[null], [undefined], [{}], [[]], [true]])('%j, which is neither text nor number', (value) => {
-    expect(isQuantity(value)).toBe(false);
-  });
+  test.each([[null], [undefined], [{}], [[]], [true]])(
+    '%j, which is neither a string nor a number',
+    (value) => {
+      expect(isQuantity(value)).toBe(false);
+    },
+  );
 });
 
 describe('amounts', () => {
-  test('are whole numbers, rounded up: a request is never cut', () => {
+  test('are rounded up to whole numbers, so that a request is never reduced', () => {
     expect(milliCpu('0.0001')).toBe(1);
     expect(milliCpu('250m')).toBe(250);
     expect(milliCpu(2)).toBe(2000);
@@ -179,7 +182,7 @@ describe('amounts', () => {
     });
   });
 
-  test('are shown in the way people write them', () => {
+  test('are formatted with the usual suffixes', () => {
     expect(formatAmount('cpu', 1500)).toBe('1500m');
     expect(formatAmount('memory', 67_108_864)).toBe('64Mi');
     expect(formatAmount('example.com/gpu', 2)).toBe('2');

@@ -1,4 +1,4 @@
-/** Values in queries, in the spellings of clients in Go, Python, Java, Ruby and JavaScript. */
+/** Tests query parameter values as written by clients in Go, Python, Java, Ruby and JavaScript. */
 import { describe, expect, test } from 'vitest';
 import { countOf, durationMsOf, flagOf, numberOf } from '../../../api/meta/query-values.ts';
 import { reasonOf } from '../../reason-of.ts';
@@ -6,15 +6,15 @@ import { reasonOf } from '../../reason-of.ts';
 const query = (text: string) => new URLSearchParams(text);
 
 describe('a flag', () => {
-  test.each(['x=true', 'x=True', 'x=TRUE', 'x=1', 'x=t', 'x=yes', 'x=', 'x'])('%j is a yes', (text) => {
+  test.each(['x=true', 'x=True', 'x=TRUE', 'x=1', 'x=t', 'x=yes', 'x=', 'x'])('%j is true', (text) => {
     expect(flagOf(query(text), 'x')).toBe(true);
   });
 
-  test.each(['x=false', 'x=False', 'x=FALSE', 'x=0', 'x=false&x=true', 'y=true'])('%j is a no', (text) => {
+  test.each(['x=false', 'x=False', 'x=FALSE', 'x=0', 'x=false&x=true', 'y=true'])('%j is false', (text) => {
     expect(flagOf(query(text), 'x')).toBe(false);
   });
 
-  test('that is not there is what its absence means', () => {
+  test('uses the default only if it is missing', () => {
     expect(flagOf(query('x=False'), 'x', true)).toBe(false);
     expect(flagOf(query(''), 'x', true)).toBe(true);
   });
@@ -33,11 +33,11 @@ describe('a number', () => {
     expect(numberOf(query(text), 'x')).toBe(number);
   });
 
-  test.each(['0x7', '7.0', '7s', ' 7', '1_0', '1e3', '99999999999999999999'])('%j is refused', (text) => {
+  test.each(['0x7', '7.0', '7s', ' 7', '1_0', '1e3', '99999999999999999999'])('%j is rejected', (text) => {
     expect(reasonOf(() => numberOf(new URLSearchParams({ x: text }), 'x')).reason).toBe('BadRequest');
   });
 
-  test('that counts something is not negative', () => {
+  test('used as a count must not be negative', () => {
     expect(reasonOf(() => countOf(query('x=-1'), 'x')).message).toBe(
       'x: Invalid value: -1: must be at least 0',
     );
@@ -59,7 +59,7 @@ describe('a duration', () => {
     expect(durationMsOf(new URLSearchParams({ x: text }), 'x')).toBe(durationMs);
   });
 
-  test.each(['soon', '1d', '1s2', '-', 's', '1..5s', '1'.repeat(16_000)])('of %j is refused', (text) => {
+  test.each(['soon', '1d', '1s2', '-', 's', '1..5s', '1'.repeat(16_000)])('of %j is rejected', (text) => {
     expect(reasonOf(() => durationMsOf(new URLSearchParams({ x: `${text}x` }), 'x')).reason).toBe(
       'BadRequest',
     );

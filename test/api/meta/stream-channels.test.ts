@@ -23,7 +23,7 @@ import { reasonOf } from '../../reason-of.ts';
 const bytes = (text: string): Buffer => Buffer.from(text);
 
 describe('a frame', () => {
-  it('is a channel and its payload', () => {
+  it('consists of a channel number and a payload', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 255 }), fc.uint8Array({ maxLength: 200 }), (number, payload) => {
         const frame = decodeFrame(encodeFrame(number, payload), true);
@@ -40,19 +40,19 @@ describe('a frame', () => {
   it.each([
     ['text', bytes('\0hello'), false],
     ['nothing', Buffer.alloc(0), true],
-  ])('is never %s', (_case, message, isBinary) => {
+  ])('is rejected if it contains %s', (_case, message, isBinary) => {
     expect(reasonOf(() => decodeFrame(message, isBinary)).reason).toBe('BadRequest');
   });
 });
 
 describe('a terminal size', () => {
-  it('is told as kubectl tells it', () => {
+  it('is encoded as kubectl encodes it', () => {
     const { payload } = decodeFrame(encodeSize({ columns: 80, rows: 24 }), true);
     expect(payload.toString()).toBe('{"Width":80,"Height":24}');
     expect(decodeSize(payload)).toEqual({ columns: 80, rows: 24 });
   });
 
-  /** The committed corpus: garbage that was found, or is likely. */
+  /** Regression corpus of malformed input that has occurred or is likely to occur. */
   it.each([
     '',
     '{',
@@ -67,11 +67,11 @@ describe('a terminal size', () => {
     '{"Width":1e9,"Height":24}',
     '{"Width":null,"Height":null}',
     '\u0000\u0001',
-  ])('is not %j', (text) => {
+  ])('of %j is rejected', (text) => {
     expect(reasonOf(() => decodeSize(bytes(text))).reason).toBe('BadRequest');
   });
 
-  it('is whole numbers or refused, whatever comes', () => {
+  it('is either decoded to integers or rejected, for any input', () => {
     fc.assert(
       fc.property(fc.oneof(fc.json().map(bytes), fc.uint8Array().map(Buffer.from)), (payload) => {
         try {
@@ -90,7 +90,7 @@ describe('a final status', () => {
     expect(exitCodeOf(bytes(JSON.stringify(exitStatus(code))))).toBe(code);
   });
 
-  it("is Kubernetes' for a failure", () => {
+  it('has the Kubernetes format for a non-zero exit code', () => {
     expect(exitStatus(3)).toEqual({
       metadata: {},
       status: 'Failure',
@@ -105,12 +105,12 @@ describe('a final status', () => {
     ['a list', '[]', 'InternalError'],
     ['another failure', '{"status":"Failure","reason":"NotFound","message":"gone"}', 'NotFound'],
     [
-      'a code that is none',
+      'a failure with an invalid exit code',
       '{"status":"Failure","reason":"NonZeroExitCode","details":{"causes":[{"reason":"ExitCode","message":"x"}]}}',
       'InternalError',
     ],
     [
-      'causes that are none',
+      'a failure with malformed causes',
       '{"status":"Failure","reason":"NonZeroExitCode","details":{"causes":7}}',
       'InternalError',
     ],
@@ -119,21 +119,21 @@ describe('a final status', () => {
   });
 });
 
-describe('a request for a command', () => {
-  it('wants output unless told otherwise, and input only when told', () => {
+describe('an exec request', () => {
+  it('enables stdout and stderr by default, and stdin only on request', () => {
     const request = execRequestOf(new URLSearchParams('command=ls&command=-l'));
     expect(request).toEqual({ command: ['ls', '-l'], stdin: false, stdout: true, stderr: true, tty: false });
     expect(execRequestOf(execQuery(request))).toEqual(request);
   });
 
-  it('understands the flags of Python', () => {
+  it('accepts the capitalized booleans of the Python client', () => {
     const { stdin, stderr, tty } = execRequestOf(
       new URLSearchParams('command=sh&stdin=True&stderr=False&tty=False'),
     );
     expect({ stdin, stderr, tty }).toEqual({ stdin: true, stderr: false, tty: false });
   });
 
-  it('has one output with a terminal', () => {
+  it('has no separate stderr with a TTY', () => {
     expect(execRequestOf(new URLSearchParams('command=sh&tty=true&stderr=true')).stderr).toBe(false);
   });
 
@@ -142,11 +142,11 @@ describe('a request for a command', () => {
     ['an empty command', 'command='],
     ['NUL in a word', 'command=ls&command=%00'],
     ['too many words', 'command=x&'.repeat(1001)],
-  ])('with %s is refused', (_case, query) => {
+  ])('with %s is rejected', (_case, query) => {
     expect(reasonOf(() => execRequestOf(new URLSearchParams(query))).reason).toBe('BadRequest');
   });
 
-  it('survives the way through a query', () => {
+  it('survives a round trip through a query string', () => {
     fc.assert(
       fc.property(
         fc.array(
@@ -165,13 +165,13 @@ describe('a request for a command', () => {
 });
 
 it.each(['', 'ports=0', 'ports=65536', 'ports=-1', 'ports=80&ports=81', 'ports=8e1', 'ports=80a'])(
-  'a port is not %j',
+  'the port query %j is rejected',
   (query) => {
     expect(reasonOf(() => portOf(new URLSearchParams(query))).reason).toBe('BadRequest');
   },
 );
 
-it('the best protocol both speak is taken, whatever the order it is offered in', () => {
+it('the server picks the best subprotocol that both sides support, regardless of the order offered', () => {
   const supported = ['v5.channel.k8s.io', 'v4.channel.k8s.io'] as const;
   expect(agreedProtocol('v4.channel.k8s.io,v5.channel.k8s.io', supported)).toBe('v5.channel.k8s.io');
   expect(agreedProtocol('channel.k8s.io, v4.channel.k8s.io', supported)).toBe('v4.channel.k8s.io');
@@ -179,7 +179,7 @@ it('the best protocol both speak is taken, whatever the order it is offered in',
     expect(reasonOf(() => agreedProtocol(offered, supported)).reason).toBe('BadRequest');
 });
 
-it('a refusal is one whole HTTP answer, whatever the error says', () => {
+it('a rejected upgrade is a single HTTP response, even if the error message contains line breaks', () => {
   const text = refusalText(new ApiError('NotFound', 'no\r\nSet-Cookie: evil=1\r\n\r\n<html>'));
   const [head = '', body = ''] = text.split('\r\n\r\n');
   expect(head).not.toContain('evil');

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { kubernetesYaml } from '../../../api/meta/yaml-reading.ts';
 
-/** What kubectl 1.34 makes of each (`kubectl label --local -o json`). */
+/** The value that kubectl 1.34 parses from each scalar (checked with `kubectl label --local -o json`). */
 test.each([
   ['0400', 256],
   ['-017', -15],
@@ -38,11 +38,11 @@ test.each([
   ['!!bool "yes"', true],
   ['!!binary aGVsbG8=', 'hello'],
   ['!!timestamp 2001-01-01', '2001-01-01'],
-])('%s is what kubectl takes it for', (text, value) => {
+])('%s is parsed as kubectl parses it', (text, value) => {
   expect(parse(text, kubernetesYaml)).toEqual(value);
 });
 
-test('keys are text as they are written, and maps are merged', () => {
+test('keys remain strings as written, and merge keys are applied', () => {
   expect(parse('a: &a {0400: x, on: z}\nb: {<<: *a, 1.10: z}', kubernetesYaml)).toEqual({
     a: { '0400': 'x', on: 'z' },
     b: { '0400': 'x', on: 'z', '1.10': 'z' },

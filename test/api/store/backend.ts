@@ -1,11 +1,11 @@
-/** What the contract suite needs of a store under test: the same three verbs on every implementation. */
+/** The interface through which the contract suite drives each store implementation. */
 import type { Operation, Revision, Store, TransactionResult } from '../../../api/store/store.ts';
 
 export interface Backend {
   store: Store;
-  /** Lets time pass for leases: a virtual clock moves, real etcd is waited for. */
+  /** Lets time pass so that leases can expire: advances the virtual clock, or sleeps for a real etcd. */
   passTime(milliseconds: number): Promise<void>;
-  /** Ends the store as a crash would and opens it again on the same data. Absent when nothing is durable. */
+  /** Stops the store as in a crash and reopens it on the same data. Unset for stores that are not durable. */
   restart?(): Promise<Store>;
   close(): Promise<void>;
 }
@@ -21,7 +21,7 @@ export const put = (key: string, value: string | Buffer, leaseId?: number): Oper
 
 export const remove = (key: string): Operation => ({ type: 'delete', key });
 
-/** Writes without a condition; resolves with the revision. */
+/** Writes unconditionally and returns the new revision. */
 export async function write(store: Store, ...operations: Operation[]): Promise<Revision> {
   const { succeeded, revision } = await store.transact({ compares: [], operations });
   if (!succeeded) throw new Error('a transaction without compares failed');

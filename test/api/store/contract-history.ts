@@ -1,4 +1,4 @@
-/** Point 15: a history of concurrent clients has one explanation. */
+/** Store contract: the history of concurrent clients is linearizable. */
 import { describe, expect, test } from 'vitest';
 import { seededRandom } from '../../../lib/random.ts';
 import type { Backend } from './backend.ts';
@@ -7,7 +7,7 @@ import { WatchRecorder } from './watch-recorder.ts';
 
 export function historyContract(backend: () => Backend): void {
   describe('history', () => {
-    test('16 concurrent clients make a linearizable history', async () => {
+    test('16 concurrent clients produce a linearizable history', async () => {
       const { store } = backend();
       const { revision } = await store.list('');
       const recorder = new WatchRecorder();

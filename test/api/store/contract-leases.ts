@@ -1,11 +1,11 @@
-/** Point 12: leases. The shortest that etcd grants is two seconds. */
+/** Store contract: leases. The shortest TTL that etcd grants is two seconds. */
 import { describe, expect, test } from 'vitest';
 import { type Backend, put, remove, write } from './backend.ts';
 import { WatchRecorder } from './watch-recorder.ts';
 
 export function leaseContract(backend: () => Backend): void {
   describe('leases', () => {
-    test('keys of a lease that ran out are deleted, at one revision, as events', async () => {
+    test('the keys of an expired lease are deleted in one revision, with watch events', async () => {
       const { store, passTime } = backend();
       const leaseId = await store.grantLease(2);
       const revision = await write(store, put('a', '1', leaseId), put('b', '1', leaseId), put('c', '1'));
@@ -20,7 +20,7 @@ export function leaseContract(backend: () => Backend): void {
       expect(await store.keepLeaseAlive(leaseId)).toBe(false);
     });
 
-    test('a lease that is kept alive lives on', async () => {
+    test('a lease that is kept alive does not expire', async () => {
       const { store, passTime } = backend();
       const leaseId = await store.grantLease(5);
       await write(store, put('a', '1', leaseId));

@@ -1,10 +1,10 @@
-/** Points 4 to 7 and 11: ranges, the past, pages, compaction. */
+/** Store contract: range reads, reads at past revisions, pagination and compaction. */
 import { describe, expect, test } from 'vitest';
 import { type Backend, keysOf, put, remove, write } from './backend.ts';
 
 export function readContract(backend: () => Backend): void {
   describe('reads', () => {
-    test('the revision of a read is at least that of everything in it', async () => {
+    test('the revision of a list is at least the modRevision of each item', async () => {
       const { store } = backend();
       const writes = Array.from({ length: 50 }, (_, at) => write(store, put(`k${at % 7}`, String(at))));
       const reads = Array.from({ length: 20 }, () => store.list('k'));
@@ -14,7 +14,7 @@ export function readContract(backend: () => Backend): void {
       await Promise.all(writes);
     });
 
-    test('keys are listed in the byte order of their UTF-8, whatever is in them', async () => {
+    test('keys are listed in UTF-8 byte order, whichever characters they contain', async () => {
       const { store } = backend();
       const keys = ['k', 'k\0', 'k\0a', 'k/', 'ka', 'k\x7f', 'k\u00ff', 'kö', 'k\uffee', 'k\u{1f600}'];
       await write(store, ...keys.map((key) => put(key, key)));
@@ -23,7 +23,7 @@ export function readContract(backend: () => Backend): void {
       for (const key of keys) expect((await store.get(key)).kv?.value.toString()).toBe(key);
     });
 
-    test('a prefix ends where it ends', async () => {
+    test('a list returns exactly the keys that have the prefix', async () => {
       const { store } = backend();
       await write(store, ...['a', 'a/', 'a/1', 'a/2', 'a0', 'b', 'a\u00ff'].map((key) => put(key, '')));
       expect(await keysOf(store, 'a/')).toEqual(['a/', 'a/1', 'a/2']);
@@ -33,7 +33,7 @@ export function readContract(backend: () => Backend): void {
       expect(await keysOf(store, '')).toHaveLength(7);
     });
 
-    test('limit, more and count tell how much there is', async () => {
+    test('a limited list reports more and count for the remaining keys', async () => {
       const { store } = backend();
       await write(store, ...['p/a', 'p/b', 'p/c', 'p/d'].map((key) => put(key, '')));
       const first = await store.list('p/', { limit: 3 });
@@ -55,7 +55,7 @@ export function readContract(backend: () => Backend): void {
       expect((await store.list('n/', { limit: 2_500 })).items).toHaveLength(2_500);
     });
 
-    test('a read at a past revision sees that moment, deleted and recreated keys included', async () => {
+    test('a read at a past revision returns the state at that revision, including keys that were later deleted or recreated', async () => {
       const { store } = backend();
       const first = await write(store, put('a', '1'), put('b', '1'));
       const second = await write(store, put('a', '2'), remove('b'));
@@ -86,7 +86,7 @@ export function readContract(backend: () => Backend): void {
       await expect(store.compact(revision + 1)).rejects.toMatchObject({ reason: 'BadRequest' });
     });
 
-    test('pages at one revision do not see what is written between them', async () => {
+    test('pages read at one revision do not include writes made between them', async () => {
       const { store } = backend();
       const keys = Array.from({ length: 10 }, (_, at) => `p/${at}`);
       const revision = await write(store, ...keys.map((key) => put(key, 'old')));
@@ -114,7 +114,7 @@ export function readContract(backend: () => Backend): void {
       });
     });
 
-    test('compaction keeps what is current, drops what is not, and may be repeated', async () => {
+    test('compaction keeps current values, drops older revisions, and is idempotent', async () => {
       const { store } = backend();
       await write(store, put('kept', '1'), put('gone', '1'));
       const middle = await write(store, put('kept', '2'), remove('gone'));
@@ -131,7 +131,7 @@ export function readContract(backend: () => Backend): void {
       expect((await store.get('kept')).kv).toMatchObject({ version: 3, modRevision: last });
     });
 
-    test('compacting away a deleted key leaves nothing of it, and it can come again', async () => {
+    test('compaction removes a deleted key completely, and the key can be created again', async () => {
       const { store } = backend();
       await write(store, put('a', '1'));
       await store.compact(await write(store, remove('a')));
@@ -140,7 +140,7 @@ export function readContract(backend: () => Backend): void {
       expect((await store.get('a')).kv).toMatchObject({ createRevision: again, version: 1 });
     });
 
-    test('status counts bytes', async () => {
+    test('status reports the size in bytes', async () => {
       const { store } = backend();
       await write(store, put('a', Buffer.alloc(100_000)));
       expect((await store.status()).sizeBytes).toBeGreaterThan(0);

@@ -1,4 +1,4 @@
-/** Points 12 and 14: what a restart keeps. */
+/** Store contract: leases, revisions and history survive a restart. */
 import { describe, expect, test } from 'vitest';
 import type { Store } from '../../../api/store/store.ts';
 import { type Backend, keysOf, put, remove, write } from './backend.ts';

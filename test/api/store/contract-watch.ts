@@ -1,4 +1,7 @@
-/** Points 8 to 10: a watch is ordered, unique, complete, atomic, resumable from every revision, and ends when told. */
+/**
+ * Store contract: a watch delivers events in order, exactly once and atomically per transaction. It can
+ * resume from any retained revision and stops when cancelled.
+ */
 import { describe, expect, test } from 'vitest';
 import { eventRevision } from '../../../api/store/store-event.ts';
 import { type Backend, compareAndPut, put, remove, write } from './backend.ts';
@@ -6,7 +9,7 @@ import { WatchRecorder } from './watch-recorder.ts';
 
 export function watchContract(backend: () => Backend): void {
   describe('watches', () => {
-    test('history and what comes live arrive as one sequence without gap or repetition', async () => {
+    test('historical and live events arrive as one sequence without gaps or duplicates', async () => {
       const { store } = backend();
       const recorder = new WatchRecorder();
       const { revision: start } = await store.list('');
@@ -33,7 +36,7 @@ export function watchContract(backend: () => Backend): void {
       }
     });
 
-    test('all events of a transaction come in one call, in history and live', async () => {
+    test('all events of a transaction arrive in one callback, both historical and live', async () => {
       const { store } = backend();
       const operations = Array.from({ length: 100 }, (_, at) => put(`t/${at}`, 'x'.repeat(100)));
       const first = await write(store, ...operations);
@@ -51,7 +54,7 @@ export function watchContract(backend: () => Backend): void {
       }
     });
 
-    test('history and live events tell the versions of a key alike', async () => {
+    test('historical and live events report key versions consistently', async () => {
       const { store } = backend();
       const first = await write(store, put('a', '1'));
       await write(store, put('a', '2'));
@@ -85,7 +88,7 @@ export function watchContract(backend: () => Backend): void {
       expect(recorder.log).toEqual(['put a/1=1', 'delete a/1']);
     });
 
-    test('a watch from the future begins there', async () => {
+    test('a watch from a future revision starts at that revision', async () => {
       const { store } = backend();
       const revision = await write(store, put('a', '0'));
       const recorder = new WatchRecorder();
@@ -119,7 +122,7 @@ export function watchContract(backend: () => Backend): void {
       expect(recorder.log).toEqual(['put b=2']);
     });
 
-    test('a delete at the compact revision reaches a watch that was there before', async () => {
+    test('a delete at the compact revision reaches a watch that was already running', async () => {
       const { store } = backend();
       const recorder = new WatchRecorder();
       const first = await write(store, put('a', '1'));
@@ -132,7 +135,7 @@ export function watchContract(backend: () => Backend): void {
       expect(recorder.log).toEqual(['put a=1', 'delete a', 'put a=2']);
     });
 
-    test('a handler that throws ends its own watch and disturbs no other', async () => {
+    test('a handler that throws terminates only its own watch', async () => {
       const { store } = backend();
       const { revision } = await store.list('');
       const recorder = new WatchRecorder();
@@ -149,7 +152,7 @@ export function watchContract(backend: () => Backend): void {
       expect(broken.error?.message).toContain('broken handler');
     });
 
-    test('a watch with much to catch up on gets it in parts and holds nobody up', async () => {
+    test('a watch with a large backlog receives it in batches and does not block other watches', async () => {
       const { store } = backend();
       const { revision: start } = await store.list('');
       const count = 2_500;
@@ -167,7 +170,7 @@ export function watchContract(backend: () => Backend): void {
       expect(Math.max(...late.batches.map(({ events }) => events.length))).toBeLessThanOrEqual(1_100);
     });
 
-    test('many watchers all get everything', async () => {
+    test('each of many watchers receives every event', async () => {
       const { store } = backend();
       const { revision } = await store.list('');
       const recorders = Array.from({ length: 20 }, () => new WatchRecorder());

@@ -1,11 +1,11 @@
-/** Points 1 to 3: revisions, compare and swap, the life of a key; and what a transaction may look like. */
+/** Store contract: revisions, compare-and-swap, the lifecycle of a key, and the limits on transactions. */
 import { describe, expect, test } from 'vitest';
 import { maxValueBytes } from '../../../api/store/store.ts';
 import { type Backend, compareAndPut, put, remove, write } from './backend.ts';
 
 export function writeContract(backend: () => Backend): void {
   describe('writes', () => {
-    test('every transaction that changes something makes exactly one revision', async () => {
+    test('every transaction that changes something creates exactly one revision', async () => {
       const { store } = backend();
       const { revision: start } = await store.list('');
       expect(await write(store, put('a', '1'))).toBe(start + 1);
@@ -13,7 +13,7 @@ export function writeContract(backend: () => Backend): void {
       expect(await write(store, remove('a'), remove('b'))).toBe(start + 3);
     });
 
-    test('a failed compare, a delete of nothing and an empty transaction make no revision', async () => {
+    test('a failed compare, a delete of a missing key and an empty transaction create no revision', async () => {
       const { store } = backend();
       const revision = await write(store, put('a', '1'));
       expect(await compareAndPut(store, 'a', revision + 7, 'x')).toMatchObject({
@@ -25,7 +25,7 @@ export function writeContract(backend: () => Backend): void {
       expect((await store.get('a')).revision).toBe(revision);
     });
 
-    test('compare 0 creates only what is absent', async () => {
+    test('comparing with revision 0 succeeds only if the key does not exist', async () => {
       const { store } = backend();
       const created = await compareAndPut(store, 'a', 0, '1');
       expect(created.succeeded).toBe(true);
@@ -34,7 +34,7 @@ export function writeContract(backend: () => Backend): void {
       expect((await compareAndPut(store, 'a', 0, '3')).succeeded).toBe(true);
     });
 
-    test('update and delete hold on the exact revision only', async () => {
+    test('a conditional update or delete succeeds only at the exact revision', async () => {
       const { store } = backend();
       const revision = await write(store, put('a', '1'));
       const stale = { compares: [{ key: 'a', modRevision: revision - 1 }], operations: [remove('a')] };
@@ -45,7 +45,7 @@ export function writeContract(backend: () => Backend): void {
       expect((await store.get('a')).kv).toBeUndefined();
     });
 
-    test('a failed transaction returns what each compared key holds, in order, and changes nothing', async () => {
+    test('a failed transaction returns the current value of each compared key, in order, and changes nothing', async () => {
       const { store } = backend();
       const revision = await write(store, put('a', '1'), put('b', '2'));
       const result = await store.transact({
@@ -78,7 +78,7 @@ export function writeContract(backend: () => Backend): void {
       });
     });
 
-    test('a large value is stored; one over the limit is refused and the next call works', async () => {
+    test('a large value is stored, a value over the limit is rejected, and the store remains usable', async () => {
       const { store } = backend();
       const large = Buffer.alloc(maxValueBytes - 1024, 7);
       const revision = await write(store, put('large', large));
@@ -92,7 +92,7 @@ export function writeContract(backend: () => Backend): void {
       expect((await store.get('larger')).kv).toBeUndefined();
     });
 
-    test('a transaction over the limit in total is refused', async () => {
+    test('a transaction whose total size exceeds the limit is rejected', async () => {
       const { store } = backend();
       const half = Buffer.alloc(maxValueBytes / 2);
       await expect(write(store, put('a', half), put('b', half), put('c', half))).rejects.toMatchObject({
@@ -112,7 +112,7 @@ export function writeContract(backend: () => Backend): void {
       await expect(backend().store.transact(transaction)).rejects.toMatchObject({ reason: 'BadRequest' });
     });
 
-    test('concurrent creations of one key have one winner', async () => {
+    test('exactly one of several concurrent creations of a key succeeds', async () => {
       const { store } = backend();
       const results = await Promise.all(
         Array.from({ length: 20 }, (_, at) => compareAndPut(store, 'lock', 0, String(at))),
@@ -120,7 +120,7 @@ export function writeContract(backend: () => Backend): void {
       expect(results.filter(({ succeeded }) => succeeded)).toHaveLength(1);
     });
 
-    test('a closed store refuses with ServiceUnavailable', async () => {
+    test('a closed store rejects calls with ServiceUnavailable', async () => {
       const { store } = backend();
       await store.close();
       await expect(write(store, put('a', '1'))).rejects.toMatchObject({ reason: 'ServiceUnavailable' });

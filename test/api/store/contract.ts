@@ -1,6 +1,6 @@
 /**
- * One suite for every store. Real etcd passes it too, and is the oracle where opinions differ.
- * The points are those of the store's conformance list; durability and faults have files of their own.
+ * The conformance suite that every store implementation must pass. It also runs against real etcd, which is
+ * the reference for correct behaviour. Crash durability and fault injection are tested in separate files.
  */
 import { afterEach, beforeEach, describe } from 'vitest';
 import type { Backend, OpenBackend } from './backend.ts';
@@ -12,7 +12,7 @@ import { watchContract } from './contract-watch.ts';
 import { writeContract } from './contract-writes.ts';
 
 export interface ContractOptions {
-  /** What the store keeps survives a restart. */
+  /** Whether the store's data survives a restart. */
   durable: boolean;
 }
 

@@ -1,6 +1,6 @@
 /**
- * A process to be killed: writes pairs of keys to an embedded store, 32 at a time, and says of each what
- * was acknowledged: one line `revision first second value`.
+ * A child process that the crash test kills. It writes pairs of keys to an embedded store from 32 concurrent
+ * writers, and prints one line, `revision first second value`, for each acknowledged write.
  */
 
 import { openEmbeddedStore } from '../../../api/store/embedded-store.ts';

@@ -12,7 +12,10 @@ import { WatchRecorder } from './watch-recorder.ts';
 
 const writerFile = new URL('./crash-writer.ts', import.meta.url).pathname;
 
-/** Runs the writer, kills it with SIGKILL after `kills` acknowledgements and returns every one that got out. */
+/**
+ * Runs the writer, kills it with SIGKILL after `kills` acknowledgements, and returns all acknowledgements
+ * that it printed.
+ */
 async function writeAndKill(directory: string, round: number, kills: number): Promise<string[]> {
   const child = spawn(process.execPath, ['--import', 'tsx', writerFile, directory, String(round)], {
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -20,7 +23,7 @@ async function writeAndKill(directory: string, round: number, kills: number): Pr
   const ended = new Promise((resolve) => child.once('exit', resolve));
   const acknowledged: string[] = [];
   for await (const line of createInterface({ input: child.stdout })) {
-    // The last line may be torn by the kill.
+    // The kill may truncate the last line.
     if (/^\d+ \S+ \S+ \d+-\d+-\d+$/.test(line)) acknowledged.push(line);
     if (acknowledged.length === kills) child.kill('SIGKILL');
   }
@@ -29,7 +32,7 @@ async function writeAndKill(directory: string, round: number, kills: number): Pr
 }
 
 describe('the embedded store under kill -9', () => {
-  test('no acknowledged revision is lost, none is half done, none is missing in between', async () => {
+  test('loses no acknowledged revision, applies no partial transaction and skips no revision', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'gantry-crash-'));
     const random = seededRandom(7);
     const acknowledged: string[] = [];

@@ -41,9 +41,7 @@ describe('the embedded store on a full disk', () => {
     return store;
   };
 
-  test(`writes are refused while the reserve is used up, deletes are not, and nothing has to be restarted ${
-    isRoot ? '(tmpfs)' : '(no root: a reserve larger than the disk stands in for a full one)'
-  }`, async () => {
+  test(`rejects writes but allows deletes while free space is below the reserve, and recovers without a restart ${isRoot ? '(tmpfs)' : '(not root: a reserve larger than the disk simulates a full disk)'}`, async () => {
     if (isRoot) await mount('40m');
     const { bavail, bsize } = await statfs(mountPoint);
     const free = bavail * bsize;
@@ -67,12 +65,12 @@ describe('the embedded store on a full disk', () => {
   };
 
   test.runIf(isRoot)(
-    'a write that meets ENOSPC is not acknowledged, the store then refuses all, asks to be opened again when there is room, and has then all it said yes to',
+    'rejects all writes after ENOSPC, requests a reopen once space is free, and retains exactly the acknowledged writes',
     async () => {
       await mount('12m');
       const store = await open(0);
       const acknowledged = new Map<string, number>();
-      // In groups, so that the write that fails is one of many in its batch.
+      // Write in groups, so that the failing write shares its batch with others.
       let failure: unknown;
       for (let at = 0; failure === undefined; at += 8) {
         const group = Array.from({ length: 8 }, async (_, member) => {

@@ -39,13 +39,13 @@ describe('the embedded store', () => {
     { durable: true },
   );
 
-  test('other users cannot read its directory, even if an earlier version let them', async () => {
+  test('makes its directory private, even if an earlier version left it readable', async () => {
     await chmod(directory, 0o755);
     await (await open()).close();
     expect((await stat(directory)).mode & 0o777).toBe(0o700);
   });
 
-  test('a second opener is refused and says why', async () => {
+  test('cannot be opened twice, and reports that it is in use', async () => {
     const store = await open();
     await expect(open()).rejects.toMatchObject({
       reason: 'ServiceUnavailable',
@@ -58,7 +58,7 @@ describe('the embedded store', () => {
     await next.close();
   });
 
-  test('a directory that cannot be opened is a clear error', async () => {
+  test('names the directory in the error if it cannot open it', async () => {
     await expect(
       openEmbeddedStore('/dev/null/store', { clock: new VirtualClock(), logger: silentLogger }),
     ).rejects.toMatchObject({
@@ -67,7 +67,7 @@ describe('the embedded store', () => {
     });
   });
 
-  test('calls that come while a commit is being synced share the next one', async () => {
+  test('gives each of many concurrent writes its own revision', async () => {
     const store = await open();
     const results = await Promise.all(
       Array.from({ length: 1_000 }, (_, at) => write(store, put(`k${at}`, 'x'))),
@@ -76,7 +76,7 @@ describe('the embedded store', () => {
     await store.close();
   });
 
-  test('a transaction sees the earlier ones of its own batch', async () => {
+  test('lets a transaction see earlier transactions of the same batch', async () => {
     const store = await open();
     const increments = Array.from({ length: 50 }, () =>
       store.transact({ compares: [{ key: 'a', modRevision: 0 }], operations: [put('a', '1')] }),
@@ -87,7 +87,7 @@ describe('the embedded store', () => {
     await store.close();
   });
 
-  test('a compaction cut short by a crash is finished by the next start', async () => {
+  test('reopens with intact data after being closed during a compaction', async () => {
     const store = await open();
     for (let at = 0; at < 3_000; at++) void write(store, put(`k${at % 10}`, String(at)));
     const last = await write(store, remove('k0'));
@@ -100,7 +100,7 @@ describe('the embedded store', () => {
     await reopened.close();
   });
 
-  test('a lease of any number of keys runs out, ten thousand at a revision, and harms no other write', async () => {
+  test('deletes the keys of a large lease 10,000 per revision, without failing concurrent writes', async () => {
     const clock = new VirtualClock();
     const store = await open(clock);
     const leaseId = await store.grantLease(60);
@@ -114,7 +114,7 @@ describe('the embedded store', () => {
     await store.close();
   });
 
-  test('compaction gives disk space back', async () => {
+  test('discards the old revisions of large values on compaction', async () => {
     const store = await open();
     const value = Buffer.alloc(100_000);
     for (let at = 0; at < 200; at++) {

@@ -1,4 +1,4 @@
-/** Three members: what a leader's death and a lost quorum look like from the store. */
+/** Tests how the store behaves on a three-member etcd cluster when the leader dies or quorum is lost. */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { EtcdEndpoints } from '../../../api/store/etcd-endpoints.ts';
@@ -26,7 +26,7 @@ describe('the etcd store on three members', () => {
     await Promise.all((members ?? []).map((member) => member.stop()));
   });
 
-  test('the leader is killed: nothing acknowledged is lost, the watch goes on, the history is linearizable', async () => {
+  test('loses no acknowledged write, keeps watching and stays linearizable when the leader is killed', async () => {
     const first = await write(store, put('start', ''));
     const recorder = new WatchRecorder();
     const watch = store.watch('', first + 1, recorder);
@@ -60,7 +60,7 @@ describe('the etcd store on three members', () => {
     etcd.close();
   });
 
-  test('its member is frozen: a watch and a lease go on with another one', async () => {
+  test('moves a watch and a lease to another member when its member freezes', async () => {
     const [first, ...others] = members as [TestEtcd, ...TestEtcd[]];
     const near = new EtcdStore({
       endpoints: members.map(({ endpoint }) => endpoint),
@@ -91,7 +91,7 @@ describe('the etcd store on three members', () => {
     await near.close();
   });
 
-  test('without a quorum calls end in an error in time, and everything goes on when it is back', async () => {
+  test('fails calls within the deadline without a quorum, and recovers when the quorum returns', async () => {
     const first = await eventually(() => write(store, put('before', '')));
     const recorder = new WatchRecorder();
     const watch = store.watch('', first, recorder);

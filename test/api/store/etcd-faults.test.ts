@@ -1,6 +1,7 @@
 /**
- * Points 13, 16 and 17 on real etcd: lost connections, lost answers, a frozen and a killed server. The
- * last part shows that the same checks catch what etcd3's own watcher and retries do.
+ * Injects faults between the store and a real etcd: lost connections, lost responses, and a frozen or killed
+ * server. The last suite shows that the same checks detect bugs in the etcd3 library's own watcher and
+ * retries.
  */
 import { Etcd3 } from 'etcd3';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
@@ -21,7 +22,7 @@ import { WatchRecorder } from './watch-recorder.ts';
 let etcd: TestEtcd;
 let proxy: FaultProxy;
 let prefix: string;
-/** Straight to etcd, and through the proxy. */
+/** `direct` connects straight to etcd; `store` connects through the fault proxy. */
 let direct: Store;
 let store: Store;
 let tests = 0;
@@ -47,7 +48,7 @@ function open(...endpoints: string[]): EtcdStore {
   return new EtcdStore({ endpoints, prefix, clock: systemClock, logger: silentLogger });
 }
 
-/** So many revisions of one key; returns the first. */
+/** Writes `count` revisions of one key and returns the first revision. */
 async function writeHistory(count: number): Promise<Revision> {
   const revisions: Revision[] = [];
   for (let at = 0; at < count; at += 100) {
@@ -58,7 +59,7 @@ async function writeHistory(count: number): Promise<Revision> {
 }
 
 describe('a watch on etcd', () => {
-  test('cut again and again while it catches up loses and repeats nothing', async () => {
+  test('loses and repeats no event when it is repeatedly disconnected while catching up', async () => {
     const count = 4_000;
     const first = await writeHistory(count);
     const recorder = new WatchRecorder();
@@ -76,7 +77,7 @@ describe('a watch on etcd', () => {
     expect(recorder.events).toHaveLength(count);
   });
 
-  test('cut while live goes on where it was', async () => {
+  test('resumes where it stopped when it is disconnected during live events', async () => {
     const recorder = new WatchRecorder();
     const { revision } = await direct.list('');
     const watch = store.watch('', revision + 1, recorder);
@@ -107,7 +108,7 @@ describe('a watch on etcd', () => {
     expect(recorder.log).toEqual(['put k=0']);
   });
 
-  test('does not outlive its etcd: one with less history behind the same address is Expired', async () => {
+  test('is Expired if an etcd with less history appears at the same address', async () => {
     const other = await TestEtcd.start();
     const recorder = new WatchRecorder();
     const moving = await FaultProxy.start(etcd.endpoint);
@@ -126,7 +127,7 @@ describe('a watch on etcd', () => {
 });
 
 describe('a write to etcd', () => {
-  test('whose answer is lost is a Timeout, happened once, and the store goes on', async () => {
+  test('whose response is lost fails with Timeout, is applied once, and leaves the store usable', async () => {
     await compareAndPut(store, 'warm', 0, 'up');
     proxy.dropResponses(true);
     const lost = compareAndPut(store, 'k', 0, 'mine');
@@ -138,7 +139,7 @@ describe('a write to etcd', () => {
     expect(await compareAndPut(store, 'k', kv!.modRevision, 'next')).toMatchObject({ succeeded: true });
   });
 
-  test('whose connection breaks before the answer is a Timeout and happened at most once', async () => {
+  test('whose connection breaks before the response fails with Timeout and is applied at most once', async () => {
     await compareAndPut(store, 'warm', 0, 'up');
     proxy.dropResponses(true);
     const lost = write(store, put('k', 'mine')).catch((error: unknown) => error);
@@ -149,7 +150,7 @@ describe('a write to etcd', () => {
     expect((await direct.get('k')).kv).toMatchObject({ version: 1 });
   });
 
-  test('that cannot be sent is ServiceUnavailable, and goes through as soon as etcd is back', async () => {
+  test('that cannot be sent fails with ServiceUnavailable, and a retry succeeds once etcd is back', async () => {
     await proxy.refuse();
     await expect(write(store, put('k', '1'))).rejects.toMatchObject({ reason: 'ServiceUnavailable' });
     await expect(store.get('k')).rejects.toMatchObject({ reason: 'ServiceUnavailable' });
@@ -160,7 +161,7 @@ describe('a write to etcd', () => {
     expect(systemClock.monotonicMs() - started).toBeLessThan(3_000);
   });
 
-  test('goes to another member when the first cannot be reached', async () => {
+  test('fails over to another member when the first is unreachable', async () => {
     const [nobody] = await freePorts(1);
     const two = open(`127.0.0.1:${nobody}`, etcd.endpoint);
     expect(await write(two, put('k', '1'))).toBeGreaterThan(0);
@@ -180,7 +181,7 @@ describe('a write to etcd', () => {
     expect([...reasons].filter((reason) => reason !== 'ServiceUnavailable')).toEqual([]);
   });
 
-  test('and a read to a frozen etcd end in Timeout within the deadline', async () => {
+  test('fails with Timeout within the deadline if etcd is frozen, as does a read', async () => {
     await write(store, put('k', '1'));
     await etcd.pause();
     const elapsedMs = await leastMs(2_500, async () => {
@@ -206,7 +207,7 @@ describe('a lease on etcd', () => {
     expect(await eventually(() => store.keepLeaseAlive(leaseId))).toBe(true);
   });
 
-  test('asked about many times at once gets every answer', async () => {
+  test('gets a response to each of many concurrent keep-alives', async () => {
     const leases = await Promise.all(Array.from({ length: 20 }, () => store.grantLease(60)));
     const asked = [...leases, ...leases, 4711].map((leaseId) => store.keepLeaseAlive(leaseId));
     expect(await Promise.all(asked)).toEqual([...leases.map(() => true), ...leases.map(() => true), false]);
@@ -225,7 +226,7 @@ describe('etcd killed during writes', () => {
         const value = `${writer}-${turn}`;
         await write(direct, put(`w/${writer}`, value)).then(
           (at) => acknowledged.set(at, value),
-          // Refused or unknown: what counts is what was acknowledged.
+          // Ignore writes that failed or have an unknown outcome: only acknowledged writes are checked.
           () => undefined,
         );
       }
@@ -251,7 +252,7 @@ describe('etcd killed during writes', () => {
     expect([...acknowledged].filter(([at, value]) => seen.get(at) !== value)).toEqual([]);
   });
 
-  test('16 clients whose connections are cut make a linearizable history', async () => {
+  test('16 clients whose connections are cut produce a linearizable history', async () => {
     const { revision } = await direct.list('');
     const recorder = new WatchRecorder();
     const watch = direct.watch('', revision + 1, recorder);
@@ -280,7 +281,7 @@ describe('etcd killed during writes', () => {
   });
 });
 
-describe('etcd3 as it ships fails these checks', () => {
+describe('the unmodified etcd3 library fails these checks', () => {
   test('its watcher loses events when it is cut while catching up', async () => {
     const count = 3_000;
     const first = await writeHistory(count);
@@ -310,7 +311,7 @@ describe('etcd3 as it ships fails these checks', () => {
     expect(gaps(seen, first, count).length).toBeGreaterThan(500);
   });
 
-  test('its retries tell the winner of a compare-and-swap that it lost', async () => {
+  test('its retries report a successful compare-and-swap as failed', async () => {
     const client = new Etcd3({ hosts: proxy.endpoint });
     const key = Buffer.from(`${prefix}k`);
     await client.kv.range({ key });

@@ -1,4 +1,7 @@
-/** A backup is put back under an API server that runs on: what it watched is not the history any more. */
+/**
+ * Restores an etcd backup while a client keeps running, so that the revisions it watched no longer belong to
+ * etcd's history.
+ */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,7 +18,7 @@ import { WatchRecorder } from './watch-recorder.ts';
 const open = (endpoint: string): EtcdStore =>
   new EtcdStore({ endpoints: [endpoint], clock: systemClock, logger: silentLogger });
 
-test('a watch is Expired, too, when the restored etcd has got further since than the watch was', async () => {
+test("a watch is Expired after a restore, even if the restored etcd has passed the watch's revision", async () => {
   const backup = await mkdtemp(join(tmpdir(), 'gantry-backup-'));
   const etcd = await TestEtcd.start();
   const link = await FaultProxy.start(etcd.endpoint);

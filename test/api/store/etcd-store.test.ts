@@ -43,7 +43,7 @@ describe('the etcd store', () => {
     { durable: true },
   );
 
-  it('an etcd that takes too few operations at once is refused with the flag it needs', async () => {
+  it('names the required flag when etcd allows too few operations per transaction', async () => {
     const store = new EtcdStore({ endpoints: [etcd.endpoint], clock: systemClock, logger: silentLogger });
     const put = (at: number) => ({ type: 'put' as const, key: `/gang/${at}`, value: Buffer.from('x') });
     const operations = Array.from({ length: 129 }, (_, at) => put(at));
@@ -54,12 +54,12 @@ describe('the etcd store', () => {
     await store.close();
   });
 
-  it('an etcd that has reached its quota says so, and what brings it back', async () => {
+  it('reports that etcd has reached its quota, and how to recover', async () => {
     const full = await TestEtcd.start({ arguments: ['--quota-backend-bytes', String(8 << 20)] });
     const store = new EtcdStore({ endpoints: [full.endpoint], clock: systemClock, logger: silentLogger });
     expect(await store.shortage()).toBeUndefined();
     const fill = async (): Promise<void> => {
-      // etcd counts now and then: fast writes get further.
+      // etcd checks its size only periodically, so fast writes can overshoot the quota.
       for (let at = 0; at < 500; at++) await write(store, put(`k${at}`, randomBytes(1_000_000)));
     };
     const message = expect.stringMatching(
@@ -71,7 +71,7 @@ describe('the etcd store', () => {
     await full.stop();
   });
 
-  it('a long list comes in few pages, and in more when its values are large', async () => {
+  it('reads a long list in few pages, and uses smaller pages for large values', async () => {
     const store = new EtcdStore({
       endpoints: [etcd.endpoint],
       prefix: '/long/',

@@ -47,7 +47,7 @@ describe('the etcd store over TLS', () => {
   const open = (query: string): Promise<Store> =>
     openStore(`etcd://${etcd.endpoint}?${query}`, { clock: systemClock, logger: silentLogger });
 
-  test('a client with a certificate of the authority reads, writes and watches', async () => {
+  test('reads, writes and watches with a client certificate signed by the CA', async () => {
     const store = await open(`ca=${path('ca.crt')}&cert=${path('client.crt')}&key=${path('client.key')}`);
     const revision = await write(store, put('a', '1'));
     const recorder = new WatchRecorder();
@@ -58,7 +58,7 @@ describe('the etcd store over TLS', () => {
     await store.close();
   });
 
-  test('a store whose role allows nothing but its prefix is compacted', async () => {
+  test('can compact even if its etcd role grants access only to its prefix', async () => {
     const identity = `ca=${path('ca.crt')}&cert=${path('client.crt')}&key=${path('client.key')}`;
     const [rootCertificate, privateKey, certChain] = await Promise.all(
       ['ca.crt', 'client.key', 'client.crt'].map((file) => readFile(path(file))),
@@ -70,7 +70,7 @@ describe('the etcd store over TLS', () => {
     await admin
       .role('gantry')
       .grant({ permission: 'Readwrite', range: new Range(range.key, range.range_end) });
-    // The client certificate names the user.
+    // etcd takes the user name from the client certificate.
     for (const [user, role] of [
       ['api', 'gantry'],
       ['root', 'root'],

@@ -1,9 +1,12 @@
-/** The checker is only worth something if it finds what is wrong. */
+/**
+ * Checks that the history checker detects violations. Otherwise the store tests that rely on it would prove
+ * nothing.
+ */
 import { describe, expect, test } from 'vitest';
 import type { StoreEvent } from '../../../api/store/store.ts';
 import { checkHistory, type RecordedOperation } from './history-checker.ts';
 
-/** Two writes one after the other, each between its own call and return, and a read of the second. */
+/** A valid history: two sequential writes, followed by a read of the second. */
 const good: RecordedOperation[] = [
   operation('write', { called: 0, returned: 1, revision: 2, modRevision: 0, value: 'one' }),
   operation('write', { called: 2, returned: 3, revision: 3, modRevision: 2, value: 'two' }),
@@ -12,7 +15,7 @@ const good: RecordedOperation[] = [
 const watched = [event(2, 'one'), event(3, 'two')];
 
 describe('the history checker', () => {
-  test('finds nothing in a good history', () => {
+  test('finds no violation in a valid history', () => {
     expect(checkHistory(good, watched)).toEqual([]);
   });
 

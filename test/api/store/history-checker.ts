@@ -1,11 +1,11 @@
 /**
- * Is there one order of all operations that explains what every client saw? With revisions the order is
- * given, so checking is a replay: O(n log n).
+ * A linearizability checker: verifies that a single order of all operations explains what every client
+ * observed. Revisions define that order, so the check is a replay in O(n log n). It verifies that:
  *
- *   - real time: what returned before another was called does not have the higher revision
- *   - every write's compare held on the state just before its revision; every refusal's did not
- *   - every read saw the state at its revision
- *   - the watch is exactly the acknowledged writes, plus some whose outcome nobody knows
+ * - an operation that returned before another was called does not have the higher revision
+ * - the compare of each successful write held just before its revision, and that of each failed write did not
+ * - every read returned the state at its revision
+ * - the watch contains exactly the acknowledged writes, plus possibly writes with an unknown outcome
  */
 import { hasReason } from '../../../api/meta/api-error.ts';
 import type { Revision, Store, StoreEvent } from '../../../api/store/store.ts';
@@ -16,13 +16,16 @@ import { compareAndPut } from './backend.ts';
 export interface RecordedOperation {
   type: 'read' | 'write';
   key: string;
-  /** Places in the order in which calls and returns happened. */
+  /** The logical times of the call and the return, taken from a counter that all clients share. */
   called: number;
   returned: number;
   /** Undefined when the outcome is unknown. */
   revision: Revision | undefined;
   succeeded: boolean;
-  /** Writes: the modRevision compared with, and the value. Reads: what was found. */
+  /**
+   * For a write, the modRevision it compared against and the value it wrote. For a read, the modRevision and
+   * value it returned.
+   */
   modRevision: Revision;
   value: string;
 }
@@ -33,7 +36,10 @@ export interface ClientOptions {
   random: Random;
 }
 
-/** Clients that read a random key of twenty and compare-and-swap it with what they think is there. */
+/**
+ * Runs concurrent clients and records their operations. Each client picks one of 20 keys at random, and
+ * either reads it or does a compare-and-swap against the last revision it saw.
+ */
 export async function recordClients(
   store: Store,
   { clients, turns, random }: ClientOptions,
@@ -77,14 +83,14 @@ async function attemptWrite(
       known: result.succeeded ? revision : (result.current[0]?.modRevision ?? 0),
     };
   } catch (error) {
-    // Timeout leaves it open; ServiceUnavailable promises that nothing happened.
+    // After a Timeout the outcome is unknown. ServiceUnavailable guarantees that the write was not applied.
     if (hasReason(error, 'Timeout')) return { succeeded: true, revision: undefined };
     if (hasReason(error, 'ServiceUnavailable')) return { succeeded: false, revision: undefined };
     throw error;
   }
 }
 
-/** The violations found, in words; none is a pass. */
+/** Returns a description of each violation. An empty list means that the history is linearizable. */
 export function checkHistory(
   operations: readonly RecordedOperation[],
   events: readonly StoreEvent[],
@@ -150,7 +156,8 @@ function checkReplay(operations: readonly RecordedOperation[], events: readonly 
     const isWrite = operation.type === 'write' && operation.succeeded;
     for (; applied < events.length; applied++) {
       const event = events[applied]!;
-      // A write is judged on the state before it, everything else on the state at its revision.
+      // Check a successful write against the state before its revision, and other operations against the
+      // state at their revision.
       if (eventRevision(event) > operation.revision! - (isWrite ? 1 : 0)) break;
       if (event.type === 'put') {
         state.set(event.kv.key, { modRevision: event.kv.modRevision, value: event.kv.value.toString() });
@@ -166,7 +173,7 @@ function checkReplay(operations: readonly RecordedOperation[], events: readonly 
   return violations;
 }
 
-/** At one revision the write comes first. */
+/** Sorts a successful write before the other operations at the same revision. */
 function order({ type, succeeded }: RecordedOperation): number {
   return type === 'write' && succeeded ? 0 : 1;
 }

@@ -14,7 +14,7 @@ describe('the memory store', () => {
     { durable: false },
   );
 
-  test('closing leaves no timer behind', async () => {
+  test('cancels its timers when it is closed', async () => {
     const clock = new VirtualClock();
     const store = openMemoryStore({ clock });
     const leaseId = await store.grantLease(10);
@@ -24,7 +24,7 @@ describe('the memory store', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('compaction gives memory back', async () => {
+  test('frees memory on compaction', async () => {
     const store = openMemoryStore();
     for (let at = 0; at < 100; at++) await write(store, put('a', Buffer.alloc(1000)));
     const before = await store.status();

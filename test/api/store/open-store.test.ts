@@ -21,7 +21,7 @@ describe('a store address', () => {
       'etcd://h:1?ca=ca.crt&cert=c.crt&key=c.key',
       { type: 'etcd', endpoints: ['h:1'], tlsFiles: { ca: 'ca.crt', cert: 'c.crt', key: 'c.key' } },
     ],
-  ])('%s is understood', (url, address) => {
+  ])('%s is parsed', (url, address) => {
     expect(parseStoreAddress(url)).toEqual(address);
   });
 
@@ -43,14 +43,14 @@ describe('a store address', () => {
     ['etcd://a:1?prefx=/x', 'unknown parameter "prefx"'],
     ['etcd://a:1?ca=x&cert=y', 'cert and key must be specified together'],
     ['etcd://a:1?cert=y&key=z', 'also require ca'],
-  ])('%j is refused: %s', (url, message) => {
+  ])('%j is rejected: %s', (url, message) => {
     expect(reasonOf(() => parseStoreAddress(url))).toMatchObject({
       reason: 'BadRequest',
       message: expect.stringContaining(message),
     });
   });
 
-  test('opens what it names', async () => {
+  test('opens the store that it specifies', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'gantry-open-'));
     for (const url of ['memory', `embedded:${join(directory, 'deeper', 'store')}`]) {
       const store = await openStore(url, options);
@@ -60,7 +60,7 @@ describe('a store address', () => {
     await rm(directory, { recursive: true, force: true });
   });
 
-  test('a TLS file that is not there is named', async () => {
+  test("with a missing TLS file fails with the file's path", async () => {
     await expect(openStore('etcd://a:1?ca=/nowhere/ca.crt', options)).rejects.toMatchObject({
       reason: 'BadRequest',
       message: expect.stringContaining('/nowhere/ca.crt'),

@@ -1,4 +1,4 @@
-/** Waiting for real servers without guessing how long they take. */
+/** Helpers that wait for real servers without fixed sleeps. */
 
 import type { Revision, Store } from '../../../api/store/store.ts';
 import { systemClock } from '../../../lib/clock.ts';
@@ -18,7 +18,7 @@ export function untilExists(from: Store, key: string): Promise<void> {
   });
 }
 
-/** Tries until it works; every failed try waits for a network answer, so this is no busy loop. */
+/** Retries `attempt` every 20 ms until it succeeds. */
 export async function eventually<T>(attempt: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
@@ -29,7 +29,7 @@ export async function eventually<T>(attempt: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Clients that ask again when a read fails: reads have no outcome to be unsure of. */
+/** Wraps a store so that failed `get` calls are retried. This is safe because reads have no side effects. */
 export function tolerant(inner: Store): Store {
   return new Proxy(inner, {
     get(target, name) {
@@ -40,7 +40,10 @@ export function tolerant(inner: Store): Store {
   });
 }
 
-/** The revisions that are missing or come twice, of `count` from `first` on. */
+/**
+ * Returns the revisions that are missing or duplicated in `seen`, among the `count` revisions starting at
+ * `first`.
+ */
 export function gaps(seen: readonly Revision[], first: Revision, count: number): Revision[] {
   const times = new Map<Revision, number>();
   for (const revision of seen) times.set(revision, (times.get(revision) ?? 0) + 1);

@@ -18,7 +18,7 @@ describe('periodic compaction', () => {
     return { clock, store, loop, writeMany };
   };
 
-  test('five minutes of history stay, however much is written', async () => {
+  test('retains five minutes of history, however much is written', async () => {
     const { clock, store, loop, writeMany } = setup();
     await clock.advance(1);
     await writeMany(5_000);
@@ -31,7 +31,7 @@ describe('periodic compaction', () => {
     await store.close();
   });
 
-  test('1,000 revisions stay, however old they are', async () => {
+  test('retains the last 1,000 revisions, however old they are', async () => {
     const { clock, store, loop, writeMany } = setup();
     await writeMany(1_200);
     for (let turn = 0; turn < 5; turn++) await clock.advance(fiveMinutesMs);

@@ -1,6 +1,7 @@
 /**
- * Data of every store format that was released opens, whole and unchanged. `released/format-N.tar.gz` has a store that a
- * release with this format wrote, with all manifests of its time applied, and the objects as that release showed them.
+ * Checks that data in every released store format still opens complete and unchanged. Each
+ * `released/format-N.tar.gz` contains a store written by a release that used that format, with all of that
+ * release's manifests applied, and the objects as that release served them.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -16,7 +17,7 @@ import { silentLogger } from '../../../lib/logger.ts';
 
 const archives = join(import.meta.dirname, 'released');
 
-it.each(readdirSync(archives))('the objects of %s are as they were', async (archive) => {
+it.each(readdirSync(archives))('the objects in %s are unchanged', async (archive) => {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-released-'));
   execFileSync('tar', ['-xzf', join(archives, archive), '-C', directory]);
   const lists = JSON.parse(readFileSync(join(directory, 'objects.json'), 'utf8')) as Record<
@@ -30,7 +31,7 @@ it.each(readdirSync(archives))('the objects of %s are as they were', async (arch
     expect(Object.keys(lists).length).toBeGreaterThan(15);
     for (const [path, before] of Object.entries(lists)) {
       const { items } = await cluster.client.list(resourceAt(path));
-      // A newer server may have made more.
+      // Ignore additional objects that a newer server creates.
       const known = new Set(before.map(({ metadata }) => metadata.uid));
       expect(
         items.filter(({ metadata }) => known.has(metadata.uid)),
@@ -44,7 +45,7 @@ it.each(readdirSync(archives))('the objects of %s are as they were', async (arch
   }
 });
 
-/** `/apis/gantry.dev/v1/jobs` */
+/** Returns the resource for an API path such as `/apis/gantry.dev/v1/jobs`. */
 function resourceAt(path: string): Resource<AnyObject> {
   const [plural = '', version = '', group = ''] = path.split('/').reverse();
   const isCore = group === 'api';

@@ -13,6 +13,9 @@ it.each([
   expect(stopSignal(text)).toBe(signal);
 });
 
-it.each(['', 'SIG', 'SIGNOPE', '0', '65', 'SIGRTMIN+31', '3x', '+3', '-9'])('"%s" is no signal', (text) => {
-  expect(stopSignal(text)).toBeUndefined();
-});
+it.each(['', 'SIG', 'SIGNOPE', '0', '65', 'SIGRTMIN+31', '3x', '+3', '-9'])(
+  '"%s" is not a valid signal',
+  (text) => {
+    expect(stopSignal(text)).toBeUndefined();
+  },
+);

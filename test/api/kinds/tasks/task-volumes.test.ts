@@ -19,7 +19,7 @@ function causesOf(container: object, volumes: object[] = [{ name: 'data', emptyD
 const mount = (changes: object) => ({ volumeMounts: [{ name: 'data', mountPath: '/data', ...changes }] });
 
 describe('volumes', () => {
-  test('of every kind are taken', () => {
+  test('of every type are accepted', () => {
     const volumes = [
       { name: 'data', emptyDir: { medium: 'Memory', sizeLimit: '1Mi' } },
       { name: 'host', hostPath: { path: '/srv', type: 'Directory' } },
@@ -33,8 +33,12 @@ describe('volumes', () => {
   test.each([
     ['no source', { name: 'data' }, 'spec.volumes[0]'],
     ['two sources', { name: 'data', emptyDir: {}, hostPath: { path: '/a' } }, 'spec.volumes[0].hostPath'],
-    ['a name that is none', { name: 'A/b', emptyDir: {} }, 'spec.volumes[0].name'],
-    ['no room', { name: 'data', emptyDir: { sizeLimit: '-1' } }, 'spec.volumes[0].emptyDir.sizeLimit'],
+    ['an invalid name', { name: 'A/b', emptyDir: {} }, 'spec.volumes[0].name'],
+    [
+      'a negative size limit',
+      { name: 'data', emptyDir: { sizeLimit: '-1' } },
+      'spec.volumes[0].emptyDir.sizeLimit',
+    ],
     ['a relative host path', { name: 'data', hostPath: { path: 'a' } }, 'spec.volumes[0].hostPath.path'],
     ['a host path upwards', { name: 'data', hostPath: { path: '/a/../b' } }, 'spec.volumes[0].hostPath.path'],
     [
@@ -52,11 +56,11 @@ describe('volumes', () => {
       { name: 'data', secret: { secretName: 's', items: [{ key: 'a', path: '..data' }] } },
       'spec.volumes[0].secret.items[0].path',
     ],
-  ])('with %s are refused', (_what, volume, field) => {
+  ])('with %s are rejected', (_what, volume, field) => {
     expect(causesOf({}, [volume])).toEqual([field]);
   });
 
-  test('have names of their own', () => {
+  test('must have unique names', () => {
     expect(
       causesOf({}, [
         { name: 'a', emptyDir: {} },
@@ -66,7 +70,7 @@ describe('volumes', () => {
   });
 });
 
-describe('mounts', () => {
+describe('volume mounts', () => {
   test.each([
     ['an unknown volume', { name: 'other' }, 'name'],
     ['a relative path', { mountPath: 'data' }, 'mountPath'],
@@ -77,17 +81,17 @@ describe('mounts', () => {
     ['a sub path upwards', { subPath: 'a/../../b' }, 'subPath'],
     ['an absolute sub path', { subPath: '/etc' }, 'subPath'],
     ['an empty sub path', { subPath: '' }, 'subPath'],
-  ])('of or at %s are refused', (_what, changes, field) => {
+  ])('that use %s are rejected', (_what, changes, field) => {
     expect(causesOf(mount(changes))).toEqual([`spec.containers[0].volumeMounts[0].${field}`]);
   });
 
-  test('do not hide each other', () => {
+  test('must have unique mount paths', () => {
     const one = { name: 'data', mountPath: '/data' };
     expect(causesOf({ volumeMounts: [one, one] })).toEqual(['spec.containers[0].volumeMounts[1].mountPath']);
   });
 });
 
-describe('variables taken from the task', () => {
+describe('downward API environment variables', () => {
   const variable = (valueFrom: object, more: object = {}) =>
     causesOf({ env: [{ name: 'A', valueFrom, ...more }] });
 
@@ -99,12 +103,12 @@ describe('variables taken from the task', () => {
     "metadata.annotations['a']",
     'spec.nodeName',
     'status.hostIP',
-  ])('know %s', (fieldPath) => {
+  ])('support %s', (fieldPath) => {
     expect(variable({ fieldRef: { fieldPath } })).toEqual([]);
   });
 
   test.each(['metadata.labels', "metadata.labels['']", 'spec.containers', 'status.phase', ''])(
-    'do not know %s',
+    'do not support %s',
     (fieldPath) => {
       expect(variable({ fieldRef: { fieldPath } })).toEqual([
         'spec.containers[0].env[0].valueFrom.fieldRef.fieldPath',
@@ -112,7 +116,7 @@ describe('variables taken from the task', () => {
     },
   );
 
-  test('have one source, and no value besides', () => {
+  test('must have exactly one source and no literal value', () => {
     expect(variable({})).toEqual(['spec.containers[0].env[0].valueFrom']);
     const fieldRef = { fieldPath: 'metadata.name' };
     expect(variable({ fieldRef }, { value: 'x' })).toEqual(['spec.containers[0].env[0].valueFrom']);

@@ -51,7 +51,7 @@ describe('the phases of a task', () => {
     expect(causes.length === 0).toBe(from === to || legal.has(`${from}→${to}`));
   });
 
-  test('end where nothing runs any more, and nowhere else', () => {
+  test('are terminal exactly when they allow no further transition', () => {
     for (const phase of taskPhases) expect(isTerminal(phase)).toBe(taskTransitions[phase].length === 0);
   });
 
@@ -61,7 +61,7 @@ describe('the phases of a task', () => {
 });
 
 describe('a task', () => {
-  test('is fixed after creation, but for its tolerations', () => {
+  test('is immutable after creation, except for its tolerations', () => {
     const validate = (next: Task, old: Task) =>
       anyKind(taskKind).strategy.validate?.(next as never, old as never) ?? [];
     const old = task();
@@ -71,14 +71,14 @@ describe('a task', () => {
       expect(validate(task(change), old)).toMatchObject([{ field: 'spec', reason: 'FieldValueForbidden' }]);
   });
 
-  test('is the same in whatever order its fields are written', () => {
+  test('counts as unchanged if only the order of its fields differs', () => {
     const validate = taskKind.strategy.validate!;
     const old = task({ nodeName: 'n1', hostname: 'x' });
     const reordered = { ...old, spec: Object.fromEntries(Object.entries(old.spec).reverse()) } as never;
     expect(validate(reordered, old)).toEqual([]);
   });
 
-  test('is given time to stop only where something runs', () => {
+  test('has a grace period only if it is bound to a node and has not finished', () => {
     const grace = (subject: Task) => taskKind.strategy.gracePeriodSeconds?.(subject);
     expect(grace(task())).toBe(0);
     expect(grace(task({ nodeName: 'n1' }))).toBe(30);
@@ -113,7 +113,7 @@ describe('a task', () => {
       'CrashLoopBackOff',
     ],
     [
-      'was killed to give back lent room',
+      'was evicted from reclaimed resources',
       task(
         { nodeName: 'n1' },
         {
@@ -138,11 +138,11 @@ describe('a task', () => {
       task({ nodeName: 'n1' }, { phase: 'Running' }, { deletionTimestamp: '2030-01-01T00:00:00Z' }),
       'Terminating',
     ],
-  ])('that %s is shown as such', (_name, subject, cell) => {
+  ])('that %s shows that state in the Status column', (_name, subject, cell) => {
     expect(statusCell(subject)).toBe(cell);
   });
 
-  test('asks for as much as its limit when it does not say how much', () => {
+  test('has requests that default to its limits', () => {
     const limits = { cpu: '1', memory: '64Mi' };
     const [container] = task({
       containers: [{ name: 'main', resources: { limits, requests: { cpu: '250m' } } }],
@@ -150,7 +150,7 @@ describe('a task', () => {
     expect(container?.resources.requests).toEqual({ cpu: '250m', memory: '64Mi' });
   });
 
-  test('may ask for huge pages, as many as its limit', () => {
+  test('must set a limit when it requests huge pages', () => {
     const pages = { 'hugepages-2Mi': '4Mi' };
     const causesOf = (resources: object) =>
       taskKind.strategy.validate?.(task({ containers: [{ name: 'a', image: 'a', resources }] }), undefined);
@@ -159,7 +159,7 @@ describe('a task', () => {
       { message: 'a limit must be set when huge pages are requested' },
     ]);
   });
-  test('takes a port of its node per protocol', () => {
+  test('reserves a host port separately for each protocol', () => {
     expect(hostPortKey({ containerPort: 53, protocol: 'UDP' })).toBe('UDP/53');
     expect(hostPortKey({ containerPort: 80, hostPort: 8080, protocol: 'TCP' })).toBe('TCP/8080');
   });
@@ -168,11 +168,11 @@ describe('a task', () => {
     ['10.0.0.7', 'TCP/80@10.0.0.7'],
     ['0.0.0.0', 'TCP/80'],
     ['::', 'TCP/80'],
-  ])('takes it on %s as %s', (hostIP, key) => {
+  ])('reserves a host port on %s under the key %s', (hostIP, key) => {
     expect(hostPortKey({ containerPort: 80, protocol: 'TCP', hostIP })).toBe(key);
   });
 
-  test('may have one port on two addresses, not on one and on all', () => {
+  test('may use a host port on two addresses, but not on one address and the wildcard address', () => {
     const on = (...addresses: string[]) =>
       validateTemplateSpec(
         task({

@@ -1,4 +1,4 @@
-/** Jobs and CronJobs of batch/v1 are filled in and refused as kube-apiserver 1.34 does it. */
+/** Checks that batch/v1 Jobs and CronJobs are defaulted and validated as in kube-apiserver 1.34. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { BatchCronJob, BatchJob } from '../../../../api/kinds/resources.ts';
 import type { ApiError } from '../../../../api/meta/api-error.ts';
@@ -17,7 +17,7 @@ const write = (spec: object, name = 'a'): Promise<BatchJob> => {
   return cluster.client.create(BatchJob, draft);
 };
 
-/** `field: message` of each cause; empty when it was taken. */
+/** Returns `field: message` for each validation error, or an empty list if the request succeeded. */
 async function problems(work: Promise<unknown>): Promise<string[]> {
   try {
     await work;
@@ -32,7 +32,7 @@ const indexed = { completionMode: 'Indexed', completions: 2 };
 const rules = (...given: object[]) => ({ podFailurePolicy: { rules: given } });
 const onFailure = { template: { spec: { ...podSpec, restartPolicy: 'OnFailure' } } };
 
-describe('a Job is refused for', () => {
+describe('a Job is rejected for', () => {
   it.each<[string, object, string[]]>([
     [
       'no restart policy',
@@ -68,7 +68,7 @@ describe('a Job is refused for', () => {
       ['spec.completions: Required value: when completion mode is Indexed'],
     ],
     [
-      'indexes that there are not',
+      'invalid success policy indexes',
       {
         ...indexed,
         successPolicy: { rules: [{ succeededIndexes: '0-5' }, { succeededIndexes: '1,0' }, {}] },
@@ -80,7 +80,7 @@ describe('a Job is refused for', () => {
       ],
     ],
     [
-      'rules that say nothing, or too much',
+      'incomplete or invalid pod failure rules',
       rules(
         { action: 'Ignore' },
         { action: 'FailIndex', onExitCodes: { operator: 'In', values: [0] } },
@@ -110,14 +110,14 @@ describe('a Job is refused for', () => {
     expect(await problems(write(spec))).toEqual(wanted);
   });
 
-  it('a name that is no value of a label', async () => {
+  it('a name that is not a valid label value', async () => {
     expect(await problems(write({}, 'a'.repeat(64)))).toEqual([
       expect.stringContaining('metadata.name: Invalid value'),
     ]);
   });
 });
 
-it('what a Job does not say is filled in, and what was written once more changes nothing', async () => {
+it('a Job gets its defaults, and resubmitting the same spec does not change its generation', async () => {
   const job = await write({}, 'bare');
   const { template: _template, selector: _selector, ...spec } = job.spec;
   expect(spec).toEqual({
@@ -138,7 +138,7 @@ it('what a Job does not say is filled in, and what was written once more changes
   expect((await cluster.client.update(BatchJob, again)).metadata.generation).toBe(1);
 });
 
-it('of a Job that is there, only what says how it is run may change', async () => {
+it('an existing Job allows changes only to mutable fields such as parallelism and suspend', async () => {
   await write({ ...indexed, parallelism: 2 }, 'there');
   const patch = (spec: object) =>
     cluster.client.patch(BatchJob, { ...key, name: 'there' }, { type: 'merge', body: { spec } });
@@ -153,7 +153,7 @@ it('of a Job that is there, only what says how it is run may change', async () =
   );
 });
 
-it('a CronJob is refused for its schedule, its time zone and its template', async () => {
+it('a CronJob with an invalid schedule, time zone and template is rejected', async () => {
   const spec = {
     schedule: 'x',
     timeZone: 'Nowhere/Town',

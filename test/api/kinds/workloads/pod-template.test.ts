@@ -1,4 +1,7 @@
-/** Templates that no pod could be made of are refused with their workload, in the words of kube-apiserver 1.34. */
+/**
+ * Checks that a workload with an invalid pod template is rejected with the same messages as in kube-apiserver
+ * 1.34.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { TestServer } from '../../server/test-server.ts';
 
@@ -27,7 +30,7 @@ const causesOf = async (plural: string, draft: object): Promise<string[]> => {
   );
 };
 
-describe.each(plurals)('of %s, a template', (plural) => {
+describe.each(plurals)('the pod template of %s', (plural) => {
   it.each([
     [{ volumeMounts: [{ name: 'data', mountPath: '/data' }] }, 'volumeMounts[0].name: Not found: "data"'],
     [
@@ -35,11 +38,11 @@ describe.each(plurals)('of %s, a template', (plural) => {
       'resources.requests: Invalid value: "2": must be less than or equal to cpu limit of 1',
     ],
     [{ livenessProbe: { periodSeconds: 3 } }, 'livenessProbe: Required value: must specify a handler type'],
-  ])('with %j is refused', async (container, cause) => {
+  ])('with %j is rejected', async (container, cause) => {
     expect(await causesOf(plural, draftOf(container))).toEqual([`spec.template.spec.containers[0].${cause}`]);
   });
 
-  it('may ask for what Kubernetes lets in, though no node here has it', async () => {
+  it('may use anything that Kubernetes accepts, even if no Gantry node supports it', async () => {
     const volumes = [{ name: 'sys', hostPath: { path: '/sys' } }];
     const container = { workingDir: 'here', volumeMounts: [{ name: 'sys', mountPath: '/sys' }] };
     expect(await causesOf(plural, draftOf(container, { volumes }))).toEqual([]);

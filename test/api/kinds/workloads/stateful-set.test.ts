@@ -1,4 +1,4 @@
-/** What is refused of StatefulSets, in Kubernetes' words where people know them. */
+/** Tests the validation of StatefulSets, which reuses the well-known Kubernetes error messages. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Job, StatefulSet } from '../../../../api/kinds/resources.ts';
 import { type TestCluster, testCluster } from '../../../../cluster/testing/test-cluster.ts';
@@ -48,18 +48,18 @@ describe('a StatefulSet', () => {
       },
       /spec\.volumeClaimTemplates\[0\]\.spec\.resources\.requests\.storage: Required value/,
     ],
-  ])('with %j is refused', async (spec, words) => {
+  ])('with %j is rejected', async (spec, words) => {
     expect(await refusal(create(spec, 'other'))).toMatch(words);
   });
 
-  it('may mount what its claims are named', async () => {
+  it('may mount volumes by the names of its volumeClaimTemplates', async () => {
     const volumeClaimTemplates = [{ metadata: { name: 'data' }, ...claim }];
     expect(await refusal(create({ template: mounting('data'), volumeClaimTemplates }, 'mounts'))).toBe(
       'accepted',
     );
   });
 
-  it('keeps what cannot be changed', async () => {
+  it('rejects changes to immutable fields', async () => {
     const change = (spec: object) =>
       cluster.client.patch(StatefulSet, key, { type: 'merge', body: { spec } });
     expect(await refusal(change({ serviceName: 'x' }))).toContain(
@@ -72,7 +72,7 @@ describe('a StatefulSet', () => {
   });
 });
 
-describe('a Job whose tasks have an identity', () => {
+describe('a Job with spec.identity', () => {
   const createJob = (spec: object) =>
     cluster.client.create(Job, {
       metadata: { namespace: 'default', generateName: 'job-' },
@@ -83,11 +83,11 @@ describe('a Job whose tasks have an identity', () => {
     [{ type: 'Batch' }, /spec\.identity: .*may not be set in a Batch job/],
     [{ update: { maxSurge: 1 } }, /spec\.update\.maxSurge: .*must be 0 when spec\.identity is set/],
     [{ identity: { name: 'a'.repeat(58) } }, /spec\.identity\.name: .*no more than 57/],
-  ])('with %j is refused', async (spec, words) => {
+  ])('with %j is rejected', async (spec, words) => {
     expect(await refusal(createJob(spec))).toMatch(words);
   });
 
-  it('keeps it', async () => {
+  it('can change the order of its identity, but not the name', async () => {
     const { metadata } = await createJob({});
     const change = (identity: unknown) =>
       cluster.client.patch(Job, metadata, { type: 'merge', body: { spec: { identity } } });

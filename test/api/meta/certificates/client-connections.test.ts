@@ -14,7 +14,7 @@ import { crossSign, parseRequest, sign } from '../../../../controllers/certifica
 
 const authorityOf = ({ certPem, keyPem }: KeyPair) => ({ certificate: certPem, key: keyPem });
 
-it('closes those of the removed CA, and keeps those of a CA that it cross-signed', async () => {
+it('closes connections authenticated by the removed CA, and keeps those of a CA that it cross-signed', async () => {
   const [old, next] = [await createCertificateAuthority(), await createCertificateAuthority('next')];
   const { keyPem, requestPem } = await createRequest(serverAuthority('s1'));
   const wish = { usages: ['cert sign'], seconds: 0, nowMs: Date.now() };

@@ -1,4 +1,4 @@
-/** Join tokens: made, read, and explained when they are something else. */
+/** Tests creating and parsing join tokens, and the errors for values that are not join tokens. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import {
   createBootstrapToken,
@@ -20,12 +20,12 @@ beforeAll(async () => {
 });
 
 describe('a join token', () => {
-  it('is read as it was made, also from broken lines', () => {
+  it('is parsed back to its original value, even if it contains line breaks', () => {
     const broken = `${text.slice(0, 20)}\n  ${text.slice(20)}\n`;
     for (const given of [text, broken]) expect(readJoinToken(given)).toMatchObject(bootstrap);
   });
 
-  it('vouches for the authority of its cluster alone, whatever else is in the file', () => {
+  it("selects only its own cluster's CA certificate from a bundle", () => {
     const token = readJoinToken(text);
     expect(vouchedFor(token, `${other}\n${own}`)?.trim()).toBe(own.trim());
     expect(vouchedFor(token, other)).toBeUndefined();
@@ -41,7 +41,7 @@ describe('a join token', () => {
     ['SWMTKN-1-secret', 'a Docker Swarm token'],
     ['eyJhbGciOi.secret.secret', 'an account token'],
     ['ABCDEF.0123456789abcdef.47DEQpj8HBSa-_TImW-5JCeuQeRkm5NMpJWZG3hSuFU', 'invalid join token'],
-  ])('%j is refused: %s', (given, message) => {
+  ])('%j is rejected: %s', (given, message) => {
     expect(() => readJoinToken(given)).toThrow(expect.objectContaining({ reason: 'BadRequest' }));
     expect(() => readJoinToken(given)).toThrow(message);
     expect(() => readJoinToken(given)).not.toThrow(/0123456789|secret$/);
