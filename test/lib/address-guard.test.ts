@@ -1,4 +1,4 @@
-/** Which addresses may be called for users. Nothing here is connected to. */
+/** Tests which addresses Gantry may connect to on behalf of users. These tests open no connections. */
 import { describe, expect, it } from 'vitest';
 import { AddressGuard, addressRanges } from '../../lib/address-guard.ts';
 
@@ -35,23 +35,23 @@ describe('an address guard', () => {
     '::ffff:10.0.0.7',
     'fd12::7',
     'fd12:0:0::7',
-  ])('keeps calls away from %s', (address) => {
+  ])('blocks requests to %s', (address) => {
     expect(guard.problemOf(address)).toBeDefined();
   });
 
   it.each(['10.0.0.8', '192.168.1.1', '93.184.216.34', '2606:2800:220::1', '2001:db8::1', '::ffff:10.0.0.8'])(
-    'lets calls go to %s',
+    'allows requests to %s',
     (address) => {
       expect(guard.problemOf(address)).toBeUndefined();
     },
   );
 
-  it('refuses addresses however a URL writes them', () => {
+  it('blocks an address however it is written in a URL', () => {
     for (const url of ['http://2130706433/', 'http://0x7f.1/', 'http://[::1]/', 'http://[::ffff:127.0.0.1]/'])
       expect(() => guard.check(new URL(url).hostname), url).toThrow('may not be called');
   });
 
-  it('lets an administrator allow some', () => {
+  it('lets an administrator allow specific ranges', () => {
     const open = new AddressGuard({
       allowed: addressRanges('127.0.0.0/8, ::1,10.0.0.0/24'),
       own: () => ['10.0.0.7'],
@@ -72,7 +72,7 @@ describe('an address guard', () => {
     });
   };
 
-  it('asks after names are resolved, and gives only what may be called', async () => {
+  it('checks addresses after DNS resolution and returns only those that are allowed', async () => {
     expect(await asked(['169.254.169.254'], {})).toContain('may not be called: 169.254.169.254');
     expect(await asked(['::1', '127.0.0.1', '10.0.0.8'], {})).toBe('10.0.0.8');
     expect(await asked(['10.0.0.8', '::1', 'fd12::8'], { all: true })).toEqual([

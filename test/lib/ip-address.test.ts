@@ -12,12 +12,12 @@ import {
 } from '../../lib/ip-address.ts';
 
 test.each(['localhost', 'localhost:5050', '127.0.0.1', '127.1.2.3:80', '::1', '[::1]', '[::1]:5050'])(
-  '%s is this machine',
+  '%s is a loopback host',
   (host) => expect(isLoopback(host)).toBe(true),
 );
 
 test.each(['127.example.org', '127.0.0.1.example.org', 'localhost.example.org', '::1:80', '10.0.0.1', ''])(
-  '%j may be another machine',
+  '%j is not a loopback host',
   (host) => expect(isLoopback(host)).toBe(false),
 );
 
@@ -28,7 +28,7 @@ test.each([
   ['10.0.0.0/33', false],
   ['2001:db8::/129', false],
   ['2001:db8::/64/1', false],
-])('that %s is a range of addresses is %s', (text, isOne) => expect(isNetwork(text)).toBe(isOne));
+])('isNetwork(%s) is %s', (text, isOne) => expect(isNetwork(text)).toBe(isOne));
 
 test.each([
   ['10.0.0.1', '10.0.0.1'],
@@ -39,14 +39,14 @@ test.each([
   ['::', '::'],
   ['web', 'web'],
   ['fe80::1%eth0', 'fe80::1%eth0'],
-])('%s is written as %s', (text, canonical) => expect(canonicalAddress(text)).toBe(canonical));
+])('the canonical form of %s is %s', (text, canonical) => expect(canonicalAddress(text)).toBe(canonical));
 
 test.each(['10.64.0.0/12', '0.0.0.0/0', '10.0.0.1/32', 'fd64::/48', '::/0', 'fd00::1/128'])(
-  '%s is read and written as the same range',
+  'the range %s survives parsing and formatting',
   (text) => expect(rangeText(parseRange(text))).toBe(text),
 );
 
-test('a range has the addresses of its family alone, and meets none of the other', () => {
+test('a range contains and overlaps only addresses of its own IP family', () => {
   const [all4, all6] = ['0.0.0.0/0', '::/0'].map(parseRange);
   expect(isInRange(all4!, '255.255.255.255')).toBe(true);
   expect(isInRange(all6!, 'ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff')).toBe(true);
@@ -56,7 +56,7 @@ test('a range has the addresses of its family alone, and meets none of the other
   expect(merged([all4!, all6!])).toHaveLength(2);
 });
 
-test('two ranges are one of each family, in their order', () => {
+test('a dual-stack list has one valid range per IP family and keeps its order', () => {
   expect(parseRanges('fd96::/112, 10.96.0.0/16').map(rangeText)).toEqual(['fd96::/112', '10.96.0.0/16']);
   for (const wrong of ['10.0.0.0/8,10.96.0.0/16', '10.0.0.1/8', '10.0.0.0/8,', 'fd00::1/64'])
     expect(() => parseRanges(wrong)).toThrow();

@@ -4,7 +4,7 @@ import type { WebSocket } from 'ws';
 import { VirtualClock } from '../../lib/clock.ts';
 import { keepAlive } from '../../lib/keep-alive.ts';
 
-it('a peer that answers no ping gets few, but never a last one', async () => {
+it('keepAlive pings an unresponsive peer less often, but stops only when the socket closes', async () => {
   const clock = new VirtualClock();
   let pings = 0;
   const socket = Object.assign(new EventEmitter(), { OPEN: 1, readyState: 1, ping: () => void pings++ });
@@ -13,7 +13,7 @@ it('a peer that answers no ping gets few, but never a last one', async () => {
     for (let second = 0; second < seconds; second++) await clock.advance(1000);
     return pings;
   };
-  // The second meets the error that the first brought about.
+  // If the peer is gone, the first ping causes a connection error, which the second ping detects.
   expect(await after(16)).toBe(2);
   expect(await after(300)).toBeLessThan(10);
   const before = pings;

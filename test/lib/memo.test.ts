@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { JsonMemo, Memo } from '../../lib/memo.ts';
 
-it('a memo works a result out once, and holds no more than it may', () => {
+it('Memo computes each result once and holds no more entries than its capacity', () => {
   const memo = new Memo<number, string>(2);
   const asked: number[] = [];
   const of = (key: number): string =>
@@ -13,7 +13,7 @@ it('a memo works a result out once, and holds no more than it may', () => {
   expect(asked).toEqual([1, 2, 3, 1]);
 });
 
-it('a memo of JSON values takes equal values for one, and keeps none that is large', () => {
+it('JsonMemo treats equal JSON values as one key and does not cache large values', () => {
   const memo = new JsonMemo<number>(10);
   let asked = 0;
   const of = (value: object): number => memo.get(value, () => ++asked);

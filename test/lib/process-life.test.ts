@@ -1,7 +1,7 @@
 import { execa } from 'execa';
 import { expect, it } from 'vitest';
 
-it('a process that cannot start ends with what is wrong, whatever it had begun', async () => {
+it('a process that fails to start prints the error and exits, even with timers pending', async () => {
   const main = `
     import { runProcess } from './lib/process-life.ts';
     setInterval(() => {}, 1000);

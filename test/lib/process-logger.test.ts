@@ -1,4 +1,4 @@
-/** The logger of Gantry's processes, on a real disk that fills up. */
+/** Tests the logger of Gantry's processes on a real filesystem that fills up. */
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { processLogger } from '../../lib/process-logger.ts';
 
 test.runIf(process.getuid?.() === 0)(
-  'drops lines while the disk is full, and then says how many',
+  'drops lines while the disk is full, and then reports how many it dropped',
   async () => {
     const disk = mkdtempSync(join(tmpdir(), 'gantry-full-'));
     await execa('mount', ['-t', 'tmpfs', '-o', 'size=64k', 'tmpfs', disk]);

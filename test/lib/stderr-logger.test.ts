@@ -9,7 +9,7 @@ afterEach(async () => {
   await cluster.stop();
 });
 
-it('a controller that fails says so on stderr when it was given no logger', async () => {
+it('a controller without a logger reports failures on stderr', async () => {
   cluster = await testCluster();
   const { client, clock, random } = cluster;
   const written = vi.spyOn(process.stderr, 'write').mockReturnValue(true);

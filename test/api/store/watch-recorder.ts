@@ -1,4 +1,4 @@
-/** A watch handler that keeps what it gets, and lets a test wait for it. */
+/** A watch handler that records the events it receives and lets a test wait for them. */
 import type { Revision, StoreEvent, WatchHandler } from '../../../api/store/store.ts';
 import { eventKey, eventRevision } from '../../../api/store/store-event.ts';
 
@@ -19,7 +19,7 @@ export class WatchRecorder implements WatchHandler {
     for (const check of this.#waiting) check();
   }
 
-  /** `put a=1`, `delete b`: what happened, in order. */
+  /** The received events in order, formatted as `put a=1` or `delete b`. */
   get log(): string[] {
     return this.events.map((event) =>
       event.type === 'put' ? `put ${event.kv.key}=${event.kv.value}` : `delete ${eventKey(event)}`,
@@ -30,7 +30,7 @@ export class WatchRecorder implements WatchHandler {
     return this.events.map(eventRevision);
   }
 
-  /** Resolves once so many events came; rejects when the watch ends before. */
+  /** Resolves once the given number of events has arrived. Rejects if the watch fails first. */
   count(events: number): Promise<void> {
     return this.#until(
       () => this.events.length >= events,

@@ -1,4 +1,7 @@
-/** The dashboard's buttons against an in-process API server: effects, statuses, warnings, and the lifetime of a drain. */
+/**
+ * Tests the dashboard's actions against an in-process API server: their effects, HTTP statuses and warnings,
+ * and the lifetime of a drain.
+ */
 
 import { once } from 'node:events';
 import { type IncomingMessage, request, type ServerResponse } from 'node:http';
@@ -114,7 +117,7 @@ async function runTask(name: string, job?: Job): Promise<void> {
 
 const isCordoned = async () => (await cluster.client.get(Node, { name: 'n1' })).spec.unschedulable === true;
 
-test('the page has a text for each action that the server runs, and for no other', () => {
+test('the page has a description for exactly the actions that the server can run', () => {
   const runnable = Object.entries(actions).flatMap(([type, ofType]) =>
     Object.entries(ofType).flatMap(([name, { run }]) => (run ? [`${name} ${type}`] : [])),
   );
@@ -124,7 +127,7 @@ test('the page has a text for each action that the server runs, and for no other
   expect(described.sort()).toEqual(runnable.sort());
 });
 
-test('actions change the cluster and report it in the words of the CLI', async () => {
+test('actions change the cluster and report the same messages as the CLI', async () => {
   await createJob();
   const target = 'job/web';
   expect(await act({ action: 'scale', target, replicas: 3 })).toEqual([200, 'job/web scaled\n']);
@@ -139,7 +142,7 @@ test('actions change the cluster and report it in the words of the CLI', async (
   expect(await isCordoned()).toBe(false);
 });
 
-test('a failed action has the status of its error', async () => {
+test('a failed action responds with the HTTP status of its error', async () => {
   await createJob();
   await runTask('bare');
   const restart = { action: 'restart', target: 'job/web' };

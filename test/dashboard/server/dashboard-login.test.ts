@@ -1,4 +1,7 @@
-/** The dashboard at an API server's `/ui`: everybody sees and does there what their own token lets them, and no more. */
+/**
+ * Tests the dashboard served at the API server's `/ui`: each user can see and do only what their own token
+ * permits.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,7 +20,10 @@ let directory: string;
 let api: ApiServerProcess;
 let dashboard: HttpServer;
 let origin = '';
-/** Of the accounts `editor`, who may edit in `team-a`, and `stranger`, who may nothing. */
+/**
+ * The tokens of two service accounts: `editor` has the edit role in `team-a`, and `stranger` has no
+ * permissions.
+ */
 const tokens = { editor: '', stranger: '' };
 
 const jobs = '/apis/gantry.dev/v1/namespaces/team-a/jobs';
@@ -81,7 +87,7 @@ async function ask(path: string, token?: string, more: { body?: object; origin?:
     {
       method: more.body ? 'POST' : 'GET',
       headers: {
-        // As a page that asks again: what was made for another viewer will do.
+        // Accept cached responses as a polling page does, including responses cached for another viewer.
         'cache-control': 'max-age=3600',
         ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
         ...(more.body ? { 'content-type': 'application/json', origin: more.origin ?? origin } : {}),
@@ -92,7 +98,7 @@ async function ask(path: string, token?: string, more: { body?: object; origin?:
   return { status: answer.status, body: await answer.text(), location: answer.headers.get('location') };
 }
 
-test('everybody gets the pages, and nobody sees the cluster without a token of it', async () => {
+test('static pages are public, but cluster data requires a valid token', async () => {
   expect(await ask('')).toMatchObject({ status: 308, location: '/ui/' });
   expect(await ask('/')).toMatchObject({ status: 200, body: '<p>the page</p>' });
   expect(await ask('/login')).toMatchObject({ status: 200, body: '[]' });
@@ -100,11 +106,11 @@ test('everybody gets the pages, and nobody sees the cluster without a token of i
     for (const path of [jobs, '/user', '/timeline']) expect((await ask(path, token)).status, path).toBe(401);
 });
 
-test('a certificate that a browser shows by itself opens nothing there', async () => {
+test('a client certificate, which a browser sends automatically, does not authenticate to the dashboard', async () => {
   expect((await api.request({ path: `/ui${jobs}` })).status).toBe(401);
 });
 
-test('what one viewer has read is not given to another who may not', async () => {
+test('a response cached for one viewer is not served to a viewer without permission', async () => {
   expect((await ask('/user', tokens.editor)).body).toBe('{"name":"system:serviceaccount:team-a:editor"}');
   expect(await ask(jobs, tokens.editor)).toMatchObject({
     status: 200,
@@ -119,7 +125,7 @@ test('what one viewer has read is not given to another who may not', async () =>
   expect((await ask(actions, tokens.stranger)).body).toBe('[]');
 });
 
-test('a response about the past is not shared, as viewers may see different parts of it', async () => {
+test('history responses are not shared, because viewers may be allowed to see different parts', async () => {
   const token = await tokenOf('historian');
   await bind('historian', 'view');
   const versions = `${jobs}/later?versions=true`;
@@ -131,7 +137,7 @@ test('a response about the past is not shared, as viewers may see different part
   expect(await ask(versions, tokens.editor)).toEqual(own);
 });
 
-test('who loses a right sees no more of it after half a minute', async () => {
+test('a revoked permission takes effect within 30 seconds', async () => {
   const token = await tokenOf('guest');
   await bind('guest', 'view');
   const status = async (): Promise<number> => (await ask(jobs, token)).status;
@@ -146,7 +152,7 @@ test('who loses a right sees no more of it after half a minute', async () => {
   await expect.poll(status, patience).toBe(401);
 });
 
-test('buttons act as who presses them, and only from its own pages', async () => {
+test("actions run as the requesting user, and only from the dashboard's own origin", async () => {
   const body = { action: 'scale', target: 'job/shop', namespace: 'team-a', replicas: 3 };
   expect((await ask('/actions', tokens.editor, { body, origin: 'https://evil.example' })).status).toBe(403);
   expect(await ask('/actions', tokens.stranger, { body })).toMatchObject({
@@ -159,12 +165,12 @@ test('buttons act as who presses them, and only from its own pages', async () =>
   expect(await replicas()).toBe(3);
 });
 
-test('regression: a refusal comes back, however much was sent with the request', async () => {
+test('a rejected request with a large body still gets its error response', async () => {
   const long = { body: { text: 'x'.repeat(2 ** 18) }, origin: 'https://evil.example' };
   for (let time = 0; time < 50; time++) expect((await ask('/actions', tokens.editor, long)).status).toBe(403);
 });
 
-test('a shell is opened with the rights of who asks for it', async () => {
+test('a shell is opened with the permissions of the requesting user', async () => {
   const end = (token: string, from = origin): Promise<string> =>
     new Promise((resolve) => {
       const address = `wss://127.0.0.1:${api.port}/ui/shell/team-a/none/main`;
@@ -181,14 +187,14 @@ test('a shell is opened with the rights of who asks for it', async () => {
   expect(await end(tokens.editor, 'https://evil.example')).toContain('403');
 });
 
-test('a login is begun with no provider but those that the cluster trusts', async () => {
+test('a login can start only with a provider that the cluster trusts', async () => {
   expect(await ask('/login/begin', undefined, { body: { provider: origin } })).toMatchObject({
     status: 400,
     body: expect.stringContaining('provider: must be a provider that the cluster trusts'),
   });
 });
 
-test('the API server says when the dashboard is away, and viewers go on with the next', async () => {
+test('the API server returns 503 while the dashboard is down, and tokens keep working after it restarts', async () => {
   await dashboard.close();
   expect((await ask('/')).status).toBe(503);
   writeFileSync(join(directory, 'socket'), 'what a killed one leaves');

@@ -1,4 +1,4 @@
-/** The door of the dashboard: who gets in, and what can be asked there. */
+/** Tests the server of `gantry dashboard`: authentication, and which requests it serves. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -77,7 +77,7 @@ function withKey(): Record<string, string> {
 
 const jobs = '/apis/gantry.dev/v1/jobs';
 
-test('everybody gets the pages, but only who has the printed address sees the cluster', async () => {
+test('static pages are public, but cluster data requires the key in the printed URL', async () => {
   expect(await ask('/')).toMatchObject({ status: 200, body: 'the page' });
   expect(await ask(jobs)).toMatchObject({
     status: 401,
@@ -88,12 +88,12 @@ test('everybody gets the pages, but only who has the printed address sees the cl
   expect(await ask(jobs, withKey())).toMatchObject({ status: 200, body: expect.stringContaining('JobList') });
 });
 
-test('the browser is given nothing that it would send to other ports', async () => {
+test('the dashboard sets no cookies, which a browser would also send to other ports', async () => {
   for (const path of ['/', jobs])
     expect((await ask(path, withKey())).headers).not.toHaveProperty('set-cookie');
 });
 
-test('every answer says what a browser may do with it, refusals too', async () => {
+test('every response has security headers, including error responses', async () => {
   for (const path of ['/', jobs, '/%E0%A4%A'])
     expect((await ask(path)).headers).toMatchObject({
       'cache-control': expect.stringMatching(path === '/' ? /^no-cache$/ : /^no-store$/),
@@ -102,14 +102,14 @@ test('every answer says what a browser may do with it, refusals too', async () =
     });
 });
 
-test('a name that leads to this machine is not its address', async () => {
+test('the dashboard rejects a foreign Host header, which prevents DNS rebinding', async () => {
   const { port } = new URL(/http\S+/.exec(printed)![0]);
   const host = `evil.example:${port}`;
   for (const path of [jobs, `//${host}${jobs}`, `http://${host}${jobs}`])
     expect((await ask(path, { ...withKey(), host })).status).toBe(403);
 });
 
-test('it reads what its pages show, and changes nothing', async () => {
+test('the API proxy is read-only and serves only the resources that the pages show', async () => {
   await plane.client.create(Job, {
     metadata: { namespace: 'default', name: 'a' },
     spec: { template: { spec: { containers: [{ name: 'main', image: 'a' }] } } },
@@ -131,7 +131,7 @@ test('it reads what its pages show, and changes nothing', async () => {
     expect((await ask(other, withKey())).status, other).toBe(404);
 });
 
-test('pages get the properties that they show, and once only', async () => {
+test('responses contain only the requested properties and support ETags', async () => {
   const path = `${jobs}?properties=items,metadata,name,spec,type`;
   const { headers, body } = await ask(path, withKey());
   expect(JSON.parse(body)).toEqual({
@@ -149,7 +149,7 @@ async function createTask(name: string, cpu: string, spec = {}): Promise<void> {
   await plane.client.create(Task, { metadata, spec: { priorityClassName: 'batch', containers, ...spec } });
 }
 
-test('it says why a task waits', async () => {
+test('the dashboard explains why a task is pending', async () => {
   const why = async (name: string) => JSON.parse((await ask(`/why/default/${name}`, withKey())).body);
   await plane.addNode('n1');
   await createTask('huge', '100');
@@ -179,7 +179,7 @@ test('it says why a task waits', async () => {
   });
 });
 
-test('its own pages alone may act, and only in a form that is checked', async () => {
+test("actions require the key, the dashboard's own origin and a valid body", async () => {
   const { origin } = new URL(/http\S+/.exec(printed)![0]);
   const type = { 'content-type': 'application/json' };
   const action = { action: 'scale', target: 'job/a', namespace: 'default', replicas: 3 };
@@ -202,12 +202,12 @@ test('its own pages alone may act, and only in a form that is checked', async ()
   expect((await ask('/actions?target=job/a', withKey())).body).toBe('["restart"]');
 });
 
-test('it tells what happened to one object', async () => {
+test('the dashboard returns the timeline of an object', async () => {
   const { body } = await ask('/timeline?target=job/a&namespace=default', withKey());
   expect(JSON.parse(body)).toEqual([{ target: 'job/a', namespace: 'default' }]);
 });
 
-test('a shell is for its own pages with the key', async () => {
+test("a shell requires the key and the dashboard's own origin", async () => {
   const { host, origin, hash } = new URL(/http\S+/.exec(printed)![0]);
   const key = hash.slice('#key='.length);
   const end = (from: string, protocols: string[], path = '/shell/default/a/main'): Promise<string> =>

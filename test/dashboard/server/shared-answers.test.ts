@@ -1,4 +1,4 @@
-/** What viewers of the dashboard ask for together. */
+/** Tests the response cache that viewers of the dashboard share. */
 import { gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ApiError } from '../../../api/meta/api-error.ts';
@@ -37,7 +37,7 @@ afterEach(() => server.close());
 const ask = (headers: Record<string, string> = {}) => server.inject({ url: '/jobs', headers });
 const again = { 'cache-control': 'max-age=1' };
 
-test('a question is asked once for all who take an answer of that age', async () => {
+test('requests share one response for as long as their max-age allows', async () => {
   await ask();
   await clock.advance(999);
   const answers = await Promise.all([ask(again), ask(again), ask(again)]);
@@ -50,7 +50,7 @@ test('a question is asked once for all who take an answer of that age', async ()
   expect(made).toBe(3);
 });
 
-test('what has not changed is not sent again', async () => {
+test('an unchanged response is answered with 304', async () => {
   await ask();
   const { headers } = await ask();
   const known = { 'if-none-match': String(headers['etag']) };
@@ -58,13 +58,13 @@ test('what has not changed is not sent again', async () => {
   expect((await ask({ 'if-none-match': '"other"' })).body).toBe('{"jobs":2}');
 });
 
-test('who can unpack gets it packed', async () => {
+test('a client that accepts gzip gets a compressed response', async () => {
   const { headers, rawPayload } = await ask({ 'accept-encoding': 'gzip, br' });
   expect(headers['content-encoding']).toBe('gzip');
   expect(gunzipSync(rawPayload).toString()).toBe('{"jobs":1}');
 });
 
-test('a failure is not remembered', async () => {
+test('a failure is not cached', async () => {
   problem = new Error('no API server');
   expect((await ask()).statusCode).toBe(500);
   problem = undefined;
@@ -73,7 +73,7 @@ test('a failure is not remembered', async () => {
 
 const askAs = (reader: string) => server.inject({ url: '/nodes', headers: { ...again, reader } });
 
-test('readers who have shown that they may share what is asked', async () => {
+test('readers share responses once each has been authorized', async () => {
   await askAs('anna');
   await askAs('ben');
   expect(made).toBe(2);
@@ -82,7 +82,7 @@ test('readers who have shown that they may share what is asked', async () => {
   expect(made).toBe(3);
 });
 
-test('one reader is not told that the login of another is over', async () => {
+test("one reader's authentication failure is not returned to another reader", async () => {
   await askAs('anna');
   await askAs('ben');
   await clock.advance(1000);

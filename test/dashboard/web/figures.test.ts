@@ -1,4 +1,4 @@
-/** What the dashboard's bars and lists are made of. */
+/** Tests the figures behind the dashboard's bars and lists. */
 import { expect, test } from 'vitest';
 import type { Job, Queue, Task } from '../../../api/kinds/resources.ts';
 import {
@@ -11,7 +11,7 @@ import {
 
 const job = (type: 'Service' | 'Batch', status: Job['status']): Job => ({ spec: { type }, status }) as Job;
 
-test('a batch shows what succeeded, a service what is ready and what is not yet', () => {
+test("a Batch job's bar shows succeeded tasks, and a Service job's bar shows ready and starting tasks", () => {
   expect(segmentsOf(job('Batch', { succeeded: 3, running: 2, pending: 1 }))).toEqual([
     { state: 'succeeded', count: 3 },
     { state: 'running', count: 2 },
@@ -26,7 +26,7 @@ test('a batch shows what succeeded, a service what is ready and what is not yet'
 const task = (status: object, spec: object = {}): Task =>
   ({ spec: { containers: [], ...spec }, status }) as unknown as Task;
 
-test('tasks that wait are counted by their reason, the most frequent first', () => {
+test('pending tasks are grouped by reason, the most frequent first', () => {
   const tasks = [
     task({ phase: 'Pending' }),
     task({ phase: 'Pending', pending: { message: 'no room' } }),
@@ -40,7 +40,7 @@ test('tasks that wait are counted by their reason, the most frequent first', () 
   ]);
 });
 
-test('a queue is as full as its limit says, or as what it has or could have', () => {
+test("a queue's usage bar is relative to its limit, or to its guarantee if it has no limit", () => {
   const queue = (limit: Record<string, string>): Queue =>
     ({
       spec: { guaranteed: { cpu: '2' }, limit, weight: 1 },
@@ -52,7 +52,7 @@ test('a queue is as full as its limit says, or as what it has or could have', ()
   expect(queueFullness(queue({}))).toMatchObject([{ part: 0.5, marks: [1] }]);
 });
 
-test('a node is as full as its tasks have asked for; bytes are told as people read them', () => {
+test("a node's usage bar shows its tasks' requests, with bytes in readable units", () => {
   const containers = [{ name: 'main', resources: { requests: { cpu: '500m', memory: '1536Mi' } } }];
   const asking = task({}, { containers });
   expect(nodeFullness({ allocatable: { cpu: '2', memory: '3Gi' } }, [asking])).toEqual([
@@ -62,7 +62,7 @@ test('a node is as full as its tasks have asked for; bytes are told as people re
   expect(requestsText(asking.spec)).toBe('cpu 500m, memory 1.5 GiB');
 });
 
-test('a node tells what is reserved, what of that is expected to be used, and what is in use', () => {
+test("a node's usage bar reports requested, predicted and actual usage", () => {
   const containers = [{ name: 'main', resources: { requests: { cpu: '1500m' } } }];
   const status = { allocatable: { cpu: '2' }, reclaimable: { cpu: '1200m' } };
   expect(nodeFullness(status, [task({}, { containers })], { cpu: 277 }).map(({ text }) => text)).toEqual([

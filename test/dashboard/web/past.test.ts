@@ -1,4 +1,4 @@
-/** What charts show: which part of time, which lines, and what is written at their marks. */
+/** Tests the history charts: their time range, their lines and the labels of their markers. */
 import { expect, test } from 'vitest';
 import type { Node } from '../../../api/kinds/resources.ts';
 import { chartsOf, marksOf } from '../../../dashboard/web/history/measured-lines.ts';
@@ -9,7 +9,7 @@ const minuteMs = 60_000;
 const whole = { fromMs: 0, toMs: 100 * minuteMs };
 const range = { fromMs: 40 * minuteMs, toMs: 60 * minuteMs };
 
-test('a chart is moved and zoomed within what there is', () => {
+test('panning and zooming keep a chart within the available time range', () => {
   expect(moved(range, 80 * minuteMs, whole)).toEqual({ fromMs: 80 * minuteMs, toMs: 100 * minuteMs });
   expect(zoomed(range, 0.5, { aroundMs: 40 * minuteMs, whole })).toEqual({
     fromMs: 40 * minuteMs,
@@ -23,7 +23,7 @@ test('a chart is moved and zoomed within what there is', () => {
   expect(closest.toMs - closest.fromMs).toBe(5 * minuteMs);
 });
 
-test('what was measured becomes lines in the unit that fits, and what was not, none', () => {
+test('measured metrics become lines in a suitable unit, and missing metrics get no line', () => {
   const values = {
     cpu: [250, null],
     memory: [2 ** 30, 2 ** 31],
@@ -44,7 +44,7 @@ test('what was measured becomes lines in the unit that fits, and what was not, n
   expect(chartsOf({ of: 'node', times: [], series: [] })).toEqual([]);
 });
 
-test('marks say what was changed, and which nodes went wrong', () => {
+test('markers show what was changed and which nodes failed', () => {
   const time = '2030-01-07T18:04:00Z';
   const image =
     'spec.template.spec.containers[0].image: web:1.8 → web:1.9, spec.replicas: 1 → 2  by ann, apply';
@@ -66,7 +66,7 @@ test('marks say what was changed, and which nodes went wrong', () => {
   ]);
 });
 
-test('nodes stand by zone and rack, in the order in which people count', () => {
+test('nodes are grouped by zone and rack, in natural sort order', () => {
   const node = (name: string, zone?: string, rack?: string) =>
     ({
       metadata: {

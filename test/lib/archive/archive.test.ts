@@ -58,7 +58,7 @@ function archiveOf(...entries: (Partial<TarHeader> & { path: string; body?: stri
   return Buffer.concat([...blocks, Buffer.alloc(1024)]);
 }
 
-/** Every path below `directory` with what it is. */
+/** Lists every path below `directory` with its type, and for files the mode and content hash. */
 function treeOf(directory: string, prefix = ''): string[] {
   return readdirSync(join(directory, prefix)).flatMap((name) => {
     const path = join(prefix, name);
@@ -83,7 +83,7 @@ function fill(directory: string): void {
 }
 
 describe('an archive', () => {
-  it.each([1, 511, 512, 65_536])('comes back as it was, read in pieces of %d bytes', async (size) => {
+  it.each([1, 511, 512, 65_536])('survives a round trip when read in chunks of %d bytes', async (size) => {
     fill(here);
     const archive = await packed(here, 'data');
     await extractTar(cut(size === 1 ? archive.subarray(0) : archive, Math.max(size, 7)), {
@@ -94,7 +94,7 @@ describe('an archive', () => {
     expect(treeOf(there)).toEqual(treeOf(here));
   });
 
-  it('of ours is read by tar, and one of tar by us', async () => {
+  it('is compatible with the tar program in both directions', async () => {
     fill(here);
     mkdirSync(there);
     execFileSync('tar', ['xf', '-', '-C', there], { input: await packed(here, 'data') });
@@ -113,7 +113,7 @@ describe('an archive', () => {
     }
   });
 
-  it('passes on an error of its source', async () => {
+  it('propagates an error from its source stream', async () => {
     const failure = new Error('connection lost');
     async function* source(): AsyncGenerator<Buffer> {
       yield archiveOf({ path: 'x', body: 'hello' }).subarray(0, 514);
@@ -122,7 +122,7 @@ describe('an archive', () => {
     await expect(extractTar(source(), { from: 'x', to: there, onSkip: silent })).rejects.toBe(failure);
   });
 
-  it('is not packed from a file that shrinks or is missing', async () => {
+  it('cannot be packed from a file that shrinks or is missing', async () => {
     const file = join(here, 'file');
     writeFileSync(file, Buffer.alloc(4 << 20));
     const read = async (): Promise<void> => {
@@ -132,7 +132,7 @@ describe('an archive', () => {
     await expect(packed(join(here, 'missing'), 'data')).rejects.toThrow('ENOENT');
   });
 
-  it('replaces files and links that are there, and writes through none', async () => {
+  it('replaces an existing symlink instead of writing through it', async () => {
     const outside = join(here, 'outside');
     writeFileSync(outside, 'mine');
     mkdirSync(there);
@@ -146,7 +146,7 @@ describe('an archive', () => {
     expect(readFileSync(join(there, 'file'), 'utf8')).toBe('theirs');
   });
 
-  it('leaves out devices and hard links, and says so', async () => {
+  it('skips and reports devices and hard links', async () => {
     const skipped: string[] = [];
     const archive = archiveOf(
       { path: 'x/disk', type: '4' },
@@ -157,7 +157,7 @@ describe('an archive', () => {
     expect(existsSync(join(there, 'disk')) || existsSync(join(there, 'hard'))).toBe(false);
   });
 
-  it('leaves out links that lead out, says so, and unpacks the rest', async () => {
+  it('skips and reports symlinks that point outside the target, and extracts the rest', async () => {
     const skipped: string[] = [];
     const archive = archiveOf(
       { path: 'x/absolute', type: '2', linkPath: '/etc/passwd' },
@@ -178,10 +178,10 @@ describe('an archive', () => {
   });
 
   it.each<[string, (Partial<TarHeader> & { path: string; body?: string })[]]>([
-    ['climbs', [{ path: 'x/../../evil', body: 'x' }]],
-    ['begins with a climb', [{ path: '../evil', body: 'x' }]],
+    ['escapes with ..', [{ path: 'x/../../evil', body: 'x' }]],
+    ['begins with ..', [{ path: '../evil', body: 'x' }]],
     ['is absolute', [{ path: '/tmp/evil', body: 'x' }]],
-    ['is beside what was asked for', [{ path: 'y/evil', body: 'x' }]],
+    ['is outside the requested directory', [{ path: 'y/evil', body: 'x' }]],
     ['is itself a link', [{ path: 'x', type: '2', linkPath: 'y' }]],
     [
       'goes through a link',
@@ -191,7 +191,7 @@ describe('an archive', () => {
         { path: 'x/l/evil', body: 'x' },
       ],
     ],
-  ])('is refused when a name %s', async (_case, entries) => {
+  ])("is rejected if an entry's path %s", async (_case, entries) => {
     await expect(
       extractTar(cut(archiveOf(...entries), 512), { from: 'x', to: there, onSkip: silent }),
     ).rejects.toBeInstanceOf(ArchiveError);
@@ -203,16 +203,16 @@ describe('an archive', () => {
     ['cut off in a file', archiveOf({ path: 'x', body: 'hello' }).subarray(0, 514)],
     ['noise', randomBytes(2048)],
     [
-      'of a name without end',
+      'a header with an oversized long name',
       encodeHeader({ path: 'x', type: 'L', size: 2 ** 32, mode: 0, mtime: 0, linkPath: '' }),
     ],
-  ])('is refused when it is %s', async (_case, bytes) => {
+  ])('is rejected if it is %s', async (_case, bytes) => {
     await expect(
       extractTar(cut(bytes, 100), { from: 'x', to: there, onSkip: silent }),
     ).rejects.toBeInstanceOf(ArchiveError);
   });
 
-  it('never writes outside its target, whatever bytes come', async () => {
+  it('never writes outside its target directory, for any input', async () => {
     const name = fc.constantFrom('x', 'x/a', 'x/a/b', 'x/l', 'x/l/c', '../x', '/x', 'x/../y', 'x/.', 'x//a');
     const entry = fc.record({
       path: name,

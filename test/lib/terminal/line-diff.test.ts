@@ -5,7 +5,7 @@ import { lineDiff } from '../../../lib/terminal/line-diff.ts';
 const numbered = (count: number, word = 'line'): string[] =>
   Array.from({ length: count }, (_, at) => `${word} ${at}\n`);
 
-test('changes are shown with three lines around each, and what is far from them is left out', () => {
+test('a diff shows three lines of context around each change and omits the rest', () => {
   const before = numbered(20);
   const after = before.with(1, 'other\n').toSpliced(15, 1);
   expect(lineDiff(before.join(''), after.join(''))).toEqual([
@@ -27,11 +27,11 @@ test('changes are shown with three lines around each, and what is far from them 
   ]);
 });
 
-test('a line feed that is missing at the end is a difference', () => {
+test('a diff reports a missing final newline', () => {
   expect(lineDiff('a\nb', 'a\nb\n')).toEqual([' a', '-b', '\\ No newline at end of file', '+b']);
 });
 
-test('the lines that are not added make the text before, those not removed the text after', () => {
+test('both the old and the new text can be reconstructed from a diff', () => {
   const text = fc
     .array(fc.constantFrom('a\n', 'b\n', 'c\n', '\n'), { maxLength: 4 })
     .map((lines) => lines.join(''));
@@ -48,7 +48,7 @@ test('the lines that are not added make the text before, those not removed the t
   );
 });
 
-test('long texts that have little in common are compared at once', () => {
+test('long texts with little in common are diffed quickly', () => {
   const [before, after] = [numbered(100_000), numbered(100_000, 'other')];
   expect(lineDiff(before.join(''), after.join(''))).toHaveLength(200_000);
 });

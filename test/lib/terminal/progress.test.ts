@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { sleep, VirtualClock } from '../../../lib/clock.ts';
 import { withProgress } from '../../../lib/terminal/progress.ts';
 
-/** What is written to standard error while `seconds` pass. */
+/** Returns what is written to stderr during an operation that takes `seconds`. */
 async function during(seconds: number, progressIsTerminal: boolean): Promise<string> {
   const clock = new VirtualClock();
   let err = '';
@@ -15,15 +15,15 @@ async function during(seconds: number, progressIsTerminal: boolean): Promise<str
   return err;
 }
 
-test('what is done within two seconds needs no words', async () => {
+test('an operation that finishes within two seconds prints no progress', async () => {
   expect(await during(1, true)).toBe('');
   expect(await during(1, false)).toBe('');
 });
 
-test('in a log, what takes longer says how far it is now and then', async () => {
+test('without a terminal, a longer operation prints its progress periodically', async () => {
   expect(await during(15, false)).toBe('2 s\n12 s\n');
 });
 
-test('on a terminal it keeps one line up to date, and takes it away in the end', async () => {
+test('on a terminal, progress updates a single line and clears it at the end', async () => {
   expect(await during(3, true)).toBe('\r\u001b[K2 s\r\u001b[K2.5 s\r\u001b[K');
 });

@@ -1,4 +1,7 @@
-/** `apply`, `diff` and `why` beside a HorizontalPodAutoscaler, whose writes are made here. */
+/**
+ * Tests `apply`, `diff` and `why` on a workload with a HorizontalPodAutoscaler. The tests simulate the
+ * autoscaler's writes.
+ */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Deployment, HorizontalPodAutoscaler } from '../../../api/kinds/resources.ts';
 import { type CommandLine, commandLine } from '../../cli/command-line.ts';
@@ -30,7 +33,7 @@ const applied = async (replicas?: number, image?: string): Promise<unknown> => {
   return (await line.cluster.client.get(Deployment, key)).spec.replicas;
 };
 
-it('the same replicas again, or none any more, take no tasks from an autoscaler', async () => {
+it("apply keeps the autoscaler's replica count if the manifest's replicas are unchanged or removed", async () => {
   expect((await line.gantry('diff -f -', manifest(2))).code).toBe(0);
   expect(await line.gantry('apply -f -', manifest(2))).toMatchObject({
     out: 'deployment.apps/shop unchanged\n',
@@ -41,7 +44,7 @@ it('the same replicas again, or none any more, take no tasks from an autoscaler'
   expect(spec.template.spec.containers[0]?.image).toBe('shop:3');
 });
 
-it('another number is set, and so is the same where no autoscaler works', async () => {
+it('apply sets replicas if the manifest changes them or no autoscaler is active', async () => {
   expect(await applied(3)).toBe(3);
   await line.gantry('scale deploy/shop --replicas 0');
   expect(await applied(3)).toBe(3);
@@ -50,7 +53,7 @@ it('another number is set, and so is the same where no autoscaler works', async 
   expect(await applied(3)).toBe(3);
 });
 
-it('why says what the autoscaler of a workload wants, or what stops it', async () => {
+it("why reports the autoscaler's desired replicas, or why it is not scaling", async () => {
   const report = (conditions: object[]) => {
     const currentMetrics = [
       { type: 'Resource', resource: { name: 'cpu', current: { averageUtilization: 12 } } },

@@ -32,14 +32,14 @@ spec:
 `;
 
 describe('manifests', () => {
-  it('many documents come out in order, empty ones left out', () => {
+  it('documents are returned in order, and empty documents are skipped', () => {
     const names = parse(`---\n${job}---\n---\n# nothing\n---\n${job.replace('name: web', 'name: api')}`).map(
       ({ object }) => object.metadata.name,
     );
     expect(names).toEqual(['web', 'api']);
   });
 
-  it('a List is taken apart, and its items know their lines', () => {
+  it('a List is split into items that keep their line numbers', () => {
     const items = parse(
       'apiVersion: v1\nkind: List\nitems:\n- apiVersion: v1\n  kind: ConfigMap\n  metadata: {name: a}\n- apiVersion: v1\n  kind: ConfigMap\n  metadata: {name: b}\n',
     );
@@ -47,13 +47,13 @@ describe('manifests', () => {
     expect(items[1]?.place('metadata.name').line).toBe(9);
   });
 
-  it('aliases and merge keys are written out', () => {
+  it('aliases and merge keys are expanded', () => {
     const [manifest] = parse(`${job}extra: &base {a: 1}\nmore:\n  <<: *base\n  b: 2\n`);
     expect(manifest?.object['more']).toEqual({ a: 1, b: 2 });
     expect(JSON.stringify(manifest?.object.spec)).toContain('"name":"side","image":"busybox"');
   });
 
-  it('words without quotes are what kubectl takes them for', () => {
+  it('unquoted scalars are parsed as kubectl parses them', () => {
     const [manifest] = parse(`${job}data: {mode: 0400, on: yes, at: 1:30, day: 2020-01-01, big: 1_000}\n`);
     expect(manifest?.object['data']).toEqual({
       mode: 256,
@@ -64,7 +64,7 @@ describe('manifests', () => {
     });
   });
 
-  it('but in names, labels and annotations they are text', () => {
+  it('unquoted scalars in names, labels and annotations remain strings', () => {
     const [manifest] = parse(
       'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: no, labels: {on: yes, size: 1_000}, annotations: {a: y}}\n',
     );
@@ -75,7 +75,7 @@ describe('manifests', () => {
     });
   });
 
-  it('JSON objects one after another are as many, also pretty-printed, in an array, or before YAML', () => {
+  it('several JSON objects may be concatenated, pretty-printed, in an array, or followed by YAML', () => {
     const named = (name: string) => ({
       apiVersion: 'v1',
       kind: 'ConfigMap',
@@ -98,26 +98,29 @@ describe('manifests', () => {
     expect(failureOf(`${a}\n{"kind": "Job"}`)).toContain('a.yaml:2:1: apiVersion is missing');
   });
 
-  it('lines may end as on any machine', () => {
+  it('CRLF and CR line endings are accepted', () => {
     for (const end of ['\r\n', '\r'])
       expect(parse(job.replaceAll('\n', end))[0]?.place('metadata.name').line).toBe(4);
   });
 
-  it('a byte order mark may stand before each document', () => {
+  it('a byte order mark may precede each document', () => {
     const names = parse(`\ufeff${job}---\n\ufeff${job}\n\ufeff---\n${job}`).map(({ object }) => object.kind);
     expect(names).toEqual(['Job', 'Job', 'Job']);
     expect(parse(`${job}---\n\ufeff${job}`)[1]?.place('metadata.name').line).toBe(18);
   });
 
-  it.each(['utf-16le', 'utf-16be'])('%s of PowerShell is read, with its mark and without', (encoding) => {
-    for (const text of [`\ufeff${job}# é`, job]) {
-      const bytes = Buffer.from(text, 'utf16le');
-      const [manifest] = parseManifests(encoding === 'utf-16le' ? bytes : bytes.swap16(), 'a.yaml');
-      expect(manifest?.object.metadata.name).toBe('web');
-    }
-  });
+  it.each(['utf-16le', 'utf-16be'])(
+    '%s, as written by PowerShell, is read with and without a byte order mark',
+    (encoding) => {
+      for (const text of [`\ufeff${job}# é`, job]) {
+        const bytes = Buffer.from(text, 'utf16le');
+        const [manifest] = parseManifests(encoding === 'utf-16le' ? bytes : bytes.swap16(), 'a.yaml');
+        expect(manifest?.object.metadata.name).toBe('web');
+      }
+    },
+  );
 
-  it('a list of one kind gives its items their type', () => {
+  it('the items of a typed list default to its apiVersion and kind', () => {
     const items = parse(
       'apiVersion: v1\nkind: ConfigMapList\nmetadata: {resourceVersion: "7"}\nitems:\n- metadata: {name: a}\n- {apiVersion: v1, kind: Secret, metadata: {name: b}}\n',
     );
@@ -137,7 +140,7 @@ describe('manifests', () => {
     ['spec.template.spec.containers[1].command', 12, 11],
     ['spec.replicas', 6, 1],
     ['nowhere.at.all', 1, 1],
-  ])('the field %s is at %i:%i, or the deepest part of it that is there', (field, line, column) => {
+  ])('the field %s, or its nearest existing parent, is located at %i:%i', (field, line, column) => {
     expect(parse(job)[0]?.place(field)).toMatchObject({ file: 'a.yaml', line, column });
   });
 
@@ -194,17 +197,17 @@ describe('manifests', () => {
     ['a hundred thousand brackets', '['.repeat(100_000), 'nested too deeply'],
     ['two hundred levels', `${job}extra: ${'['.repeat(200)}${']'.repeat(200)}\n`, 'nested too deeply'],
     ['the second document', `${job}---\nkind: Job\n`, 'a.yaml:15:1: apiVersion is missing'],
-  ])('%s is refused with its place', (_what, text, message) => {
+  ])('%s is rejected with its location', (_what, text, message) => {
     expect(failureOf(text)).toContain(message);
   });
 
-  it('the offending line is shown with a caret under the place', () => {
+  it('an error shows the offending line with a caret under the column', () => {
     expect(failureOf('kind: Job\nmetadata:\n  name: a\n  name: b\n')).toBe(
       'a.yaml:4:3: duplicate key\n    4 |   name: b\n      |   ^',
     );
   });
 
-  it('aliases that multiply are refused before they fill the memory', () => {
+  it('exponentially expanding aliases are rejected before they exhaust memory', () => {
     const levels = 'bcdefghij'.split('').map((name, at) => {
       const before = 'abcdefghi'[at];
       return `${name}: &${name} [${Array.from({ length: 9 }, () => `*${before}`).join(',')}]\n`;
@@ -212,22 +215,22 @@ describe('manifests', () => {
     expect(failureOf(`${job}a: &a [x]\n${levels.join('')}`)).toContain('aliases are expanded too often');
   });
 
-  it('bytes that are no text are refused with their line', () => {
+  it('invalid UTF-8 is rejected with its line number', () => {
     expect(failureOf(Buffer.from('name: a\nname: caf\xe9\n', 'latin1'))).toBe(
       'a.yaml: is not UTF-8 text (line 2): save it as UTF-8',
     );
   });
 
-  it('a file of eleven megabytes is refused unread', () => {
+  it('an 11 MiB file is rejected without being parsed', () => {
     expect(failureOf(Buffer.alloc(11 * 1024 * 1024, 'a'))).toBe('a.yaml: larger than 10 MiB');
   });
 
-  it('a __proto__ key stays a key: the server sees it and refuses it', () => {
+  it('a __proto__ key remains an ordinary key, so that the server can reject it', () => {
     const [manifest] = parse('{"apiVersion":"v1","kind":"Job","metadata":{"name":"p"},"__proto__":{"x":1}}');
     expect(JSON.stringify(manifest?.object)).toContain('"__proto__":{"x":1}');
   });
 
-  it('field paths fall apart into keys', () => {
+  it('field paths are split into their keys', () => {
     expect(fieldSegments('spec.containers[0].env')).toEqual(['spec', 'containers', '0', 'env']);
     expect(fieldSegments('metadata.labels[a.b/c]')).toEqual(['metadata', 'labels', 'a.b/c']);
   });

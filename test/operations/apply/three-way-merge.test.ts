@@ -8,7 +8,7 @@ import {
   withLastApplied,
 } from '../../../operations/apply/three-way-merge.ts';
 
-/** RFC 7386, as the server applies it. */
+/** Applies a JSON merge patch (RFC 7386) as the server does. */
 function mergePatch(target: unknown, patch: unknown): unknown {
   if (typeof patch !== 'object' || patch === null || Array.isArray(patch)) return patch;
   const isObject = typeof target === 'object' && target !== null && !Array.isArray(target);
@@ -32,7 +32,7 @@ const tree = fc.letrec<{ map: Json; value: unknown }>((tie) => ({
 
 describe('three-way merge', () => {
   it.each<[string, Json | undefined, Json, Json, Json]>([
-    ['adds what is wanted', {}, { a: 1 }, {}, { a: 1 }],
+    ['adds desired fields', {}, { a: 1 }, {}, { a: 1 }],
     ['changes what differs', { a: 1 }, { a: 2 }, { a: 1 }, { a: 2 }],
     [
       'removes what was applied and is no longer wanted',
@@ -42,7 +42,7 @@ describe('three-way merge', () => {
       { b: null },
     ],
     ['leaves fields of others alone', { a: 1 }, { a: 1 }, { a: 1, other: 3 }, {}],
-    ['takes a changed field back', { a: 1 }, { a: 1 }, { a: 9 }, { a: 1 }],
+    ['reverts a field that another writer changed', { a: 1 }, { a: 1 }, { a: 9 }, { a: 1 }],
     ['replaces lists as a whole', { a: [1] }, { a: [1, 2] }, { a: [1] }, { a: [1, 2] }],
     [
       'works level by level',
@@ -67,7 +67,7 @@ describe('three-way merge', () => {
     );
   });
 
-  it('what is wanted is there afterwards, and what only others set is still there', () => {
+  it('the result contains the desired fields and keeps fields that only other writers set', () => {
     fc.assert(
       fc.property(tree, tree, tree, (last, wanted, current) => {
         const result = applied(last, wanted, current);
@@ -91,7 +91,7 @@ describe('the last-applied annotation', () => {
     data: { z: '1', a: '2' },
   };
 
-  it("is kubectl's text: sorted keys, Go's escapes, a line feed, and without itself", () => {
+  it("has kubectl's format: sorted keys, Go's escapes, a final newline, and no copy of itself", () => {
     expect(withLastApplied(object).metadata.annotations).toEqual({
       note: '<b>',
       [lastAppliedAnnotation]:
@@ -99,13 +99,13 @@ describe('the last-applied annotation', () => {
     });
   });
 
-  it('is read back, and anything else in its place is taken for none', () => {
+  it('is parsed back, and ignored if it is missing or invalid', () => {
     expect(lastAppliedOf(withLastApplied(object))).toMatchObject({ data: { a: '2', z: '1' } });
     expect(lastAppliedOf(object)).toBeUndefined();
     expect(lastAppliedOf({ ...object, metadata: { name: 'a' } })).toBeUndefined();
   });
 
-  it('two values with other key orders are the same', () => {
+  it('is compared regardless of key order', () => {
     expect(sameJson({ a: 1, b: [{ c: 1, d: 2 }] }, { b: [{ d: 2, c: 1 }], a: 1 })).toBe(true);
     expect(sameJson({ a: 1 }, { a: '1' })).toBe(false);
     expect(canonicalJson(undefined)).toBe('');

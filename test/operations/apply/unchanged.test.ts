@@ -1,4 +1,4 @@
-/** What `apply` says of an object whose controller is at work on it meanwhile. */
+/** Tests what `apply` reports for an object that its controller updates concurrently. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Job } from '../../../api/kinds/resources.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
@@ -20,7 +20,7 @@ async function applied(cpu: string): Promise<string | undefined> {
   return (await applyTogether(cluster.client, [wanted], { parameters: {}, pretend: false }))[0]?.verb;
 }
 
-it('a status that is written between its read and its patch is no change of apply', async () => {
+it('apply does not count a status update between its read and its patch as a change', async () => {
   const { client } = cluster;
   expect(await applied('1')).toBe('created');
   const patch = client.patch.bind(client);

@@ -15,9 +15,9 @@ function waves(text: string): string {
 
 test.each([
   ['objects that do not depend on each other go together', 'ConfigMap/a Job/a ConfigMap/b Secret/a'],
-  ['what others live in comes before them', 'Namespace/a Namespace/b | ConfigMap/a Job/a'],
+  ['namespaces are applied before the objects in them', 'Namespace/a Namespace/b | ConfigMap/a Job/a'],
   [
-    'what others are checked against does, too',
+    'objects that admission depends on are applied before their dependents',
     'ConfigMap/a | ServiceAccount/a | Role/a | RoleBinding/a Job/a | Queue/a | Job/b',
   ],
   ['the same object twice is written twice, in order', 'ConfigMap/a ConfigMap/b | ConfigMap/a'],

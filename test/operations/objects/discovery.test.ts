@@ -19,7 +19,10 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-/** One process after another on the same cache; `asked` counts the requests of all. */
+/**
+ * Simulates successive CLI processes that share one discovery cache file. `asked` returns their total number
+ * of requests.
+ */
 function processes() {
   const clock = new VirtualClock();
   const file = join(directory, 'host', 'discovery.json');
@@ -34,7 +37,7 @@ function processes() {
 }
 
 describe('discovery', () => {
-  it('is asked once, then read from the file for ten minutes', async () => {
+  it('is fetched once, then read from the cache file for ten minutes', async () => {
     const { clock, next, asked } = processes();
     expect((await next().one('gj')).plural).toBe('jobs');
     expect(asked()).toBe(2);
@@ -45,13 +48,13 @@ describe('discovery', () => {
     expect(asked()).toBe(4);
   });
 
-  it("means Gantry's own kind also by a word that only Kubernetes' has", async () => {
+  it("resolves a Kubernetes short name to Gantry's kind of the same name, unless a group is given", async () => {
     const { next } = processes();
     expect((await next().one('cj')).group).toBe('gantry.dev');
     expect((await next().one('cj.batch')).group).toBe('batch');
   });
 
-  it('is asked again before a word is called unknown, but only once', async () => {
+  it('is refreshed once before a resource name is reported as unknown', async () => {
     const { next, asked } = processes();
     await next().all();
     const discovery = next();
@@ -61,7 +64,7 @@ describe('discovery', () => {
   });
 
   it.each(['', '{', '{"fetchedAtMs":99999999999999,"resources":[]}'])(
-    'a cache that says %j is as good as none',
+    'ignores a cache file that contains %j',
     async (text) => {
       const { file, next } = processes();
       await next().all();
@@ -71,7 +74,7 @@ describe('discovery', () => {
     },
   );
 
-  it('a cache that cannot be written does no harm', async () => {
+  it('works even if the cache file cannot be written', async () => {
     const discovery = new Discovery(cluster.client, new VirtualClock(), '/dev/null/discovery.json');
     expect((await discovery.one('no')).plural).toBe('nodes');
   });
@@ -96,7 +99,7 @@ describe('targets', () => {
       [
         'replicationcontrollers',
         'services',
-        // Of batch/v1, and then Gantry's own.
+        // The batch/v1 resources come first, followed by Gantry's own.
         'jobs',
         'cronjobs',
         'jobs',
@@ -113,7 +116,7 @@ describe('targets', () => {
       ],
     ],
     [['jobs,gj'], ['jobs']],
-  ])('%j means %j', async (args, wanted) => {
+  ])('%j resolves to %j', async (args, wanted) => {
     expect(await parse(...args)).toEqual(wanted);
   });
 
@@ -124,7 +127,7 @@ describe('targets', () => {
     [['job/..'], /may not be/],
     [['job/'], /is empty/],
     [['nope/a'], /no resource type "nope"/],
-  ])('%j is refused', async (args, message) => {
+  ])('%j is rejected', async (args, message) => {
     await expect(parse(...args)).rejects.toThrow(message);
   });
 });

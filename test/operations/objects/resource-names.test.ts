@@ -52,7 +52,7 @@ const resources: ApiResource[] = resourcesOf({
 const told = (word: string): string[] =>
   resourcesNamed(word, resources).map(({ apiVersion, plural }) => `${apiVersion}/${plural}`);
 
-describe('words for resources', () => {
+describe('resource names', () => {
   it.each([
     ['jobs', ['gantry.dev/v1/jobs']],
     ['job', ['gantry.dev/v1/jobs']],
@@ -67,11 +67,11 @@ describe('words for resources', () => {
     ['all', ['gantry.dev/v1/jobs', 'gantry.dev/v1/tasks']],
     ['jobs.other', []],
     ['jbos', []],
-  ])("%s means %j, Gantry's own before others", (word, wanted) => {
+  ])("%s resolves to %j, preferring Gantry's own kinds", (word, wanted) => {
     expect(told(word)).toEqual(wanted);
   });
 
-  it('an unknown word is answered with the nearest one', () => {
+  it('an unknown resource name gets the closest match as a suggestion', () => {
     expect(unknownResource('taks', resources).message).toContain('did you mean "tasks"');
     expect(unknownResource('zzzzzz', resources).message).toContain('gantry api-resources');
   });
@@ -85,7 +85,7 @@ describe('words for resources', () => {
     expect(unknownKind('gantry.dev/v1', 'Jobb', resources).message).toContain('did you mean kind "Job"');
   });
 
-  it('people read short names, machines full ones', () => {
+  it('names for display omit the gantry.dev group, and full names include it', () => {
     const [lease] = resourcesNamed('leases', resources);
     expect(shownName(lease!, 'n1')).toBe('lease.coordination.k8s.io/n1');
     const [job] = resourcesNamed('jobs', resources);
@@ -94,7 +94,7 @@ describe('words for resources', () => {
   });
 
   it.each(['', '.', '..', '../x', 'a/b', 'a%2fb', 'a b', 'a?b', 'a#b', 'a\\b'])(
-    'the name %j never reaches a path',
+    'the name %j is rejected before it can be used in a URL path',
     (name) => {
       expect(() => checkName(name)).toThrow(/the name/);
     },

@@ -11,7 +11,7 @@ beforeEach(async () => {
 });
 afterEach(() => cell.close());
 
-it('a port that was allotted to a task is not what it needs elsewhere', async () => {
+it("a drain plan does not require a task's dynamically allocated host port on the new node", async () => {
   const { client } = cell.cluster;
   cell.startScheduler();
   const words = { job: 'web', ports: [{ containerPort: 80, hostPort: 0 }] };
@@ -31,7 +31,7 @@ it('a port that was allotted to a task is not what it needs elsewhere', async ()
   expect(tasks.find(({ task }) => keyOf(task) === 'default/free')?.node).toBe(drained === 'n1' ? 'n2' : 'n1');
 });
 
-it('a planned drain names the PodDisruptionBudgets that would hold it up', async () => {
+it('a drain plan names the PodDisruptionBudgets that would delay it', async () => {
   const { client } = cell.cluster;
   await cell.createNode('n1');
   cell.startScheduler();

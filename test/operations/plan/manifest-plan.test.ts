@@ -1,4 +1,4 @@
-/** What `gantry plan -f` says of manifests that bring along what their tasks need. */
+/** Tests `gantry plan -f`, including manifests that also contain the objects that their tasks depend on. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Job, Namespace, Queue, Task } from '../../../api/kinds/resources.ts';
 import { type CommandLine, commandLine } from '../../cli/command-line.ts';
@@ -29,7 +29,7 @@ async function planned(manifest: string): Promise<Answer> {
 
 const containers = "[{name: main, image: busybox, resources: {requests: {cpu: '1'}}}]";
 
-test('a Pod and a task are planned as the tasks of jobs are, and stay once they are there', async () => {
+test("a Pod and a Task are planned like a job's tasks, and count as unchanged once they exist", async () => {
   const manifest = `
 {apiVersion: v1, kind: Pod, metadata: {name: pod}, spec: {containers: ${containers}}}
 ---
@@ -74,7 +74,7 @@ spec: {type: PerNode, template: {spec: {nodeSelector: {disk: ssd}, containers: $
   ]);
 });
 
-test('of a Deployment, only what a change brings is planned', async () => {
+test("a Deployment's plan contains only the tasks that the manifest would create", async () => {
   const manifest = (replicas: number, disk: string) => `
 apiVersion: apps/v1
 kind: Deployment
@@ -93,7 +93,7 @@ spec:
   expect((await planned(manifest(3, 'tape'))).tasks).toHaveLength(3);
 });
 
-test('namespace, claim and priority class of the same manifest count as there', async () => {
+test('a namespace, claim and priority class in the same manifest are treated as existing', async () => {
   const busy = { requests: { cpu: '4' }, priorityClassName: 'best-effort' };
   const cell = new SchedulerCell(line.cluster);
   await cell.createTask('busy', busy);
@@ -126,7 +126,7 @@ spec:
   expect(tasks).toEqual([{ task: 'shop/db-0-0', node: 'n1', displaces: ['default/busy'] }]);
 });
 
-test('a field that the manifest no longer has counts as gone, as apply would have it', async () => {
+test('a field removed from the manifest is treated as removed, as in apply', async () => {
   const manifest = `
 apiVersion: gantry.dev/v1
 kind: Job
@@ -154,7 +154,7 @@ spec:
   });
 });
 
-test('of a cron job one run is planned, of a workflow the steps that wait for no other', async () => {
+test('the plan covers one run of a cron job, and the workflow steps that have no dependencies', async () => {
   const job = `{type: Batch, completions: 2, template: {spec: {containers: ${containers}}}}`;
   const { tasks } = await planned(`
 {apiVersion: gantry.dev/v1, kind: CronJob, metadata: {name: nightly}, spec: {schedule: '0 3 * * *', jobTemplate: {spec: ${job}}}}
@@ -169,7 +169,7 @@ test('of a cron job one run is planned, of a workflow the steps that wait for no
   ]);
 });
 
-test('a workflow that has begun makes the jobs of its first steps no more', async () => {
+test('the plan skips a workflow step whose job already exists', async () => {
   const { metadata } = await line.cluster.client.create(Job, {
     metadata: { namespace: 'default', name: 'etl-load' },
     spec: { type: 'Batch', template: { spec: { containers: [{ name: 'main', command: ['true'] }] } } },
@@ -188,7 +188,7 @@ spec:
 });
 
 test.each(['default', 'shop'])(
-  'a misspelt field is refused, as by apply, in namespace %s',
+  'a misspelt field is rejected, as in apply, in namespace %s',
   async (namespace) => {
     const stdin = `
 {apiVersion: v1, kind: Namespace, metadata: {name: shop}}
@@ -204,7 +204,7 @@ spec: {replica: 3, template: {spec: {containers: ${containers}}}}
   },
 );
 
-test('the pods of a StatefulSet are planned with their claims, also when others have their names', async () => {
+test('the pods of a StatefulSet are planned with their claims, even if their names are already in use', async () => {
   const manifest = (cpu: number) => `
 apiVersion: apps/v1
 kind: StatefulSet

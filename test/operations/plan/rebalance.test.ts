@@ -1,4 +1,7 @@
-/** `gantry rebalance` with the production scheduler, job controller and API server; nodes do at once what they are told. */
+/**
+ * Tests `gantry rebalance` with the production scheduler, job controller and API server. The simulated nodes
+ * start and stop tasks immediately.
+ */
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Job, Node, Task } from '../../../api/kinds/resources.ts';
@@ -29,7 +32,7 @@ afterEach(async () => {
   await cell.close();
 });
 
-/** One turn of all nodes; tasks of `broken` nodes never run. */
+/** Simulates one sync of all node agents. Tasks on the node `broken` never start. */
 async function runNodes(broken = ''): Promise<Task[]> {
   const { client, clock } = cell.cluster;
   const { items } = await client.list(Task);
@@ -47,7 +50,7 @@ async function runNodes(broken = ''): Promise<Task[]> {
 const ready = (tasks: readonly Task[]): number =>
   tasks.filter(({ metadata, status }) => !metadata.deletionTimestamp && status.phase === 'Running').length;
 
-/** A service of two on n1, and n2, which has come back since. */
+/** Runs both replicas of a service on n1, then adds an empty node n2. */
 async function serveTogether(maxSurge = 1): Promise<void> {
   const { client } = cell.cluster;
   await cell.createNode('n1');
@@ -94,7 +97,7 @@ async function run(broken = ''): Promise<{ code: number; out: string; err: strin
   return { ...told, code: code!, fewest };
 }
 
-it('moves a service apart with all its tasks ready at any time, and finds nothing to do right after', async () => {
+it('spreads a service while keeping all its replicas ready, and finds no moves on a second run', async () => {
   await serveTogether();
   const { code, out, fewest } = await run();
   expect(out).toMatch(
@@ -104,7 +107,7 @@ it('moves a service apart with all its tasks ready at any time, and finds nothin
   expect(await run()).toMatchObject({ code: 0, out: 'no beneficial moves found (room, spread)\n' });
 });
 
-it('gives up a task whose stand-in is never ready, and says so', async () => {
+it('abandons and reports a move whose replacement never becomes ready', async () => {
   await serveTogether();
   const { code, out, err, fewest } = await run('n2');
   expect(out).toBe('0 moves (room, spread)\n');
@@ -112,13 +115,13 @@ it('gives up a task whose stand-in is never ready, and says so', async () => {
   expect({ code, fewest }).toEqual({ code: 1, fewest: 2 });
 });
 
-it('goes on when the node it was about to move to is gone', async () => {
+it('finds no moves if the only other node has been deleted', async () => {
   await serveTogether();
   await cell.cluster.client.delete(Node, { name: 'n2' });
   expect(await run()).toMatchObject({ code: 0, out: 'no beneficial moves found (room, spread)\n' });
 });
 
-it('names a service that would gain by a move and may not surge', async () => {
+it('reports a service that would benefit from a move but has maxSurge 0', async () => {
   await serveTogether(0);
   expect(await run()).toMatchObject({
     code: 0,

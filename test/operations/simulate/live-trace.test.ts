@@ -1,4 +1,7 @@
-/** `gantry sim --live` on the real API server and scheduler, with simulated nodes, on a virtual clock. */
+/**
+ * Tests `gantry sim --live` against the real API server and scheduler, with simulated nodes and a virtual
+ * clock.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -68,20 +71,20 @@ async function expectNothingLeft(): Promise<void> {
   expect(own.filter(({ metadata }) => !metadata.deletionTimestamp)).toEqual([]);
 }
 
-it('tasks come at their times, wait for those before them to end, and nodes of the file are there meanwhile', async () => {
+it('tasks arrive on schedule and wait for capacity, and the nodes of the file exist only during the run', async () => {
   const nodesFile = fileWith('nodes.csv', 'name,cpu,memory\nlarge,64,64Gi\n');
   const summary = await onClock(
     cell.cluster.clock,
     replay('1000,60,1Gi,600,1\n1120,60,1Gi,60,1\n', { nodesFile }),
   );
   expect(summary).toMatchObject({ tasks: 2, placed: 2, endedEarly: 0, nodes: { most: 2, came: 0, went: 0 } });
-  // It comes after 2 s, and the first ends after 10.
+  // The second task arrives after 2 s, and the first finishes after 10 s.
   expect(summary.waitingSeconds.max).toBeGreaterThan(5);
   expect(summary.waitingSeconds.max).toBeLessThan(15);
   await expectNothingLeft();
 });
 
-it('who interrupts it is told what is known, and nothing stays', async () => {
+it('an interrupted run returns a partial summary and cleans up', async () => {
   const abort = new AbortController();
   const nodesFile = fileWith('nodes.csv', 'name,cpu,memory\na,1,1Gi\n');
   const summary = replay('0,1,1Gi,60,1\n86400,1,1Gi,60,1\n', { nodesFile, signal: abort.signal });
@@ -91,7 +94,7 @@ it('who interrupts it is told what is known, and nothing stays', async () => {
   await expectNothingLeft();
 });
 
-it('made-up load needs no file', async () => {
+it('a synthetic load needs no trace file', async () => {
   const summary = await onClock(
     cell.cluster.clock,
     replay(undefined, { load: 'batch', hours: 1, speed: 600 }),
@@ -102,7 +105,7 @@ it('made-up load needs no file', async () => {
   await expectNothingLeft();
 });
 
-it('with --failures machines of pools die, and no other node', async () => {
+it('with --failures, only the nodes of node pools fail', async () => {
   const { client, clock } = cell.cluster;
   const tenDays = (): Promise<LiveSummary> =>
     replay('0,1,1Gi,60,1\n864000,1,1Gi,60,1\n', { fails: true, speed: 200_000 });
@@ -116,7 +119,7 @@ it('with --failures machines of pools die, and no other node', async () => {
   await expectNothingLeft();
 });
 
-it('a cluster with a real node gets nothing', async () => {
+it('refuses to run on a cluster that has a real node', async () => {
   await cell.cluster.client.create(Node, { metadata: { name: 'n1' } });
   await expect(replay('0,1,1Gi,60,1\n')).rejects.toThrow(/only simulated nodes/);
   expect((await cell.cluster.client.list(Task)).items).toEqual([]);

@@ -1,4 +1,4 @@
-/** `gantry sim --policies`, on files that the user names and on made-up load. */
+/** Tests `gantry sim --policies` with user-supplied files and with synthetic loads. */
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ async function said(options: Partial<Parameters<typeof simPolicies>[0]>): Promis
   return text;
 }
 
-test('replays a trace on the kinds of machines that are in a list of nodes', async () => {
+test('replays a trace on the machine types found in a node list', async () => {
   const [nodesFile, traceFile] = ['nodes.csv', 'trace.csv'].map((name) => join(directory, name));
   writeFileSync(nodesFile!, 'name,cpu,memory\na,4,8Gi\nb,4,8Gi\nc,16,32Gi\n');
   writeFileSync(traceFile!, 'arrival,cpu,memory,duration,count\n0,2,1Gi,600,2\n3600,1,1Gi,60,1\n');
@@ -26,13 +26,13 @@ test('replays a trace on the kinds of machines that are in a list of nodes', asy
     rows: { policy: string; machineHours: number }[];
   }[];
   expect(study).toMatchObject({ tasks: 3 });
-  // Four cores for ten minutes, on machines that cost a quarter of the largest.
+  // Four cores for ten minutes, on a machine that costs a quarter of the largest type.
   expect(study!.leastMachineHours).toBeCloseTo(0.25 / 6, 3);
   expect(study!.rows.every(({ machineHours }) => machineHours >= study!.leastMachineHours)).toBe(true);
   await expect(said({ traceFile: join(directory, 'none.csv') })).rejects.toThrow(/none.csv: no such file/);
 });
 
-test('prints a table for each made-up load', async () => {
+test('prints a table for each synthetic load', async () => {
   const text = await said({ hours: 1 });
   expect(text.match(/^[a-z, ]+: \d+ tasks$/gm)).toHaveLength(5);
   expect(text).toMatch(/^Gantry, idleAfter 10m +\d+\.\d +\d+\.\d %/m);
@@ -43,7 +43,7 @@ function fileWith(name: string, text: string): string {
   return join(directory, name);
 }
 
-test('tasks that fit on no machine are left out and named, and make no policy better than is possible', async () => {
+test('tasks that fit on no machine are reported, and excluded from the lower bound', async () => {
   const head = 'arrival,cpu,memory,duration\n';
   const text = await said({
     traceFile: fileWith('some.csv', `${head}0,99,1Gi,9000\n0,1,1Gi,9000\n3600,1,1Gi,60\n`),
@@ -54,7 +54,7 @@ test('tasks that fit on no machine are left out and named, and make no policy be
   await expect(said({ traceFile })).rejects.toThrow(/no task fits on any of the machines/);
 });
 
-test("Fenzo's list of tasks is packed by bandwidth too, for the hours that are asked for, and on machines that fail", async () => {
+test('a Fenzo task list is also packed by bandwidth, for the requested hours, with optional machine failures', async () => {
   const task = { bucket: 'a', tier: 0, cpu: 1, memory: 512.5, networkMbps: 6000, disk: 1024, host: 'h' };
   const traceFile = fileWith('fenzo.json', JSON.stringify(['A', 'B', 'C'].map((id) => ({ id, ...task }))));
   const study = async (fails: boolean) =>
@@ -65,7 +65,7 @@ test("Fenzo's list of tasks is packed by bandwidth too, for the hours that are a
   expect((await study(true)).rows[0].fetched).toBeGreaterThan(3);
 });
 
-test('--load picks one made-up load, and names those there are', async () => {
+test('--load selects one synthetic load, and lists the valid names for an unknown one', async () => {
   const text = await said({ load: 'bursts', hours: 1, fails: true });
   expect(text.match(/^[a-z, ]+(?=: \d+ tasks$)/gm)).toEqual(['bursts, with machine failures']);
   await expect(said({ load: 'constructor' })).rejects.toThrow(/use one of services, batch, bursts, mixed/);

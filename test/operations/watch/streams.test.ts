@@ -23,7 +23,7 @@ let interrupt: AbortController;
 beforeEach(async () => {
   line = await commandLine();
   client = line.cluster.client;
-  // Not the cluster's clock, so that its pending timers are those of the stream alone.
+  // Use a separate clock from the cluster's, so that all its pending timers belong to the stream under test.
   clock = new VirtualClock();
   interrupt = new AbortController();
 });
@@ -88,7 +88,7 @@ test('the logs of a job that has already ended are complete, and one failed log 
     async list(resource, parameters) {
       const list = await client.list(resource, parameters);
       if (resource.kind === Job.kind) return list;
-      // The tasks arrive after the news that the job is gone.
+      // Delay the task list, so that it arrives after the stream has seen that the job does not exist.
       await new Promise((resolve) => setImmediate(resolve));
       return { ...list, items: list.items.map((task) => ({ ...task, status: { containerStatuses } })) };
     },

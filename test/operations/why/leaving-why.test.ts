@@ -39,7 +39,7 @@ const why = (standIns: Task[], seconds = 1): string | undefined =>
     startMs + seconds * 1000,
   );
 
-test('a task that leaves says why, and where to', () => {
+test("why reports the reason for a task's move and the state of its replacement", () => {
   const because = 'is being moved off n2, because node n2 is drained';
   expect(why([])).toBe(`${because}; it has no replacement yet`);
   const pending = taskOf('web-0-1', {
@@ -51,7 +51,7 @@ test('a task that leaves says why, and where to', () => {
   );
 });
 
-test('one whose move was given up says that it stays, and one that was never asked says nothing', () => {
+test('why reports that a task stays after an abandoned move, and nothing for a task that is not being moved', () => {
   expect(why([], 700)).toBe(
     'stays on n2: it was being moved, because node n2 is drained, but no replacement became ready in time',
   );

@@ -1,4 +1,4 @@
-/** What `gantry why` says to those who may read their namespace, and not the whole cluster. */
+/** Tests `gantry why` for a user who may read one namespace but not the whole cluster. */
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Job, RoleBinding, Task } from '../../../api/kinds/resources.ts';
@@ -33,14 +33,14 @@ async function told(kind: string, name: string): Promise<string> {
 
 const spec = { containers: [{ name: 'main', command: ['true'] }] };
 
-test('of a task, they are told what its scheduler has said', async () => {
+test("for a task, why shows the scheduler's pending message", async () => {
   const task = await cluster.client.create(Task, { metadata: { namespace, name: 'web' }, spec });
   const pending = { message: '0/3 nodes are available', reason: 'Unschedulable', since: lastTransitionTime };
   await cluster.client.updateStatus(Task, { ...task, status: { ...task.status, pending } });
   expect(await told(Task.kind, 'web')).toBe('task default/web is Pending: 0/3 nodes are available\n');
 });
 
-test('of a job in a queue, they are told what the queue has said', async () => {
+test("for a queued job, why shows the queue's admission message", async () => {
   const job = await cluster.client.create(Job, {
     metadata: { namespace, name: 'training' },
     spec: { template: { spec } },
