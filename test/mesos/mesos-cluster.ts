@@ -1,4 +1,7 @@
-/** Masters beside an API server in this process, and schedulers that speak Mesos' JSON to them; all on one virtual clock. */
+/**
+ * A test fixture with an in-process API server, Mesos masters, and schedulers that call them with the Mesos
+ * JSON API. All share one virtual clock.
+ */
 import { Node, Task } from '../../api/kinds/resources.ts';
 import type { NodeClient } from '../../api/server/agents/node-client.ts';
 import type { Client } from '../../client/client.ts';
@@ -26,7 +29,7 @@ export class MesosCluster {
     this.cluster = cluster;
   }
 
-  /** With nodes of 4 CPUs, and so many GPUs, and a master that leads. */
+  /** Starts a cluster with a leading master and nodes that have 4 CPUs and `gpus` GPUs each. */
   static async start({
     nodes = ['n1'],
     gpus = 0,
@@ -53,7 +56,7 @@ export class MesosCluster {
     await client.patch(Node, { name }, { type: 'merge', body }, { subresource: 'status' });
   }
 
-  /** Resolves when it answers, as the leader or as a stand-by. */
+  /** Starts a master and waits until it serves requests, as the leader or as a standby. */
   async addMaster(
     client: Client = this.cluster.client,
     options: { region?: string; mayUseRole?: RoleAccess } = {},
@@ -83,7 +86,7 @@ export class MesosCluster {
     return service;
   }
 
-  /** Another one does not know it: it gives nothing back. */
+  /** Stops a master and removes it from the fixture, to simulate its failure. */
   async kill(service: MesosService): Promise<void> {
     this.#services.splice(this.#services.indexOf(service), 1);
     await onClock(this.cluster.clock, service.stop());
@@ -93,7 +96,7 @@ export class MesosCluster {
     return this.#services[0]!;
   }
 
-  /** Subscribes, and waits until that is confirmed. */
+  /** Creates a scheduler, subscribes it and waits for its first event. */
   async scheduler(
     info: Partial<FrameworkInfo> = {},
     service: Pick<MesosService, 'answer'> = this.master,
@@ -108,7 +111,7 @@ export class MesosCluster {
     return scheduler;
   }
 
-  /** What an agent reports of a task with one container. */
+  /** Writes the status of a single-container task, as the node agent does. */
   async report(name: string, state: object, phase = 'Running'): Promise<void> {
     const containerStatuses = [{ name: 'main', ready: false, restartCount: 0, state }];
     const body = { status: { phase, containerStatuses } };
@@ -148,7 +151,7 @@ export class TestScheduler {
       ...(this.info.id ? { framework_id: this.info.id } : {}),
       subscribe: { framework_info: this.info },
     };
-    // As every scheduler does, it waits until this one leads.
+    // Retry until this master is the leader, as a real scheduler does.
     const answer = await this.#mesos.cluster.until(async () => {
       const given = await this.post(call);
       return [307, 503].includes(given.status) ? undefined : given;
@@ -160,7 +163,7 @@ export class TestScheduler {
     if (first.type === 'SUBSCRIBED') this.id = first.subscribed.framework_id.value;
   }
 
-  /** As from a scheduler that dies. */
+  /** Closes the event stream, as if the scheduler had crashed. */
   hangUp(): void {
     this.#hangUp();
   }
@@ -169,18 +172,18 @@ export class TestScheduler {
     return this.#service.answer(request(body, headers));
   }
 
-  /** A call as it should be. Gives the status. */
+  /** Sends a call with this scheduler's framework ID and stream ID, and returns the HTTP status. */
   async call(type: string, part: object = {}): Promise<number> {
     const body = { framework_id: { value: this.id }, type, [type.toLowerCase()]: part };
     return (await this.post(body, { 'mesos-stream-id': this.streamId })).status;
   }
 
-  /** The next offer that was not looked at yet. */
+  /** Waits for the next unread offer. */
   offer(): Promise<Offer> {
     return this.#mesos.cluster.until(() => this.#take('OFFERS')?.offers.offers[0]);
   }
 
-  /** The next update that was not looked at yet; it is acknowledged. */
+  /** Waits for the next unread status update and acknowledges it. */
   async update(): Promise<TaskStatus> {
     const { status } = await this.#mesos.cluster.until(() => this.#take('UPDATE')?.update);
     const { agent_id, task_id, uuid } = status;
@@ -188,7 +191,7 @@ export class TestScheduler {
     return status;
   }
 
-  /** Without `tasks`: `t1`. */
+  /** Accepts the offer and launches `tasks`, or a single task `t1` if none are given. */
   async launch(offer: Offer, ...tasks: Partial<TaskInfo>[]): Promise<number> {
     const task_infos = (tasks.length > 0 ? tasks : [{}]).map((task) => taskInfo(offer, task));
     const operations = [{ type: 'LAUNCH', launch: { task_infos } }];
@@ -233,7 +236,7 @@ export function taskInfo({ agent_id }: Pick<Offer, 'agent_id'>, task: Partial<Ta
   };
 }
 
-/** Of a task that takes one. */
+/** The resources of a task that requests one GPU. */
 export const withGpu: Partial<TaskInfo> = {
   resources: [
     { name: 'cpus', type: 'SCALAR', scalar: { value: 1 } },

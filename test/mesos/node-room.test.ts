@@ -19,8 +19,8 @@ function task(phase: string, requests: object, ports: object[] = []): Task {
   return { spec: { containers: [{ resources: { requests }, ports }] }, status: { phase } } as never;
 }
 
-describe('what is offered of a node', () => {
-  it('is what its tasks leave, until they have ended', () => {
+describe("a node's offerable resources", () => {
+  it('exclude the requests and host ports of tasks that have not ended', () => {
     const tasks = [
       task('Running', { cpu: '500m', memory: '1Gi' }, [{ protocol: 'TCP', hostPort: 31_002 }]),
       task('Pending', { cpu: '1' }, [{ protocol: 'UDP', hostPort: 31_000, hostIP: '10.0.0.7' }]),
@@ -40,5 +40,7 @@ describe('what is offered of a node', () => {
     ['tainted', { spec: { taints: [{ key: 'a', effect: 'NoSchedule' }] } }, false],
     ['better avoided', { spec: { taints: [{ key: 'a', effect: 'PreferNoSchedule' }] } }, true],
     ['silent', { conditions: [{ type: 'Ready', status: 'Unknown' }] }, false],
-  ])('a node that is %s: %j → %s', (_, changes, offered) => expect(isOffered(node(changes))).toBe(offered));
+  ])('on a node that is %s (%j) are offered: %s', (_, changes, offered) =>
+    expect(isOffered(node(changes))).toBe(offered),
+  );
 });

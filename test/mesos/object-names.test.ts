@@ -8,17 +8,17 @@ describe('names of frameworks and their tasks', () => {
     ['My first Command framework', 'my-first-command-framework'],
     ['Chronos-2.4', 'chronos-2-4'],
     ['***', 'framework'],
-  ])('%s is called %s', (given, name) => expect(frameworkName(given)).toBe(name));
+  ])('convert %s to %s', (given, name) => expect(frameworkName(given)).toBe(name));
 
-  it('leave ids as they are where a name can be so', () => {
+  it('keep a task ID unchanged if it is valid in a name', () => {
     expect(taskName('crawler', '17')).toBe('crawler-17');
   });
 
-  it('say once who launched them', () => {
+  it('do not repeat a framework name that prefixes the task ID', () => {
     expect(taskName('crawler', 'crawler.web-1.7f')).toMatch(/^crawler-web-1-7f-[0-9a-f]{8}$/);
   });
 
-  it('are names of hosts, and two ids never have one', () => {
+  it('are valid DNS labels and differ for different task IDs', () => {
     const id = fc.string({ minLength: 1, maxLength: 100, unit: 'grapheme' });
     fc.assert(
       fc.property(id, id, fc.string(), (one, other, framework) => {

@@ -35,17 +35,17 @@ describe('the scheduler API', () => {
     ['JSON of another form', 400, () => ask('{"type":"SUBSCRIBE","subscribe":[]}')],
     ['no type', 400, () => ask({ framework_id: { value: 'x' } })],
     ['no framework', 400, () => ask({ type: 'REVIVE' })],
-    ['an answer that cannot be given', 406, () => ask(subscribe, { ...json, accept: 'text/html' })],
-    ['an id that is another one', 400, () => ask({ ...subscribe, framework_id: { value: 'x' } })],
-    ['a stream before there is one', 400, () => ask(subscribe, { ...json, 'mesos-stream-id': 'x' })],
+    ['an unsupported Accept header', 406, () => ask(subscribe, { ...json, accept: 'text/html' })],
+    ['a mismatched framework ID', 400, () => ask({ ...subscribe, framework_id: { value: 'x' } })],
+    ['a stream ID on SUBSCRIBE', 400, () => ask(subscribe, { ...json, 'mesos-stream-id': 'x' })],
     ['an unknown framework', 400, () => ask({ framework_id: { value: 'x' }, type: 'REVIVE' })],
-  ])('refuses %s with %i', async (_what, status, asked) => {
+  ])('rejects a request with %s (HTTP %i)', async (_what, status, asked) => {
     const answer = await asked();
     expect(answer.status).toBe(status);
     expect(answer.body).toMatch(/\w/);
   });
 
-  it('takes calls only from who knows the stream', async () => {
+  it("accepts calls only with the subscription's Mesos-Stream-Id", async () => {
     const revive = { framework_id: { value: scheduler.id }, type: 'REVIVE' };
     expect(await ask(revive)).toMatchObject({
       status: 400,
@@ -58,7 +58,7 @@ describe('the scheduler API', () => {
     expect(await ask(revive, { ...json, 'mesos-stream-id': scheduler.streamId })).toEqual({ status: 202 });
   });
 
-  it('speaks protobuf to who does', async () => {
+  it('responds in protobuf to a protobuf client', async () => {
     const type = 'application/x-protobuf';
     const answer = await mesos.master.answer({
       method: 'POST',
@@ -82,7 +82,7 @@ describe('the scheduler API', () => {
     });
   });
 
-  it('is answered by the leader; the others show the way to it', async () => {
+  it('is served by the leader, and standbys redirect to it', async () => {
     const standby = await mesos.addMaster();
     const answer = await standby.answer({ method: 'POST', path, headers: json, body: Buffer.alloc(0) });
     expect(answer).toMatchObject({ status: 307, headers: { location: `//m1:5050${path}` } });
@@ -94,13 +94,13 @@ describe('the scheduler API', () => {
       });
   });
 
-  it('is not there before anybody leads, nor anything else', async () => {
+  it('returns 404 for an unknown path', async () => {
     const nothing = { method: 'GET', path: '/nothing', headers: {}, body: Buffer.alloc(0) };
     expect((await mesos.master.answer(nothing)).status).toBe(404);
   });
 });
 
-describe('a master that starts', () => {
+describe('a starting master', () => {
   const get = (at: string) => ({ method: 'GET', path: at, headers: {}, body: Buffer.alloc(0) });
   let mesos: MesosCluster;
   beforeAll(async () => {
@@ -108,9 +108,9 @@ describe('a master that starts', () => {
   });
   afterAll(() => mesos.stop());
 
-  it('shows nobody the way to the one that was there before and died', async () => {
+  it('does not redirect to a previous leader at its own address', async () => {
     const next = mesos.startMaster(undefined, { address: { hostname: 'm1', port: 5050 } });
-    // It has read the lease when one that came later has.
+    // Once a master that started later has read the lease, `next` has read it too.
     const elsewhere = await mesos.addMaster();
     expect(await elsewhere.answer(get('/redirect'))).toMatchObject({ status: 307 });
     expect(await next.answer(get('/redirect'))).toMatchObject({ status: 503 });
@@ -119,7 +119,7 @@ describe('a master that starts', () => {
     await mesos.kill(elsewhere);
   });
 
-  it('is healthy when it knows the cell, and answers schedulers then', async () => {
+  it('becomes healthy and accepts schedulers only after its caches have synced', async () => {
     await mesos.kill(mesos.master);
     const { client } = mesos.cluster;
     let answerLists = (): void => {};

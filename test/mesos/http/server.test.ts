@@ -7,7 +7,7 @@ import { listen, type MesosServer } from '../../../mesos/http/server.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { send, testAuthority } from '../../kit/test-authority.ts';
 
-describe('the sockets of a master', () => {
+describe("the master's HTTP server", () => {
   let server: MesosServer;
   let connection: Connection | undefined;
   let closed = 0;
@@ -38,7 +38,7 @@ describe('the sockets of a master', () => {
   const ask = (path: string, headers = {}) =>
     httpRequest({ host: '127.0.0.1', port: server.port, path, method: 'POST', headers });
 
-  it('hand on requests, and keep out who has no business here', async () => {
+  it('passes requests to the master and rejects a foreign Host header', async () => {
     const statusOf = (headers = {}) =>
       new Promise((resolve) => {
         ask('/master/x?y=1', headers)
@@ -50,7 +50,7 @@ describe('the sockets of a master', () => {
     expect(await statusOf({ host: 'evil.example' })).toBe(403);
   });
 
-  it('send the head of a stream at once, and each record as a chunk of its own', async () => {
+  it('sends stream headers immediately and each record as a separate chunk', async () => {
     const chunks: string[] = [];
     const request = ask('/stream');
     const head = new Promise<unknown>((resolve) => {
@@ -68,7 +68,7 @@ describe('the sockets of a master', () => {
     await eventually('the master knows', () => closed === 1);
   });
 
-  it('have TLS and want to know who it is, where that is asked for', async () => {
+  it('supports TLS and basic authentication', async () => {
     const { authority, serving } = await testAuthority();
     const secure = await listen({
       host: '127.0.0.1',
@@ -86,7 +86,7 @@ describe('the sockets of a master', () => {
     await secure.close();
   });
 
-  it('say when their port is taken', async () => {
+  it('fails with an error if its port is in use', async () => {
     const again = listen({
       host: '127.0.0.1',
       port: server.port,
@@ -148,7 +148,7 @@ describe('the wire format of a master', () => {
     { method: 'PROPFIND', path: '/api/v1' },
   ];
 
-  it.each(unusual)('leaves $method $path to the master', async (request) => {
+  it.each(unusual)('passes $method $path to the master', async (request) => {
     await call({ ...request, path: `${request.path}?a=1` });
     expect(received).toMatchObject({ ...request, body: Buffer.alloc(0) });
     expect(received?.query?.get('a')).toBe('1');
@@ -163,7 +163,7 @@ describe('the wire format of a master', () => {
     isLocal = true;
   });
 
-  it('adds nothing to media types and redirects', async () => {
+  it('does not alter content types or redirects', async () => {
     response = { status: 200, headers: { 'content-type': 'application/json' }, body: '{}' };
     expect(await call({})).toMatchObject({ status: 200, type: 'application/json', text: '{}' });
     response = { status: 307, headers: { location: '//leader:5050' } };

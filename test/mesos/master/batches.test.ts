@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Batches } from '../../../mesos/master/batches.ts';
 
-it('what comes while others are under way goes as one, in order and never too much at once', async () => {
+it('items added while a batch is in flight form the next batch, in order and within the size limit', async () => {
   const runs: { items: readonly number[]; end: () => void }[] = [];
   const run = (items: readonly number[]) =>
     new Promise<void>((end) => {
@@ -21,7 +21,7 @@ it('what comes while others are under way goes as one, in order and never too mu
   await Promise.all(all);
 });
 
-it('what is added together stays together, as far as that is possible', async () => {
+it('items added together stay in one batch if they fit', async () => {
   const runs: (readonly number[])[] = [];
   const batches = new Batches<number>({
     run: async (items) => void runs.push(items),

@@ -19,14 +19,14 @@ describe('a task of a framework', () => {
 
   const tasks = async () => (await mesos.cluster.client.list(Task)).items;
 
-  it('is told to end once its scheduler has heard that it failed', async () => {
+  it('is deleted after its scheduler acknowledges that it failed to start', async () => {
     const waiting = { reason: 'ImagePullBackOff', message: 'no such image' };
     await mesos.report('fw-a', { waiting }, 'Pending');
     expect(await scheduler.update()).toMatchObject({ state: 'TASK_FAILED', message: 'no such image' });
     await mesos.cluster.until(async () => (await tasks())[0]?.metadata.deletionTimestamp);
   });
 
-  it('is kept when it is over, until there are later ones', async () => {
+  it('is retained after it ends, until newer ended tasks exceed the retention limit', async () => {
     const ended = new EndedTasks({ client: mesos.cluster.client, kept: 2 });
     for (const id of ['a', 'b', 'c']) {
       await mesos.report(`fw-${id}`, { terminated: { exitCode: 0 } }, 'Succeeded');

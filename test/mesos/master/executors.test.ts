@@ -10,7 +10,7 @@ const executor: ExecutorInfo = {
 };
 const launched = { executor, command: undefined } as object;
 
-describe('a scheduler with an executor of its own', () => {
+describe('a scheduler with a custom executor', () => {
   let mesos: MesosCluster;
   let scheduler: TestScheduler;
 
@@ -28,7 +28,7 @@ describe('a scheduler with an executor of its own', () => {
       return isThere ? found : undefined;
     });
 
-  /** As the agent does. */
+  /** Writes an executor's status update to the task, as the node agent does. */
   async function say(name: string, said: Partial<TaskStatus>, phase: string): Promise<void> {
     const uuid = Buffer.alloc(16, name + said.state).toString('base64');
     const executorStatus = JSON.stringify({ source: 'SOURCE_EXECUTOR', uuid, ...said });
@@ -41,7 +41,7 @@ describe('a scheduler with an executor of its own', () => {
     );
   }
 
-  it('has one executor for all tasks on a node, and hears what that says', async () => {
+  it("gets one executor for all its tasks on a node and receives that executor's updates", async () => {
     await scheduler.launch(await scheduler.offer(), { task_id: { value: 'a' }, ...launched });
     const [runner, first] = (await bound(2)).sort((one) => (one.spec.executorOf ? -1 : 1));
     expect(JSON.parse(runner?.spec.executorOf?.info ?? '')).toMatchObject(executor);
@@ -69,7 +69,7 @@ describe('a scheduler with an executor of its own', () => {
     expect(await scheduler.update()).toMatchObject({ task_id: { value: 'a' }, state: 'TASK_FINISHED' });
   });
 
-  it('is told when another executor has the id', async () => {
+  it('gets TASK_ERROR if a different executor already has the ID', async () => {
     await scheduler.launch(await scheduler.offer(), { task_id: { value: 'a' }, ...launched });
     await bound(2);
     const other = { executor: { ...executor, command: { value: './other' } }, command: undefined } as object;
@@ -80,7 +80,7 @@ describe('a scheduler with an executor of its own', () => {
     });
   });
 
-  it('launches a group through it', async () => {
+  it('launches a task group on the executor', async () => {
     const offer = await scheduler.offer();
     const infos = ['a', 'b'].map((value) => taskInfo(offer, { task_id: { value } }));
     const launch_group = { executor: { ...executor, type: 'CUSTOM' }, task_group: { tasks: infos } };
@@ -91,7 +91,7 @@ describe('a scheduler with an executor of its own', () => {
     expect(groups[0]).toMatchObject({ size: 2 });
   });
 
-  it('can shut it down, and hears of its end', async () => {
+  it('can shut the executor down and receives a FAILURE event', async () => {
     await scheduler.launch(await scheduler.offer(), { task_id: { value: 'a' }, ...launched });
     const runner = (await bound(2)).find(({ spec }) => spec.executorOf);
     const name = runner?.metadata.name ?? '';

@@ -8,7 +8,7 @@ describe('a scheduler that accepts an offer', () => {
   let mesos: MesosCluster;
   afterEach(() => mesos.stop());
 
-  it('hears that its task runs, and that it has ended', async () => {
+  it('receives TASK_RUNNING and then TASK_FINISHED', async () => {
     mesos = await MesosCluster.start();
     const scheduler = await mesos.scheduler();
     const offer = await scheduler.offer();
@@ -26,7 +26,7 @@ describe('a scheduler that accepts an offer', () => {
     expect(await scheduler.update()).toMatchObject({ task_id: { value: 'hello' }, state: 'TASK_FINISHED' });
   });
 
-  it('has it started once, however long the bind takes', async () => {
+  it('has its task bound only once, even if the bind is slow', async () => {
     mesos = await MesosCluster.start({ gpus: 1 });
     await mesos.kill(mesos.master);
     const { client, clock } = mesos.cluster;

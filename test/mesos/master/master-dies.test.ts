@@ -4,13 +4,13 @@ import { isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { type FaultRule, FaultyClient } from '../../../client/testing/index.ts';
 import { MesosCluster, withGpu } from '../mesos-cluster.ts';
 
-/** Each write that a launch consists of, before and after it takes effect. */
+/** The faults to inject into each write of a launch, before and after the write takes effect. */
 const steps: FaultRule[] = (['crashBefore', 'crashAfter', 'lostAnswer', 'unavailable'] as const).flatMap(
   (fault) => [
     { fault, verb: 'create', kind: 'Task' },
-    // Several are made at once.
+    // The master creates several tasks in one transaction.
     { fault, verb: 'transact' },
-    // With a GPU, which is chosen when the task is bound.
+    // A GPU task is bound in a separate commit, because the GPU is chosen at bind time.
     { fault, verb: 'commit' },
   ],
 );
@@ -45,12 +45,12 @@ describe('a master that dies, or loses its API server, while it launches a task'
       expect(state).toBe('TASK_STAGING');
       expect(live.map(({ spec }) => spec.nodeName)).toEqual(ids.map(() => 'n1'));
     }
-    // Only a task that was never made may be lost.
+    // Only a task that was never created may be reported as lost.
     if (rule.verb === 'commit' || rule.fault === 'lostAnswer') expect(state).toBe('TASK_STAGING');
     await mesos.stop();
   });
 
-  it('a task that ends and is removed before the next one leads was killed, not lost', async () => {
+  it('reports a task that was deleted during the failover as killed, not lost', async () => {
     const mesos = await MesosCluster.start();
     const { client, clock } = mesos.cluster;
     const scheduler = await mesos.scheduler();
@@ -58,7 +58,7 @@ describe('a master that dies, or loses its API server, while it launches a task'
     await mesos.cluster.until(async () => (await client.list(Task)).items[0]?.spec.nodeName === 'n1');
     await mesos.report('fw-t1', { running: {} });
     expect(await scheduler.update()).toMatchObject({ state: 'TASK_RUNNING' });
-    // The lease is renewed, and says how far all is told.
+    // Let the master renew its lease, which records how far status updates have been delivered.
     for (let second = 0; second < 5; second++) await clock.advance(1000);
     await mesos.kill(mesos.master);
     await mesos.cluster.endTasks('fw-t1');
@@ -70,7 +70,7 @@ describe('a master that dies, or loses its API server, while it launches a task'
     await mesos.stop();
   });
 
-  it('gives schedulers time to notice, whatever their failover timeout is', async () => {
+  it('gives schedulers time to reconnect, even with a failover timeout of zero', async () => {
     const mesos = await MesosCluster.start();
     const first = mesos.master;
     const scheduler = await mesos.scheduler({ failover_timeout: 0 });
@@ -84,18 +84,21 @@ describe('a master that dies, or loses its API server, while it launches a task'
   });
 });
 
-describe('a scheduler that vanishes in the middle of a call', () => {
-  it.each(['ACCEPT', 'DECLINE', 'KILL', 'ACKNOWLEDGE'])('(%s) has said it all the same', async (type) => {
-    const mesos = await MesosCluster.start();
-    const scheduler = await mesos.scheduler();
-    const offer = await scheduler.offer();
-    await scheduler.launch(offer);
-    scheduler.hangUp();
-    expect(
-      await scheduler.call(type, { task_id: { value: 't1' }, agent_id: { value: 'n1' }, uuid: 'AAAA' }),
-    ).toBe(403);
-    const tasks = async () => (await mesos.cluster.client.list(Task)).items;
-    await mesos.cluster.until(async () => (await tasks())[0]?.spec.nodeName === 'n1');
-    await mesos.stop();
-  });
+describe('a scheduler that disconnects during a launch', () => {
+  it.each(['ACCEPT', 'DECLINE', 'KILL', 'ACKNOWLEDGE'])(
+    'still has its task launched, and a later %s call is rejected',
+    async (type) => {
+      const mesos = await MesosCluster.start();
+      const scheduler = await mesos.scheduler();
+      const offer = await scheduler.offer();
+      await scheduler.launch(offer);
+      scheduler.hangUp();
+      expect(
+        await scheduler.call(type, { task_id: { value: 't1' }, agent_id: { value: 'n1' }, uuid: 'AAAA' }),
+      ).toBe(403);
+      const tasks = async () => (await mesos.cluster.client.list(Task)).items;
+      await mesos.cluster.until(async () => (await tasks())[0]?.spec.nodeName === 'n1');
+      await mesos.stop();
+    },
+  );
 });

@@ -13,7 +13,7 @@ describe('an offer', () => {
 
   const tasks = async () => (await mesos.cluster.client.list(Task)).items;
 
-  it('says what is free on a node', async () => {
+  it('lists the free resources of a node', async () => {
     const offer = await scheduler.offer();
     expect(offer.resources).toEqual([
       { name: 'cpus', type: 'SCALAR', scalar: { value: 4 }, role: '*' },
@@ -24,7 +24,7 @@ describe('an offer', () => {
     expect(offer.url?.address).toMatchObject({ ip: '10.0.0.1' });
   });
 
-  it('is an object once it has waited for a second', async () => {
+  it('is stored as an Offer object after it has been outstanding for a second', async () => {
     await scheduler.offer();
     const offers = async () => (await mesos.cluster.client.list(Offer)).items;
     expect(await offers()).toEqual([]);
@@ -41,7 +41,7 @@ describe('an offer', () => {
     await mesos.cluster.until(async () => (await offers()).length === 0);
   });
 
-  it('is none while its framework works through others', async () => {
+  it('is not stored as an object while its framework is responding to other offers', async () => {
     const { client, clock } = mesos.cluster;
     const next = await scheduler.offer();
     const others = [];
@@ -59,7 +59,7 @@ describe('an offer', () => {
     expect((await client.list(Offer)).items.map(({ spec }) => spec.node)).toEqual([next.agent_id.value]);
   });
 
-  it('can be accepted once', async () => {
+  it('can be accepted only once', async () => {
     const offer = await scheduler.offer();
     await scheduler.launch(offer, { task_id: { value: 'a' } });
     await scheduler.launch(offer, { task_id: { value: 'b' } });
@@ -72,7 +72,7 @@ describe('an offer', () => {
     expect((await tasks()).map(({ metadata }) => metadata.name)).toEqual(['fw-a']);
   });
 
-  it('is for nobody else', async () => {
+  it('cannot be accepted by another framework', async () => {
     const offer = await scheduler.offer();
     const other = await mesos.scheduler({ name: 'other', capabilities: [{ type: 'PARTITION_AWARE' }] });
     await other.launch(offer);
@@ -81,13 +81,13 @@ describe('an offer', () => {
     await mesos.cluster.until(async () => (await tasks())[0]?.spec.nodeName === 'n1');
   });
 
-  it('may be used in part, and what is left of it is offered again', async () => {
+  it('can be partly used, and the remainder is offered again', async () => {
     await scheduler.launch(await scheduler.offer());
     const { resources } = await scheduler.offer();
     expect(resources?.[0]).toMatchObject({ name: 'cpus', scalar: { value: 3 } });
   });
 
-  it('gives no more than was offered', async () => {
+  it('rejects tasks that exceed its resources', async () => {
     const cpus = (value: number) => ({ name: 'cpus', type: 'SCALAR' as const, scalar: { value } });
     const port = { name: 'ports', type: 'RANGES' as const, ranges: { range: [{ begin: 80, end: 80 }] } };
     await scheduler.launch(
@@ -103,7 +103,7 @@ describe('an offer', () => {
     expect((await tasks()).map(({ metadata }) => metadata.name)).toEqual(['fw-a', 'fw-d']);
   });
 
-  it('is rescinded when the node is cordoned; who accepts it in that moment hears so', async () => {
+  it('is rescinded when the node is cordoned, and a late accept gets TASK_LOST', async () => {
     const offer = await scheduler.offer();
     await mesos.cluster.client.patch(
       Node,
@@ -115,7 +115,7 @@ describe('an offer', () => {
     expect(await scheduler.update()).toMatchObject({ state: 'TASK_LOST', reason: 'REASON_INVALID_OFFERS' });
   });
 
-  it('does not keep the room: the task of who comes too late is dropped', async () => {
+  it('does not reserve capacity, so a launch gets TASK_LOST if another task was bound first', async () => {
     const offer = await scheduler.offer();
     const { client } = mesos.cluster;
     const requests = { cpu: '4' };
@@ -133,7 +133,7 @@ describe('an offer', () => {
     expect(update).toMatchObject({ task_id: { value: 't1' }, state: 'TASK_LOST' });
   });
 
-  it('has tasks of one id once', async () => {
+  it('rejects a duplicate task ID until the earlier task has ended', async () => {
     await scheduler.launch(await scheduler.offer(), {}, {});
     const duplicate = { state: 'TASK_ERROR', message: 'Task has duplicate ID: t1' };
     expect(await scheduler.update()).toMatchObject(duplicate);
@@ -146,7 +146,7 @@ describe('an offer', () => {
     await mesos.cluster.until(async () => ![undefined, before].includes((await tasks())[0]?.metadata.uid));
   });
 
-  it('that is declined is not made again for as long as its scheduler says', async () => {
+  it('that is declined is not repeated for refuse_seconds', async () => {
     const { id } = await scheduler.offer();
     await scheduler.call('DECLINE', { offer_ids: [id], filters: { refuse_seconds: 100 } });
     const offersAfter = async (ms: number) => {
@@ -158,7 +158,7 @@ describe('an offer', () => {
     expect(await offersAfter(15_000)).toBe(1);
   });
 
-  it('comes back at once after REVIVE, and not at all after SUPPRESS', async () => {
+  it('is repeated immediately after REVIVE, and not at all after SUPPRESS', async () => {
     const { id } = await scheduler.offer();
     await scheduler.call('DECLINE', { offer_ids: [id], filters: { refuse_seconds: 1e9 } });
     await scheduler.call('REVIVE');
@@ -182,7 +182,7 @@ describe('an offer', () => {
     expect(task.spec.containers).toHaveLength(2);
   });
 
-  it('has a counterpart: who has tasks on a cordoned node is asked to leave it', async () => {
+  it('has an inverse offer as its counterpart, sent to frameworks with tasks on a cordoned node', async () => {
     await scheduler.launch(await scheduler.offer());
     const cordon = (unschedulable: boolean) =>
       mesos.cluster.client.patch(Node, { name: 'n1' }, { type: 'merge', body: { spec: { unschedulable } } });

@@ -16,7 +16,7 @@ describe('a scheduler', () => {
     for (let second = 0; second < seconds; second++) await mesos.cluster.clock.advance(1000);
   };
 
-  it('has an object, whose uid is its id, and which says whether it listens', async () => {
+  it('has a Framework object whose UID is its ID and whose status shows whether it is connected', async () => {
     const scheduler = await mesos.scheduler({ webui_url: 'http://me', role: 'research' });
     await mesos.cluster.until(async () => (await framework()).status.connected);
     const { metadata, spec, status } = await framework();
@@ -28,7 +28,7 @@ describe('a scheduler', () => {
     expect((await framework()).status.disconnectedTime).toBeDefined();
   });
 
-  it('hears from its master at least every 15 seconds', async () => {
+  it('receives a heartbeat every 15 seconds', async () => {
     const scheduler = await mesos.scheduler();
     expect(scheduler.events[0]).toMatchObject({ subscribed: { heartbeat_interval_seconds: 15 } });
     await mesos.cluster.until(() => scheduler.events.some(({ type }) => type === 'OFFERS'));
@@ -37,7 +37,7 @@ describe('a scheduler', () => {
     expect(scheduler.events).toContainEqual({ type: 'HEARTBEAT' });
   });
 
-  it('takes over from the one before it that has its id', async () => {
+  it('replaces an earlier scheduler with the same framework ID', async () => {
     const first = await mesos.scheduler();
     const second = await mesos.scheduler({ id: { value: first.id } });
     expect(second.id).toBe(first.id);
@@ -48,7 +48,7 @@ describe('a scheduler', () => {
     expect((await mesos.cluster.client.list(Framework)).items).toHaveLength(1);
   });
 
-  it('comes back within its failover timeout, and is gone after it', async () => {
+  it('can resubscribe within its failover timeout and is removed after it', async () => {
     const first = await mesos.scheduler({ failover_timeout: 100 });
     first.hangUp();
     await advance(95);
@@ -63,27 +63,24 @@ describe('a scheduler', () => {
     expect(third.isOver).toBe(true);
   });
 
-  it.each([-1, 1])(
-    'has its failover timeout, no more and no less, when the clock jumps by %i days',
-    async (days) => {
-      (await mesos.scheduler({ failover_timeout: 200 })).hangUp();
-      await advance(100);
-      mesos.cluster.clock.jump(days * 86_400_000);
-      await advance(90);
-      await expect(framework()).resolves.toBeDefined();
-      await advance(15);
-      await expect(framework()).rejects.toThrow(/not found/);
-    },
-  );
+  it.each([-1, 1])('keeps its exact failover timeout when the clock jumps by %i days', async (days) => {
+    (await mesos.scheduler({ failover_timeout: 200 })).hangUp();
+    await advance(100);
+    mesos.cluster.clock.jump(days * 86_400_000);
+    await advance(90);
+    await expect(framework()).resolves.toBeDefined();
+    await advance(15);
+    await expect(framework()).rejects.toThrow(/not found/);
+  });
 
-  it('is one of several of its name', async () => {
+  it('can share its name with other schedulers', async () => {
     const [first, second] = [await mesos.scheduler(), await mesos.scheduler()];
     expect(second.id).not.toBe(first.id);
     const names = (await mesos.cluster.client.list(Framework)).items.map(({ metadata }) => metadata.name);
     expect(names).toEqual(['fw', expect.stringMatching(/^fw-/)]);
   });
 
-  it('ends with its object, whoever deletes that', async () => {
+  it('is disconnected when its Framework is deleted or torn down', async () => {
     const [one, other] = [await mesos.scheduler(), await mesos.scheduler()];
     await mesos.cluster.client.delete(Framework, key);
     await mesos.cluster.until(() => one.isOver);
@@ -97,13 +94,13 @@ describe('a scheduler', () => {
     [{ role: 'a b' }, /Role 'a b' is invalid/],
     [{ roles: ['a'] }, /MULTI_ROLE/],
     [{ role: 'a', roles: ['b'], capabilities: [{ type: 'MULTI_ROLE' }] }, /MULTI_ROLE/],
-  ])('with %j is told what is wrong', async (info, message) => {
+  ])('with %j receives an error that describes the problem', async (info, message) => {
     const scheduler = await mesos.scheduler(info);
     expect(scheduler.events).toEqual([{ type: 'ERROR', error: { message: expect.stringMatching(message) } }]);
     expect(scheduler.isOver).toBe(true);
   });
 
-  it('can change what it has said of itself', async () => {
+  it('can change its FrameworkInfo with UPDATE_FRAMEWORK', async () => {
     const scheduler = await mesos.scheduler();
     const info = { ...scheduler.info, id: { value: scheduler.id }, role: 'research' };
     expect(await scheduler.call('UPDATE_FRAMEWORK', { framework_info: info })).toBe(200);

@@ -5,7 +5,7 @@ import { MesosCluster, type TestScheduler } from '../mesos-cluster.ts';
 const key = { namespace: 'default', name: 'fw-t1' };
 const ended = { terminated: { exitCode: 0 } };
 
-describe('what becomes of a task', () => {
+describe('a task status update', () => {
   let mesos: MesosCluster;
   let scheduler: TestScheduler;
   beforeEach(async () => {
@@ -22,7 +22,7 @@ describe('what becomes of a task', () => {
   const statesOf = ({ events }: TestScheduler) =>
     events.flatMap((event) => (event.type === 'UPDATE' ? event.update.status.state : []));
 
-  it('is told again, ever more rarely, until it is acknowledged', async () => {
+  it('is resent with backoff until it is acknowledged', async () => {
     await mesos.report('fw-t1', { running: {} });
     await advance(1);
     expect(statesOf(scheduler)).toEqual(['TASK_RUNNING']);
@@ -36,7 +36,7 @@ describe('what becomes of a task', () => {
     expect(statesOf(scheduler)).toEqual([]);
   });
 
-  it('is told in order: the end only after the beginning was acknowledged', async () => {
+  it('is sent only after the previous update was acknowledged', async () => {
     await mesos.report('fw-t1', { running: {} });
     await advance(1);
     await mesos.report('fw-t1', ended, 'Succeeded');
@@ -46,7 +46,7 @@ describe('what becomes of a task', () => {
     expect(await scheduler.update()).toMatchObject({ state: 'TASK_FINISHED' });
   });
 
-  it('is told to the next scheduler, but no end that is acknowledged', async () => {
+  it('is resent after a scheduler failover, unless it is terminal and acknowledged', async () => {
     await mesos.report('fw-t1', ended, 'Succeeded');
     await advance(1);
     scheduler.hangUp();
@@ -60,7 +60,7 @@ describe('what becomes of a task', () => {
     expect(statesOf(third)).toEqual([]);
   });
 
-  it('is not acknowledged by a word that nobody has said', async () => {
+  it('is not acknowledged by an unknown UUID', async () => {
     await mesos.report('fw-t1', { running: {} });
     const agent_id = { value: 'n1' };
     for (const value of ['t1', 't2'])
@@ -69,7 +69,7 @@ describe('what becomes of a task', () => {
     expect(statesOf(scheduler)).toEqual(Array(2).fill('TASK_RUNNING'));
   });
 
-  it('is told when it is asked for, with nothing to acknowledge', async () => {
+  it('is sent on reconciliation and needs no acknowledgement', async () => {
     await mesos.report('fw-t1', { running: {} });
     await scheduler.update();
     const tasks = ['t1', 't2'].map((value) => ({ task_id: { value } }));
@@ -85,7 +85,7 @@ describe('what becomes of a task', () => {
     expect(await scheduler.update()).toMatchObject({ task_id: { value: 't1' }, state: 'TASK_RUNNING' });
   });
 
-  it('is that it was killed, when its scheduler asks for it', async () => {
+  it('reports TASK_KILLED after a KILL call', async () => {
     await mesos.report('fw-t1', { running: {} });
     await scheduler.update();
     const grace_period = { nanoseconds: 7e9 };

@@ -4,7 +4,7 @@ import { MesosCluster } from '../mesos-cluster.ts';
 
 const cpus = (value: number) => ({ name: 'cpus', type: 'SCALAR', scalar: { value } }) as const;
 
-describe('a framework whose role is part of a queue', () => {
+describe('a framework whose role belongs to a queue', () => {
   let mesos: MesosCluster;
   afterEach(() => mesos.stop());
 
@@ -17,7 +17,7 @@ describe('a framework whose role is part of a queue', () => {
   }
   const queue = (): Promise<Queue> => mesos.cluster.client.get(Queue, { name: 'research' });
 
-  it('is offered what the limit of the queue leaves, and counted there', async () => {
+  it("is offered resources up to the queue's limit, and its tasks count as queue usage", async () => {
     await start('3');
     const scheduler = await mesos.scheduler({
       roles: ['research/crawl'],
@@ -32,11 +32,11 @@ describe('a framework whose role is part of a queue', () => {
     expect(items.map(({ metadata }) => metadata.name).sort()).toEqual(['fw-a', 'fw-b']);
   });
 
-  it('hears that its task was dropped when a job has taken the room meanwhile', async () => {
+  it("gets TASK_LOST if a job has used the queue's capacity since the offer", async () => {
     await start('3');
     const scheduler = await mesos.scheduler({ role: 'research' });
     const offer = await scheduler.offer();
-    // The queue controller gives, before the master has heard of it.
+    // Simulate the queue controller admitting a job before the master has observed it.
     const given = await queue();
     await mesos.cluster.client.updateStatus(Queue, {
       ...given,
@@ -52,11 +52,11 @@ describe('a framework whose role is part of a queue', () => {
   });
 });
 
-describe('a master that knows its region', () => {
+describe('a master with a region', () => {
   let mesos: MesosCluster;
   afterEach(() => mesos.stop());
 
-  it('offers nodes of others to frameworks that ask for them', async () => {
+  it('offers nodes in other regions only to REGION_AWARE frameworks', async () => {
     mesos = await MesosCluster.start({ nodes: ['here', 'away'] });
     const { client } = mesos.cluster;
     await mesos.kill(mesos.master);

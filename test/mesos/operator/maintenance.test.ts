@@ -1,4 +1,7 @@
-/** Maintenance as Mesos documents it: what the operator plans, what frameworks hear, and what comes of it. */
+/**
+ * Tests the Mesos maintenance workflow: the operator's schedule, the events that frameworks receive, and the
+ * effect on nodes and tasks.
+ */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Node, Task } from '../../../api/kinds/resources.ts';
 import { MesosCluster, type TestScheduler } from '../mesos-cluster.ts';
@@ -16,7 +19,10 @@ const machines = [{ hostname: 'N1', ip: '10.0.0.1' }];
 const unavailability = { start: { nanoseconds: 1.9e18 }, duration: { nanoseconds: 3.6e12 } };
 const windows = [{ machine_ids: machines, unavailability }];
 
-/** The part of the answer, or of one without any its status and text. */
+/**
+ * Sends an operator call. Returns the response's payload for HTTP 200, and otherwise the status and body as
+ * text.
+ */
 async function call(type: string, part: object = {}): Promise<unknown> {
   const name = type.toLowerCase();
   const { status, body = '' } = await mesos.master.answer({
@@ -32,7 +38,7 @@ const plan = (given: object[]) => call('UPDATE_MAINTENANCE_SCHEDULE', { schedule
 const heard = (type: string) =>
   mesos.cluster.until(() => scheduler.events.find((event) => event.type === type));
 
-it('offers of a machine say when it will be away, also those of the next master', async () => {
+it("offers include the machine's scheduled unavailability, even after a master failover", async () => {
   const before = await scheduler.offer();
   expect(await plan(windows)).toBe('202');
   expect(await heard('RESCIND')).toMatchObject({ rescind: { offer_id: before.id } });
@@ -43,7 +49,7 @@ it('offers of a machine say when it will be away, also those of the next master'
   expect(await call('GET_MAINTENANCE_SCHEDULE')).toEqual({ schedule: { windows } });
 });
 
-it('who has tasks there is asked to leave, the operator reads its answer, and a change of plan takes the question back', async () => {
+it('a framework with tasks on the machine gets an inverse offer, the operator sees its response, and a schedule change rescinds it', async () => {
   await scheduler.launch(await scheduler.offer());
   await plan(windows);
   const event = await heard('INVERSE_OFFERS');
@@ -60,7 +66,7 @@ it('who has tasks there is asked to leave, the operator reads its answer, and a 
   await heard('RESCIND_INVERSE_OFFER');
 });
 
-it('a machine that is down has no tasks of frameworks, and is offered again when it is up', async () => {
+it("starting maintenance deletes a machine's framework tasks, and stopping it resumes offers", async () => {
   const { client } = mesos.cluster;
   await scheduler.launch(await scheduler.offer());
   await mesos.cluster.until(async () => (await client.list(Task)).items[0]?.spec.nodeName);
@@ -81,7 +87,7 @@ it('a machine that is down has no tasks of frameworks, and is offered again when
   expect((await scheduler.offer()).unavailability).toBeUndefined();
 });
 
-it('a schedule that is wrong changes nothing', async () => {
+it('an invalid schedule is rejected and changes nothing', async () => {
   const wrong: [object, RegExp][] = [
     [{ machine_ids: machines, unavailability }, /more than once/],
     [{ machine_ids: [{ hostname: 'n9' }], unavailability }, /No agent matches the machine/],

@@ -6,10 +6,10 @@ import type { AnswerStream, MesosAnswer } from '../../../mesos/http/answer.ts';
 import { MesosCluster, type TestScheduler } from '../mesos-cluster.ts';
 
 let mesos: MesosCluster;
-/** What the task has printed, and which parts of it were asked for. */
+/** The task's log text, and the byte ranges (`offset+limit`) that the master has requested. */
 const printed = { text: '', asked: [] as string[] };
 
-/** In place of an agent. */
+/** Serves the requested range of the task's log, in place of a node agent. */
 async function* logFrom(url: URL): AsyncGenerator<Buffer> {
   const query = url.searchParams;
   printed.asked.push(`${query.get('offsetBytes')}+${query.get('limitBytes') ?? ''}`);
@@ -20,7 +20,7 @@ async function* logFrom(url: URL): AsyncGenerator<Buffer> {
 
 let scheduler: TestScheduler;
 
-/** Two agents, and a framework with a task that runs on one of them. */
+/** Starts two agents and a framework with one running task. */
 beforeEach(async () => {
   const nodeClient = {
     stream: async (url: URL) => logFrom(url),
@@ -72,9 +72,9 @@ async function call(type: string, part: object = {}): Promise<Record<string, unk
   return answer[name];
 }
 
-describe('a dashboard that reads the older endpoints', () => {
+describe('a dashboard that reads the legacy endpoints', () => {
   it.each(['/state', '/master/state', '/state.json', '/master/state.json'])(
-    'finds all in %s',
+    'gets the full cluster state from %s',
     async (path) => {
       const state = await get(path);
       expect(state).toMatchObject({
@@ -108,7 +108,7 @@ describe('a dashboard that reads the older endpoints', () => {
     );
   });
 
-  it('finds the tasks, agents, frameworks and roles that it asks for', async () => {
+  it('gets filtered tasks, agents and frameworks, as well as roles and metrics', async () => {
     const ids = async (path: string, list: string): Promise<string[]> =>
       ((await get(path))[list] as { id: string }[]).map(({ id }) => id);
     expect(await ids('/tasks', 'tasks')).toEqual(['shop']);
@@ -130,15 +130,15 @@ describe('a dashboard that reads the older endpoints', () => {
     expect((await ask('GET', '/health')).status).toBe(200);
   });
 
-  it('hears what it may not ask', async () => {
+  it('gets an error for a wrong method, an invalid parameter or an unknown path', async () => {
     expect(await ask('POST', '/state')).toMatchObject({ status: 405, headers: { allow: 'GET' } });
     expect(await ask('GET', '/tasks?limit=-1')).toMatchObject({ status: 400 });
     expect(await ask('GET', '/other')).toMatchObject({ status: 404 });
   });
 });
 
-describe('a tool that makes calls', () => {
-  it('is told the state of the cell', async () => {
+describe('an operator API client', () => {
+  it('gets the cluster state', async () => {
     const state = await call('GET_STATE');
     expect(state).toMatchObject({
       get_tasks: {
@@ -159,7 +159,7 @@ describe('a tool that makes calls', () => {
     expect(await call('GET_FRAMEWORKS')).toEqual(state['get_frameworks']);
   });
 
-  it('is told of roles, quota and the master', async () => {
+  it('gets roles, quota and master information', async () => {
     expect((await call('GET_ROLES'))['roles']).toMatchObject([{ name: '*' }, { name: 'web', weight: 3 }]);
     expect(await call('GET_QUOTA')).toMatchObject({
       status: {
@@ -173,7 +173,7 @@ describe('a tool that makes calls', () => {
     expect((await call('GET_METRICS'))['metrics']).toContainEqual({ name: 'master/tasks_running', value: 1 });
   });
 
-  it('finds the files of tasks', async () => {
+  it('lists the files of tasks', async () => {
     const paths = async (path: string): Promise<string[]> =>
       ((await call('LIST_FILES', { path }))['file_infos'] as { path: string }[]).map((file) => file.path);
     const [framework = ''] = await paths('/');
@@ -187,7 +187,7 @@ describe('a tool that makes calls', () => {
     expect(await ask('POST', '/api/v1', missing)).toMatchObject({ status: 404 });
   });
 
-  it('follows what a task prints, and only what is new is read', async () => {
+  it("tails a task's log, and the master reads only the new bytes", async () => {
     const path = `/${scheduler.id}/shop/stdout`;
     printed.text = 'one two ';
     const body = { status: { daemonEndpoints: { kubeletEndpoint: { Port: 5051 } } } };
@@ -205,7 +205,7 @@ describe('a tool that makes calls', () => {
     expect(await call('READ_FILE', { path, offset: 8 })).toEqual({ size: 13, data });
   });
 
-  it('empties an agent, and opens it again', async () => {
+  it('drains and reactivates an agent', async () => {
     const { client } = mesos.cluster;
     const task = await client.get(Task, { namespace: 'default', name: 'fw-shop' });
     const agent_id = { value: task.spec.nodeName ?? '' };
@@ -221,7 +221,7 @@ describe('a tool that makes calls', () => {
     expect((await ask('POST', '/api/v1', nowhere)).status).toBe(404);
   });
 
-  it('ends a framework', async () => {
+  it('tears down a framework', async () => {
     const teardown = (value: string) => ({ type: 'TEARDOWN', teardown: { framework_id: { value } } });
     expect((await ask('POST', '/api/v1', teardown('other'))).status).toBe(400);
     expect((await ask('POST', '/api/v1', teardown(scheduler.id))).status).toBe(202);
@@ -234,12 +234,12 @@ describe('a tool that makes calls', () => {
     ['bytes that are no protobuf', 'POST', { type: 'GET_STATE' }, { 'content-type': protobuf }, 400],
     ['another coding', 'POST', { type: 'GET_STATE' }, { 'content-type': 'text/plain' }, 415],
     ['a read', 'GET', {}, json, 405],
-  ])('is refused with %s', async (_, method, body, headers, status) => {
+  ])('is rejected if it sends %s', async (_, method, body, headers, status) => {
     expect((await ask(method, '/api/v1', body, headers)).status).toBe(status);
   });
 });
 
-it('who subscribes hears the state of the cell, and what changes', async () => {
+it('an operator API subscriber receives the cluster state and then its changes', async () => {
   const { body } = await ask('POST', '/api/v1', { type: 'SUBSCRIBE' });
   const events: { type: string }[] = [];
   const reader = new RecordReader();
@@ -271,7 +271,7 @@ it('who subscribes hears the state of the cell, and what changes', async () => {
   for (const closed of closers) closed();
 });
 
-describe('a tool that speaks protobuf', () => {
+describe('a protobuf client of the operator API', () => {
   const post = (body: Buffer): Promise<MesosAnswer> =>
     mesos.master.answer({
       method: 'POST',
@@ -280,18 +280,18 @@ describe('a tool that speaks protobuf', () => {
       body,
     });
   const send = (message: object) => post(encodeMessage('master.Call', protobuf, message));
-  /** On the wire, a list without items is none. */
+  /** Removes empty lists, because protobuf does not encode them. */
   const withoutEmpty = (message: object): unknown =>
     JSON.parse(JSON.stringify(message), (_key, value) =>
       Array.isArray(value) && value.length === 0 ? undefined : value,
     );
 
-  it("is answered with Mesos' numbers", async () => {
+  it('gets responses with the field numbers of Mesos', async () => {
     const { headers, body } = await post(Buffer.from('0801', 'hex'));
     expect([headers?.['content-type'], (body as Buffer).toString('hex')]).toEqual([protobuf, '080112020801']);
   });
 
-  it('is told all that JSON tells', async () => {
+  it('gets the same data as a JSON client', async () => {
     await scheduler.offer();
     const subjects =
       'STATE ROLES WEIGHTS QUOTA MASTER VERSION FLAGS METRICS LOGGING_LEVEL MAINTENANCE_STATUS';
@@ -304,7 +304,7 @@ describe('a tool that speaks protobuf', () => {
     }
   });
 
-  it('changes the cell, and hears of it', async () => {
+  it('tears down a framework and receives FRAMEWORK_REMOVED', async () => {
     const events: unknown[] = [];
     const reader = new RecordReader();
     const closers: (() => void)[] = [];

@@ -1,4 +1,4 @@
-/** Room that is reserved for roles, on the real API server with the real scheduler and the controller of reservations. */
+/** Tests resource reservations for roles with the real API server, scheduler and reservation controller. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Node, PersistentVolumeClaim, Reservation, Task } from '../../../api/kinds/resources.ts';
 import type { Offer, Operation, Resource } from '../../../client/mesos/messages.ts';
@@ -52,7 +52,7 @@ const accept = (scheduler: TestScheduler, offer: Offer, ...operations: Operation
   scheduler.call('ACCEPT', { offer_ids: [offer.id], operations, filters: { refuse_seconds: 0 } });
 const reservedIn = ({ resources = [] }: Offer) => resources.filter(({ role }) => role !== '*');
 
-/** The first offer that is as wanted; others are declined. */
+/** Declines offers until one satisfies `holds`, and returns that offer. */
 async function offerWith(scheduler: TestScheduler, holds: (offer: Offer) => boolean): Promise<Offer> {
   for (;;) {
     const offer = await scheduler.offer();
@@ -66,8 +66,8 @@ const withReserved = (scheduler: TestScheduler, count: number) =>
 const withVolume = (scheduler: TestScheduler) =>
   offerWith(scheduler, (offer) => reservedIn(offer).some(({ disk }) => disk?.persistence));
 
-describe('a framework that reserves', () => {
-  it('is offered what it has reserved, and others are not', async () => {
+describe('a framework that reserves resources', () => {
+  it('is offered its reserved resources, and other roles are not', async () => {
     await accept(web, await web.offer(), operation.reserve(kept));
     const offer = await withReserved(web, 3);
     expect(reservedIn(offer)).toEqual(kept);
@@ -79,7 +79,7 @@ describe('a framework that reserves', () => {
     expect(free.resources).toContainEqual(expect.objectContaining({ name: 'cpus', scalar: { value: 3 } }));
   });
 
-  it('runs tasks there, when all else is taken', async () => {
+  it('runs tasks on its reservation when all unreserved CPU is in use', async () => {
     await accept(web, await web.offer(), operation.reserve(kept));
     const rest = await withReserved(web, 3);
     const filler = [scalar('cpus', 3), scalar('mem', 64)];
@@ -95,7 +95,7 @@ describe('a framework that reserves', () => {
     expect(own.spec.unit).toMatch(/^mesos-web-n1-.*-unit-0$/);
   });
 
-  it('adds room that is free for all to what it has reserved', async () => {
+  it('can combine reserved and unreserved resources in one task', async () => {
     await accept(web, await web.offer(), operation.reserve(kept));
     const resources = [scalar('cpus', 1, forWeb), scalar('cpus', 1), scalar('mem', 64, forWeb)];
     await web.launch(await withReserved(web, 3), { resources });
@@ -105,7 +105,7 @@ describe('a framework that reserves', () => {
     expect(cpus).toEqual([scalar('cpus', 2, { role: '*' })]);
   });
 
-  it('gives it back', async () => {
+  it('can unreserve them', async () => {
     await accept(web, await web.offer(), operation.reserve(kept));
     await accept(web, await withReserved(web, 3), operation.unreserve(kept.slice(0, 1)));
     await accept(web, await withReserved(web, 2), operation.unreserve(kept.slice(1)));
@@ -114,7 +114,7 @@ describe('a framework that reserves', () => {
     expect((await mesos.cluster.client.list(Reservation)).items).toEqual([]);
   });
 
-  it('reserves, makes a volume and launches on them in one breath', async () => {
+  it('can reserve, create a volume and launch a task in one ACCEPT call', async () => {
     const offer = await web.offer();
     const info = taskInfo(offer, { resources: [...kept.slice(0, 2), volume] });
     const launch: Operation = { type: 'LAUNCH', launch: { task_infos: [info] } };
@@ -126,7 +126,7 @@ describe('a framework that reserves', () => {
     expect(Object.values(task.spec.claimPaths ?? {})).toHaveLength(1);
   });
 
-  it('has its volumes until it destroys them', async () => {
+  it('keeps its volumes until it destroys them', async () => {
     await accept(web, await web.offer(), operation.reserve(kept), operation.create(volume));
     const offer = await withVolume(web);
     expect(reservedIn(offer)).toContainEqual(volume);
@@ -139,7 +139,7 @@ describe('a framework that reserves', () => {
     );
   });
 
-  it('finds it all with the next master', async () => {
+  it('keeps its reservations and volumes after a master failover', async () => {
     await accept(web, await web.offer(), operation.reserve(kept), operation.create(volume));
     await withVolume(web);
     await mesos.kill(mesos.master);
@@ -153,13 +153,13 @@ const labels = { labels: [{ key: 'for', value: 'me' }] };
 
 it.each<[string, Operation]>([
   ['of another role', operation.reserve([scalar('cpus', 1, { role: 'db', reservation: {} })])],
-  ['of nobody', operation.reserve([scalar('cpus', 1)])],
+  ['without a role', operation.reserve([scalar('cpus', 1)])],
   ['of more than was offered', operation.reserve([scalar('cpus', 9, forWeb)])],
   ['of nothing', operation.reserve([])],
   ['of ports', operation.reserve([{ name: 'ports', type: 'RANGES', ranges: { range: [] }, ...forWeb }])],
   ['that was never made', operation.unreserve([scalar('cpus', 1, { role: 'web', reservation: { labels } })])],
   ['with a volume on free disk', operation.create(scalar('disk', 100, { disk: data }))],
-])('a reservation %s changes nothing, and its offer goes on', async (_, wrong) => {
+])('a reservation %s has no effect, and later operations on the offer still run', async (_, wrong) => {
   const offer = await web.offer();
   const launch: Operation = { type: 'LAUNCH', launch: { task_infos: [taskInfo(offer)] } };
   await accept(web, offer, wrong, launch);
@@ -176,7 +176,7 @@ describe('an operator', () => {
   };
   const agent_id = { value: 'n1' };
 
-  it('reserves for a role, and makes volumes', async () => {
+  it('reserves resources for a role and creates volumes', async () => {
     const answered = <T>(work: Promise<T>) => {
       let answer: T | undefined;
       void work.then((given) => (answer = given));
@@ -199,7 +199,7 @@ describe('an operator', () => {
     expect((await mesos.cluster.client.list(Reservation)).items).toEqual([]);
   });
 
-  it('is told what is wrong', async () => {
+  it('gets a specific error for an invalid reservation', async () => {
     expect(await ask('RESERVE_RESOURCES', { agent_id: { value: 'n9' }, resources: kept })).toEqual([
       400,
       'No agent found with specified ID "n9"',
@@ -231,7 +231,7 @@ describe('an operation with an id', () => {
     return status;
   };
 
-  it('is told to be done until that is acknowledged, also to the next scheduler', async () => {
+  it('has its OPERATION_FINISHED update resent until it is acknowledged, even after a scheduler failover', async () => {
     await accept(web, await web.offer(), named('keep', operation.reserve(kept)));
     const status = await next(web);
     const { uuid, ...rest } = status;
@@ -249,7 +249,7 @@ describe('an operation with an id', () => {
     expect(await next(second)).toEqual({ operation_id, state: 'OPERATION_UNKNOWN' });
   });
 
-  it('is told to be wrong, with nothing to acknowledge', async () => {
+  it('gets OPERATION_ERROR if it is invalid, which needs no acknowledgement', async () => {
     const offer = await web.offer();
     await accept(web, offer, named('much', operation.reserve([scalar('cpus', 100, forWeb)])));
     const wrong = { operation_id: { value: 'much' }, state: 'OPERATION_ERROR' };
@@ -258,7 +258,7 @@ describe('an operation with an id', () => {
     expect(await next(web)).toEqual({ ...wrong, message: expect.stringMatching(/invalid offers/) });
   });
 
-  it('is told to have failed when its room is not kept', async () => {
+  it('gets OPERATION_FAILED if its reservation is never fulfilled', async () => {
     await runtime.stop({ graceMs: 0 });
     await accept(web, await web.offer(), named('keep', operation.reserve(kept)));
     expect(await next(web)).toMatchObject({ state: 'OPERATION_FAILED', uuid: {} });

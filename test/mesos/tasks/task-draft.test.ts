@@ -12,8 +12,8 @@ function main(changes: Partial<TaskInfo>): object {
   return stored(taskDraft(info(changes), launch())).spec.containers[0]!;
 }
 
-describe('a task of Mesos', () => {
-  it('belongs to its framework, and is left alone by the scheduler', () => {
+describe('a Mesos task', () => {
+  it('is owned by its framework and ignored by the default scheduler', () => {
     const { metadata, spec } = stored(taskDraft(info(), launch()));
     expect(metadata).toMatchObject({
       name: 'crawler-t1',
@@ -27,12 +27,12 @@ describe('a task of Mesos', () => {
   it.each<[string, Partial<TaskInfo>, object]>([
     ['a line for the shell', { command: { value: 'ls | wc' } }, { command: ['/bin/sh', '-c', 'ls | wc'] }],
     [
-      'what a shell alone understands',
+      'shell syntax, with $ escaped',
       { command: { value: 'a=$(date); kill $$' } },
       { command: ['/bin/sh', '-c', 'a=$$(date); kill $$$'] },
     ],
     [
-      'a program, with what it is called before its arguments',
+      'a program whose arguments start with argv[0]',
       { command: { shell: false, value: '/bin/ls', arguments: ['ls', '-l'] } },
       { command: ['/bin/ls', '-l'], workingDir: '/mnt/mesos/sandbox' },
     ],
@@ -58,7 +58,7 @@ describe('a task of Mesos', () => {
     ],
   ])('runs %s', (_, changes, expected) => expect(main(changes)).toMatchObject(expected));
 
-  it('asks for the network of its node only where it relies on it', () => {
+  it('requests host networking only if it needs it', () => {
     const hostNetworkOf = (changes: Partial<TaskInfo>) =>
       taskDraft(info(changes), launch()).spec?.hostNetwork;
     const ranges = { range: [{ begin: 31000, end: 31000 }] };
@@ -69,7 +69,7 @@ describe('a task of Mesos', () => {
     );
   });
 
-  it("follows options of Docker's that mean something here", () => {
+  it('applies the supported Docker parameters', () => {
     const parameters = Object.entries({
       env: 'COLOUR=red=1',
       v: '/srv/data:/data:ro',
@@ -91,7 +91,7 @@ describe('a task of Mesos', () => {
     });
   });
 
-  it('is told who it is, and what its scheduler says', () => {
+  it('gets the MESOS_* environment variables and those that its scheduler sets', () => {
     const variables = [
       { name: 'COLOUR', value: 'red' },
       { name: 'PLAIN', type: 'SECRET' as const, secret: { value: { data: 'aHVzaA==' } } },
@@ -121,7 +121,7 @@ describe('a task of Mesos', () => {
 
   it.each<[string, Partial<TaskInfo>, object]>([
     [
-      'what it is sure of, and no more memory',
+      'requests, and a memory limit equal to its request',
       { resources: [scalar('cpus', 0.2), scalar('mem', 128), scalar('disk', 10), scalar('gpus', 1)] },
       {
         requests: { cpu: '200m', memory: '128Mi', 'ephemeral-storage': '10Mi', 'gantry.dev/gpu-milli': '1k' },
@@ -129,7 +129,7 @@ describe('a task of Mesos', () => {
       },
     ],
     [
-      'up to its limits',
+      'the limits that it specifies',
       {
         resources: [scalar('cpus', 1), scalar('mem', 64)],
         limits: { cpus: { value: 2 }, mem: { value: 'Infinity' } },
@@ -144,7 +144,7 @@ describe('a task of Mesos', () => {
     ranges: { range: [{ begin: 31_000, end: 31_001 }] },
   };
 
-  it('takes ports of its node, or has a network of its own with some that lead to it', () => {
+  it('uses host ports directly, or maps them into its own network', () => {
     expect(main({ resources: [ports] })).toMatchObject({
       ports: [{ containerPort: 31_000 }, { containerPort: 31_001 }],
     });
@@ -167,7 +167,7 @@ describe('a task of Mesos', () => {
     });
   });
 
-  it('can be kept from everybody, and is asked from within', () => {
+  it('has no external network with network NONE, and is probed on loopback', () => {
     const container: ContainerInfo = { type: 'DOCKER', docker: { image: 'redis', network: 'NONE' } };
     const task = info({ container, health_check: { tcp: { port: 80 } }, resources: [ports] });
     expect(stored(taskDraft(task, launch())).spec).toMatchObject({
@@ -199,18 +199,18 @@ describe('a task of Mesos', () => {
       { ...sandbox, mountPath: '/tmp', subPath: 'tmp' },
     ],
     [
-      'room of its own',
+      'an empty directory',
       { volumes: [{ container_path: 'cache', mode: 'RW' }] },
       { name: 'main-0', emptyDir: {} },
       { name: 'main-0', mountPath: '/mnt/mesos/sandbox/cache', readOnly: false },
     ],
-  ])('finds %s mounted', (_, container, volume, mount) => {
+  ])('mounts %s', (_, container, volume, mount) => {
     const { spec } = stored(taskDraft(info({ container: { type: 'MESOS', ...container } }), launch()));
     expect(spec.volumes).toContainEqual(volume);
     expect(spec.containers[0]!.volumeMounts).toEqual([sandbox, mount]);
   });
 
-  it('finds its persistent volume again by what Mesos calls it', () => {
+  it('maps its persistent volume to a claim name that is stable per agent', () => {
     const disk = { persistence: { id: 'data' }, volume: { container_path: 'data', mode: 'RW' as const } };
     const kept = (agent: string) => {
       const resources = [{ ...scalar('disk', 100), disk, reservations: [{ role: 'db' }] }];
@@ -223,7 +223,7 @@ describe('a task of Mesos', () => {
     expect(kept('a-1')).not.toBe(kept('a-2'));
   });
 
-  it('is checked as Mesos does: it may fail until it has passed once or its grace is over', () => {
+  it('gets probes that, as in Mesos, tolerate failures until the first success or the end of the grace period', () => {
     const probes = main({
       health_check: {
         type: 'HTTP',
@@ -248,7 +248,7 @@ describe('a task of Mesos', () => {
     });
   });
 
-  it('has its files fetched before, with its own rights', () => {
+  it("fetches its URIs in an init container that runs as the task's user", () => {
     const uris = [
       { value: 'https://example.com/tools.tgz', cache: true },
       { value: 'file:///srv/run.sh', executable: true, output_file: 'bin/run' },
@@ -276,7 +276,7 @@ describe('a task of Mesos', () => {
     ]);
   });
 
-  it('is asked in a network of its own at the port that it has there, whichever of the two is named', () => {
+  it('is probed at the container port of a bridged network, whether the check names the host or container port', () => {
     const port_mappings = [{ host_port: 31_000, container_port: 80 }];
     const container: ContainerInfo = {
       type: 'DOCKER',
@@ -288,7 +288,7 @@ describe('a task of Mesos', () => {
       });
   });
 
-  it('is ended by nobody for a check that fails', () => {
+  it('is not killed when a check fails, unlike a health check', () => {
     const checked = main({ check: { type: 'COMMAND', command: { command: { value: 'test -e ready' } } } });
     expect(checked).toMatchObject({
       readinessProbe: { exec: { command: ['/bin/sh', '-c', 'test -e ready'] } },
@@ -296,7 +296,7 @@ describe('a task of Mesos', () => {
     expect(checked).not.toHaveProperty('livenessProbe');
   });
 
-  it('has the time that it is given', () => {
+  it('takes its grace period and deadline from kill_policy and max_completion_time', () => {
     const seconds = (value: number) => ({ nanoseconds: value * 1e9 });
     const { spec } = stored(
       taskDraft(
@@ -308,7 +308,7 @@ describe('a task of Mesos', () => {
     expect(stored(taskDraft(info(), launch())).spec.terminationGracePeriodSeconds).toBe(3);
   });
 
-  it('runs as who it says, or as who launches it', () => {
+  it("runs as the command's user, or else as the framework's user", () => {
     const runAs = (user: string | undefined, framework: string, container?: ContainerInfo) => {
       const command = { value: 'id', ...(user ? { user } : {}) };
       const task = info({ command, ...(container ? { container } : {}) });
@@ -351,7 +351,7 @@ describe('a task of Mesos', () => {
         },
       },
     ],
-  ])('is refused with the field that is wrong: %s', (message, changes) => {
+  ])('is rejected with an error that names the invalid field: %s', (message, changes) => {
     expect(() => taskDraft(info(changes), launch())).toThrow(LaunchError);
     expect(() => taskDraft(info(changes), launch())).toThrow(message);
   });
@@ -360,7 +360,7 @@ describe('a task of Mesos', () => {
 describe('a group of tasks', () => {
   const executor = { executor_id: { value: 'pod' }, type: 'DEFAULT' as const };
 
-  it('is one task with a container for each, which share what they ask to', () => {
+  it('becomes one task with a container per member, which can share sandbox paths', () => {
     const source = { type: 'SANDBOX_PATH', sandbox_path: { type: 'PARENT', path: 'shared' } };
     const container: ContainerInfo = {
       type: 'MESOS',
@@ -381,7 +381,7 @@ describe('a group of tasks', () => {
     ]);
   });
 
-  it('is refused as a whole', () => {
+  it('is rejected entirely if one member is invalid', () => {
     const tasks = [info(), info({ task_id: { value: 't2' }, command: { value: 'id', user: 'ada' } })];
     expect(() => groupDraft(executor, tasks, launch())).toThrow(
       expect.objectContaining({

@@ -37,7 +37,7 @@ const disrupted = {
 };
 const deleted = { deletionTimestamp: '2026-01-01T00:00:10Z', deletionGracePeriodSeconds: 3 };
 
-describe('what a scheduler hears of its task', () => {
+describe('the Mesos status of a task', () => {
   it.each<[string, Situation, Partial<TaskStatus>]>([
     [
       'waits for its node',
@@ -74,7 +74,7 @@ describe('what a scheduler hears of its task', () => {
       { state: 'TASK_FAILED', reason: 'REASON_CONTAINER_LAUNCH_FAILED', message: 'no such file' },
     ],
     [
-      'has an image that nobody has',
+      'has an image that cannot be pulled',
       {
         status: {
           containerStatuses: [
@@ -96,7 +96,7 @@ describe('what a scheduler hears of its task', () => {
       { state: 'TASK_FAILED', reason: 'REASON_CONTAINER_LAUNCH_FAILED', message: '404' },
     ],
     [
-      'ended, and nobody knows how',
+      'ended with an unknown status',
       failed(ended(255, { reason: 'ContainerStatusUnknown' })),
       { state: 'TASK_FAILED', reason: 'REASON_EXECUTOR_TERMINATED' },
     ],
@@ -116,7 +116,7 @@ describe('what a scheduler hears of its task', () => {
       },
     ],
     [
-      'is on a node that is silent',
+      'is on an unreachable node',
       { status: { phase: 'Unknown', message: 'silent' }, capabilities: ['PARTITION_AWARE'] },
       {
         state: 'TASK_UNREACHABLE',
@@ -125,14 +125,18 @@ describe('what a scheduler hears of its task', () => {
         message: 'silent',
       },
     ],
-    ['the same, for who knows only one word', { status: { phase: 'Unknown' } }, { state: 'TASK_LOST' }],
     [
-      'went with its machine',
+      'is unreachable, for a framework without PARTITION_AWARE',
+      { status: { phase: 'Unknown' } },
+      { state: 'TASK_LOST' },
+    ],
+    [
+      'stopped with its machine',
       { ...failed(ended(255, { reason: 'StoppedWithMachine' })), capabilities: ['PARTITION_AWARE'] },
       { state: 'TASK_GONE', reason: 'REASON_AGENT_REMOVED' },
     ],
     [
-      'had to go for want of room on its node',
+      'was evicted to free resources on its node',
       failed(ended(143), { reason: 'Evicted', conditions: [disrupted] }),
       { state: 'TASK_LOST', reason: 'REASON_CONTAINER_PREEMPTED' },
     ],
@@ -159,7 +163,7 @@ describe('what a scheduler hears of its task', () => {
       { state: 'TASK_KILLED', reason: 'REASON_TASK_KILLED_DURING_LAUNCH' },
     ],
     [
-      'had to make room',
+      'was preempted',
       { metadata: deleted, status: { conditions: [disrupted] }, capabilities: ['PARTITION_AWARE'] },
       { state: 'TASK_GONE', reason: 'REASON_CONTAINER_PREEMPTED', message: 'for db' },
     ],
@@ -173,11 +177,11 @@ describe('what a scheduler hears of its task', () => {
       { status: { phase: 'Succeeded', containerStatuses: [ended(0)] } },
       { state: 'TASK_FINISHED' },
     ],
-  ])('whose object is gone, when it %s', (_, { isNodeGone = false, ...situation }, expected) => {
+  ])('whose object was deleted, when it %s', (_, { isNodeGone = false, ...situation }, expected) => {
     expect(lastStatusesOf(taskIn(situation), { isNodeGone })[0]).toMatchObject(expected);
   });
 
-  it('comes with a uuid that is its own, and with where it runs', () => {
+  it("has a stable, unique UUID and the container's ID, address and pid", () => {
     const status = {
       phase: 'Running',
       addresses: ['10.88.0.7'],
@@ -198,7 +202,7 @@ describe('what a scheduler hears of its task', () => {
     expect(next!.uuid).not.toBe(first!.uuid);
   });
 
-  it('tells how its health is from the first time that it was well', () => {
+  it('reports health only after the first successful health check', () => {
     const task = { health_check: { command: { value: 'true' } } };
     const healthAt = (ready: boolean, lastTransitionTime: string) => {
       const conditions = [{ type: 'Ready', status: ready ? 'True' : 'False', lastTransitionTime }];
@@ -218,7 +222,7 @@ describe('a group', () => {
     return stored(draft, { phase: 'Running', startTime, containerStatuses });
   };
 
-  it('has a state for each, and ends with the first that fails', () => {
+  it('has a state for each task and must be terminated when one task fails', () => {
     const one = { ...running, name: 'task-0' };
     const task = group(one, { ...ended(0), name: 'task-1' });
     expect(statusesOf(task).map(({ state }) => state)).toEqual(['TASK_RUNNING', 'TASK_FINISHED']);

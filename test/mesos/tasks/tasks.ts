@@ -1,4 +1,4 @@
-/** Tasks as frameworks launch them, for tests. */
+/** Test helpers that build Mesos tasks as frameworks launch them. */
 import type { Task } from '../../../api/kinds/resources.ts';
 import { taskKind } from '../../../api/kinds/tasks/task.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
@@ -33,7 +33,10 @@ export function launch(spec: object = {}): Launch {
   };
 }
 
-/** As the API server keeps it. Throws an Error with all that it would refuse. */
+/**
+ * Returns the draft as the API server would store it, with defaults applied. Throws an Error that lists every
+ * validation failure.
+ */
 export function stored(draft: Draft<Task>, status: object = {}, metadata: object = {}): Task {
   const task = {
     apiVersion: 'gantry.dev/v1',
