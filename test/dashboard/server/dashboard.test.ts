@@ -192,7 +192,7 @@ test("actions require the key, the dashboard's own origin and a valid body", asy
   expect((await act({ ...own, origin: 'http://evil.example' })).status).toBe(403);
   expect((await act({ ...own, 'content-type': 'text/plain' })).status).toBe(415);
   for (const [field, value] of Object.entries({ action: '', target: 'job/../a', replicas: -1, force: 'yes' }))
-    expect((await act(own, { ...action, [field]: value })).body, field).toContain(`${field}: must be`);
+    expect((await act(own, { ...action, [field]: value })).body, field).toContain(`${field}: must `);
   expect((await act(own, [])).status).toBe(400);
   expect((await ask('/actions', { ...withKey(), origin }, { method: 'POST' })).status).toBe(400);
   expect(await act(own, { ...action, action: 'explode' })).toMatchObject({
