@@ -1,12 +1,12 @@
 import { availableParallelism } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { defineConfig } from 'vitest/config';
-import { setAuthoritiesAside } from './test/kit/extra-authorities.ts';
+import { hideExtraCaCerts } from './test/kit/extra-authorities.ts';
 import { LongestFirst } from './test/kit/longest-first.ts';
 import { SummaryReporter } from './test/kit/summary-reporter.ts';
 import { filesOf } from './test/suites.ts';
 
-setAuthoritiesAside();
+hideExtraCaCerts();
 // What test/install-tools.sh installs.
 process.env['PATH'] += delimiter + join(import.meta.dirname, 'node_modules/.cache/test-tools/bin');
 

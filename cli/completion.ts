@@ -6,7 +6,7 @@
  */
 import type { CommandContext, CommandRow } from './command.ts';
 import type { CommandFlag } from './command-flags.ts';
-import { commandContext, type World } from './context.ts';
+import { commandContext, type CliEnvironment } from './context.ts';
 import type { Session } from './session.ts';
 
 /** The maximum number of names to offer. A longer list is not useful and is slow to fetch. */
@@ -32,7 +32,7 @@ export interface Line {
 export async function completeWords(
   language: Language,
   words: readonly string[],
-  world: World,
+  world: CliEnvironment,
 ): Promise<number> {
   const line = parseLine(language, words);
   const context = commandContext(world, line.globals);

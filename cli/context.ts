@@ -16,7 +16,7 @@ import type { CommandContext } from './command.ts';
 import type { ClusterAddress, GlobalOptions, Session } from './session.ts';
 import { clientVersion } from './version.ts';
 
-export interface World {
+export interface CliEnvironment {
   io: Output;
   clock: Clock;
   env: Readonly<Record<string, string | undefined>>;
@@ -29,7 +29,7 @@ export interface World {
   connect: (context: CommandContext, options: GlobalOptions) => Promise<Session>;
 }
 
-export function commandContext(world: World, options: GlobalOptions): CommandContext {
+export function commandContext(world: CliEnvironment, options: GlobalOptions): CommandContext {
   const { kubeconfig } = options;
   const kubeconfigFiles = kubeconfig === undefined ? kubeconfigPaths(world.env) : [kubeconfig];
   let session: Promise<Session> | undefined;
@@ -106,7 +106,7 @@ function addressOf({
 /**
  * Returns the kubeconfig context selected by --context or --name, or undefined to use the current context.
  */
-function contextOf({ context, name }: GlobalOptions, env: World['env']): string | undefined {
+function contextOf({ context, name }: GlobalOptions, env: CliEnvironment['env']): string | undefined {
   if (name === undefined) return context;
   if (context !== undefined)
     throw new UsageError('--name and --context are mutually exclusive: both select a cluster');
@@ -118,7 +118,7 @@ function warn(io: Output, text: string): void {
 }
 
 /** Returns the path of the discovery cache. Each server has its own. */
-function cacheFile(env: World['env'], server: string): string {
+function cacheFile(env: CliEnvironment['env'], server: string): string {
   const root = env['GANTRY_HOME'] ? join(env['GANTRY_HOME'], 'cache') : join(homedir(), '.cache', 'gantry');
   return join(root, server.replace(/^https?:\/\//, '').replace(/[^\w.-]/g, '_'), 'discovery.json');
 }

@@ -9,7 +9,7 @@ const onlyInKubectl = ['run', 'edit', 'replace', 'debug', 'taint', 'events', 'au
 const flagsWithValue = /^(--kubeconfig|--context|--name|--namespace|-n)$/;
 
 /** Returns an error message that points to kubectl, or undefined if the command is not kubectl-only. */
-export function doneElsewhere(words: readonly string[]): string | undefined {
+export function kubectlHint(words: readonly string[]): string | undefined {
   const plain = words.filter(
     (word, at) => !word.startsWith('-') && !flagsWithValue.test(words[at - 1] ?? ''),
   );

@@ -21,7 +21,7 @@ stdout.on('error', (error: NodeJS.ErrnoException) => {
 });
 
 /** How long an interrupted command has to report its progress before the process exits. */
-let lastWordsMs = 500;
+let interruptGraceMs = 500;
 const interrupted = new AbortController();
 // Many concurrent requests listen to this signal, so lift the listener limit.
 setMaxListeners(0, interrupted.signal);
@@ -29,7 +29,7 @@ setMaxListeners(0, interrupted.signal);
 for (const signal of ['SIGINT', 'SIGTERM'])
   process.once(signal, () => {
     interrupted.abort();
-    systemClock.after(lastWordsMs, () => process.exit(exitCodes.interrupted));
+    systemClock.after(interruptGraceMs, () => process.exit(exitCodes.interrupted));
   });
 
 async function readStdin(): Promise<Buffer> {
@@ -46,7 +46,7 @@ const code = await runProgram(commandTable, argv.slice(2), {
   stdin: readStdin,
   terminal: processTerminal({ stdin, stdout, stderr }),
   endsWithin: (ms) => {
-    lastWordsMs = ms;
+    interruptGraceMs = ms;
   },
   connect: openSession,
 });

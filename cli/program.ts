@@ -5,8 +5,8 @@ import { Command, CommanderError, Option } from 'commander';
 import { UsageError } from '../lib/usage-error.ts';
 import type { CommandRow } from './command.ts';
 import type { CommandFlag } from './command-flags.ts';
-import { commandContext, type World } from './context.ts';
-import { doneElsewhere } from './elsewhere.ts';
+import { commandContext, type CliEnvironment } from './context.ts';
+import { kubectlHint } from './elsewhere.ts';
 import { exitCodes, reportFailure } from './output/failure.ts';
 import type { GlobalOptions } from './session.ts';
 import { clientVersion } from './version.ts';
@@ -42,13 +42,13 @@ More about a command:                    gantry COMMAND --help`;
 export async function runProgram(
   rows: readonly CommandRow[],
   words: readonly string[],
-  world: World,
+  world: CliEnvironment,
 ): Promise<number> {
   if (words[0] === '__complete') {
     const { completeWords } = await import('./completion.ts');
     return completeWords({ rows, globalFlags }, words.slice(1), world);
   }
-  const pointer = doneElsewhere(words);
+  const pointer = kubectlHint(words);
   if (pointer !== undefined) {
     world.io.err(`error: ${pointer}\n`);
     return exitCodes.usage;
@@ -73,7 +73,11 @@ export async function runProgram(
   }
 }
 
-function buildProgram(rows: readonly CommandRow[], world: World, done: (code: number) => void): Command {
+function buildProgram(
+  rows: readonly CommandRow[],
+  world: CliEnvironment,
+  done: (code: number) => void,
+): Command {
   const program = new Command('gantry')
     .description('A cluster manager: runs services and batch jobs on many machines.')
     .version(clientVersion, '--version', 'print the client version')
@@ -93,7 +97,12 @@ function buildProgram(rows: readonly CommandRow[], world: World, done: (code: nu
   return program;
 }
 
-function addCommand(program: Command, row: CommandRow, world: World, done: (code: number) => void): void {
+function addCommand(
+  program: Command,
+  row: CommandRow,
+  world: CliEnvironment,
+  done: (code: number) => void,
+): void {
   const [first = '', second] = row.name.split(' ');
   const parent = second === undefined ? program : groupOf(program, first, row);
   const command = parent

@@ -1,4 +1,4 @@
 /** The client version from package.json, with the build identifier. */
-import { gantryVersion, ofThisBuild } from '../api/kinds/version.ts';
+import { gantryVersion, withBuildMetadata } from '../api/kinds/version.ts';
 
-export const clientVersion = ofThisBuild(`v${gantryVersion}`);
+export const clientVersion = withBuildMetadata(`v${gantryVersion}`);

@@ -9,7 +9,7 @@ import { ApiError, hasReason } from '../api/meta/api-error.ts';
 import type { Clock } from '../lib/clock.ts';
 import { LinkedAbort } from '../lib/linked-abort.ts';
 import type { Logger } from '../lib/logger.ts';
-import { askedPauseMs } from '../lib/loop.ts';
+import { retryAfterMsOf } from '../lib/loop.ts';
 import { fencedClient } from './client-interceptor.ts';
 import {
   type ControllerDefinition,
@@ -121,7 +121,7 @@ export class ControllerLoop {
         'reconcile failed, retrying',
       );
     }
-    this.#queue.retry(key, askedPauseMs(error));
+    this.#queue.retry(key, retryAfterMsOf(error));
   }
 
   /** Runs the reconcile function until it returns or times out. */

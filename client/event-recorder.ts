@@ -87,8 +87,8 @@ const maxTries = 8;
  * interval. This limits writes to 200 events per second, so that events do not slow down the cluster's real
  * work.
  */
-const gatherMs = 500;
-const maxTogether = 100;
+const batchIntervalMs = 500;
+const maxBatchSize = 100;
 
 export class EventRecorder {
   /**
@@ -171,16 +171,16 @@ export class EventRecorder {
 
   async #work(): Promise<void> {
     for (let id = await this.#queue.take(); id !== undefined; id = await this.#queue.take()) {
-      const ids = [id, ...this.#queue.takeMore(maxTogether - 1)];
+      const ids = [id, ...this.#queue.takeMore(maxBatchSize - 1)];
       this.#noteTaken(ids);
-      const created = await this.#createTogether(ids);
+      const created = await this.#createBatch(ids);
       for (const each of ids) {
         const entry = this.#entries.get(each);
         if (!entry) this.#giveUp(each);
         else if (!created.includes(entry)) await this.#write(entry);
         this.#queue.done(each);
       }
-      await sleep(this.#clock, gatherMs, this.#ending.signal);
+      await sleep(this.#clock, batchIntervalMs, this.#ending.signal);
     }
   }
 
@@ -195,7 +195,7 @@ export class EventRecorder {
    * Creates the new Events among `ids` in one transaction and returns their entries, or none if it fails. The
    * caller writes the rest individually.
    */
-  async #createTogether(ids: readonly string[]): Promise<readonly Entry[]> {
+  async #createBatch(ids: readonly string[]): Promise<readonly Entry[]> {
     const entries = ids.flatMap((id) => this.#entries.get(id) ?? []).filter(({ written }) => written === 0);
     if (entries.length < 2) return [];
     const counts = entries.map(({ count }) => count);

@@ -2,7 +2,11 @@
  * Requests the eviction of a task, subject to disruption budgets. If its job allows surge, a replacement task
  * starts first (disruptions/stand-in.ts).
  */
-import { moveReasonAnnotation, standInAnnotation, standInFirst } from '../api/kinds/disruptions/stand-in.ts';
+import {
+  moveReasonAnnotation,
+  surgeAnnotation,
+  replacementFirst,
+} from '../api/kinds/disruptions/stand-in.ts';
 import { Task } from '../api/kinds/resources.ts';
 import { leavingCondition } from '../api/kinds/tasks/task-phase.ts';
 import type { Client, DeleteParameters } from './client.ts';
@@ -23,7 +27,7 @@ export async function evictTask(
   { metadata: { name, namespace } }: Task,
   { reason, ...deleteOptions }: EvictionOptions,
 ): Promise<'ending' | 'leaving'> {
-  const annotations = { [standInAnnotation]: standInFirst, [moveReasonAnnotation]: reason };
+  const annotations = { [surgeAnnotation]: replacementFirst, [moveReasonAnnotation]: reason };
   const body = {
     apiVersion: 'policy/v1',
     kind: 'Eviction',

@@ -100,7 +100,7 @@ export class Informer<T extends KubeObject> {
    */
   onChange(handler: ChangeHandler<T>): () => void {
     this.#handlers.add(handler);
-    for (const object of this.#cache.list()) this.#tell(handler, { type: 'added', object });
+    for (const object of this.#cache.list()) this.#notify(handler, { type: 'added', object });
     return () => this.#handlers.delete(handler);
   }
 
@@ -171,11 +171,11 @@ export class Informer<T extends KubeObject> {
     // `added` notifications.
     const handlers = [...this.#handlers];
     for (const change of changes) {
-      for (const handler of handlers) this.#tell(handler, change);
+      for (const handler of handlers) this.#notify(handler, change);
     }
   }
 
-  #tell(handler: ChangeHandler<T>, change: Change<T>): void {
+  #notify(handler: ChangeHandler<T>, change: Change<T>): void {
     const report = (error: unknown): void => {
       this.handlerErrors++;
       const { plural } = this.resource;

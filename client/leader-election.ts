@@ -105,7 +105,7 @@ export class LeaderElection {
     this.#logger = logger;
     this.#loop = new Loop({
       name: `leader election ${options.lease.name}`,
-      step: (signal) => this.#turn(signal),
+      step: (signal) => this.#attempt(signal),
       intervalMs: this.#retryPeriodMs,
       backoff: { baseMs: this.#retryPeriodMs / 2, maxMs: this.#retryPeriodMs },
       clock,
@@ -160,7 +160,7 @@ export class LeaderElection {
   }
 
   /** Tries to acquire or renew the lease. Returns the delay before the next attempt. */
-  async #turn(signal: AbortSignal): Promise<number> {
+  async #attempt(signal: AbortSignal): Promise<number> {
     const request = new LinkedAbort(signal);
     // Time out after half the renew deadline, to leave time for another attempt.
     const limit = this.#clock.after(this.#renewDeadlineMs / 2, () => request.abort());

@@ -98,7 +98,7 @@ export class Reflector<T extends KubeObject> {
     this.#random = random;
     this.#loop = new Loop({
       name: `reflector of ${options.resource.plural}`,
-      step: (signal) => this.#turn(signal),
+      step: (signal) => this.#listAndWatch(signal),
       intervalMs: 1_000,
       backoff: { baseMs: 100, maxMs: maxBackoffMs },
       clock,
@@ -121,7 +121,7 @@ export class Reflector<T extends KubeObject> {
     this.state = 'stopped';
   }
 
-  async #turn(signal: AbortSignal): Promise<number> {
+  async #listAndWatch(signal: AbortSignal): Promise<number> {
     const startMs = this.#clock.monotonicMs();
     try {
       if (this.#version === undefined) await this.#list(signal);
@@ -173,7 +173,7 @@ export class Reflector<T extends KubeObject> {
     try {
       await this.#receive(connection.signal, watchdog);
     } catch (error) {
-      this.#isRestored = isOfAnotherHistory(error);
+      this.#isRestored = isRestoreError(error);
       if (this.#isRestored || !isResumable(error)) this.#version = undefined;
       // A watch that failed without receiving anything is unhealthy, however long it waited for a connection.
       const isUnanswered = this.#versionMs <= startMs && !connection.signal.aborted;
@@ -209,7 +209,7 @@ export class Reflector<T extends KubeObject> {
  * Returns whether the error means that the store was restored from a backup: the resourceVersion is in the
  * future, or now denotes a different state.
  */
-function isOfAnotherHistory(error: unknown): boolean {
+function isRestoreError(error: unknown): boolean {
   return (
     hasReason(error, 'Timeout') &&
     error.details.causes?.some(({ reason }) => reason === 'ResourceVersionTooLarge') === true

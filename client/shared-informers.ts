@@ -48,7 +48,7 @@ function keyOf({ apiVersion, plural }: Pick<Resource<KubeObject>, 'apiVersion' |
 
 class BorrowedInformer<T extends KubeObject> extends Informer<T> {
   readonly #origin: Informer<T>;
-  readonly #waysOut: (() => void)[] = [];
+  readonly #unsubscribes: (() => void)[] = [];
 
   constructor(origin: Informer<T>, options: InformerOptions<T>) {
     super(options);
@@ -81,13 +81,13 @@ class BorrowedInformer<T extends KubeObject> extends Informer<T> {
 
   override onChange(handler: ChangeHandler<T>): () => void {
     const leave = this.#origin.onChange(handler);
-    this.#waysOut.push(leave);
+    this.#unsubscribes.push(leave);
     return leave;
   }
 
   override onList(handler: (isRestored: boolean) => void): () => void {
     const leave = this.#origin.onList(handler);
-    this.#waysOut.push(leave);
+    this.#unsubscribes.push(leave);
     return leave;
   }
 
@@ -97,6 +97,6 @@ class BorrowedInformer<T extends KubeObject> extends Informer<T> {
   }
 
   override async stop(): Promise<void> {
-    for (const leave of this.#waysOut.splice(0)) leave();
+    for (const leave of this.#unsubscribes.splice(0)) leave();
   }
 }

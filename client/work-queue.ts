@@ -24,7 +24,7 @@ export interface WorkQueueOptions {
 }
 
 /** The number of keys that `take` returns before it yields to the event loop. */
-const mostInOneTurn = 32;
+const takesPerYield = 32;
 
 interface Delayed {
   dueMs: number;
@@ -56,7 +56,7 @@ export class WorkQueue {
   readonly #takers: ((key: string | undefined) => void)[] = [];
   readonly #drained: (() => void)[] = [];
   #taken = 0;
-  #ending = false;
+  #isShutDown = false;
 
   constructor({ clock = systemClock, random = systemRandom, backoff }: WorkQueueOptions = {}) {
     this.#clock = clock;
@@ -84,7 +84,7 @@ export class WorkQueue {
   }
 
   add(key: string): void {
-    if (this.#ending || this.#queued.has(key) || this.#again.has(key)) return;
+    if (this.#isShutDown || this.#queued.has(key) || this.#again.has(key)) return;
     this.adds++;
     if (this.#inFlight.has(key)) {
       this.#again.add(key);
@@ -97,7 +97,7 @@ export class WorkQueue {
 
   /** Adds the key after `delayMs`. If the key is already delayed, the earlier time wins. */
   addAfter(key: string, delayMs: number): void {
-    if (this.#ending) return;
+    if (this.#isShutDown) return;
     if (delayMs <= 0) {
       this.add(key);
       return;
@@ -135,9 +135,9 @@ export class WorkQueue {
    * `done` for every key.
    */
   async take(): Promise<string | undefined> {
-    if (++this.#taken % mostInOneTurn === 0) await new Promise((resolve) => setImmediate(resolve));
+    if (++this.#taken % takesPerYield === 0) await new Promise((resolve) => setImmediate(resolve));
     const key = this.#next();
-    if (key !== undefined || this.#ending) return key;
+    if (key !== undefined || this.#isShutDown) return key;
     return new Promise((resolve) => this.#takers.push(resolve));
   }
 
@@ -163,7 +163,7 @@ export class WorkQueue {
 
   /** Stops accepting keys and discards delayed keys. Resolves when all queued and in-flight keys are done. */
   shutdown(): Promise<void> {
-    this.#ending = true;
+    this.#isShutDown = true;
     for (const { timer } of this.#delayed.values()) timer.cancel();
     this.#delayed.clear();
     for (const taker of this.#takers.splice(0)) taker(undefined);
@@ -193,7 +193,7 @@ export class WorkQueue {
   }
 
   #reportDrained(): void {
-    if (!this.#ending || !this.idle) return;
+    if (!this.#isShutDown || !this.idle) return;
     for (const resolve of this.#drained.splice(0)) resolve();
   }
 }

@@ -83,7 +83,7 @@ async function ensureTokenKey(file: string): Promise<void> {
   if (!existsSync(file)) await writeFile(file, createTokenKey(), { mode: 0o600 });
 }
 
-export async function ensureAuthority(pki: string): Promise<KeyPair> {
+export async function ensureCa(pki: string): Promise<KeyPair> {
   const base = join(pki, 'ca');
   if (existsSync(`${base}.crt`)) return readKeyPair(base);
   const authority = await createCertificateAuthority();
@@ -104,7 +104,7 @@ export async function ensureKeyPair(
   const made = await readJson<CertificateRequest>(`${base}.request.json`);
   if (existsSync(`${base}.crt`) && JSON.stringify(made) === JSON.stringify(request)) {
     const known = await readKeyPair(base);
-    if (isGood(known, authority)) return known;
+    if (isReusable(known, authority)) return known;
   }
   const pair = await issueCertificate(authority, request);
   await mkdir(dirname(base), { recursive: true, mode: 0o700 });
@@ -113,7 +113,7 @@ export async function ensureKeyPair(
   return pair;
 }
 
-function isGood({ certPem, keyPem }: KeyPair, authority: KeyPair): boolean {
+function isReusable({ certPem, keyPem }: KeyPair, authority: KeyPair): boolean {
   const certificate = readCertificate(certPem);
   return (
     systemClock.now() < renewalMs(validityOf(certificate)) &&

@@ -38,6 +38,6 @@ export function clusterNames(
  * Returns the ` --name NAME` suffix for a suggested `gantry up` or `gantry down` command, or an empty string
  * for the default cluster.
  */
-export function clusterNameWords(name: string): string {
+export function clusterNameFlag(name: string): string {
   return name === defaultClusterName ? '' : ` --name ${name}`;
 }

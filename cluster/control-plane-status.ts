@@ -133,10 +133,10 @@ async function leaders(client: Client, nowMs: number): Promise<Row[]> {
       renewTime = '',
       leaseDurationSeconds = 15,
     } = items.find(({ metadata }) => metadata.name === name)?.spec ?? {};
-    const silentSeconds = Math.max(0, Math.round((nowMs - Date.parse(renewTime)) / 1000));
+    const secondsSinceRenewal = Math.max(0, Math.round((nowMs - Date.parse(renewTime)) / 1000));
     if (!holderIdentity) return { part, isWell: false, words: 'no leader elected' };
-    const isWell = silentSeconds <= leaseDurationSeconds;
-    const since = isWell ? '' : `, lease not renewed for ${silentSeconds} s`;
+    const isWell = secondsSinceRenewal <= leaseDurationSeconds;
+    const since = isWell ? '' : `, lease not renewed for ${secondsSinceRenewal} s`;
     return { part, isWell, words: `led by ${holderIdentity}${since}` };
   });
 }

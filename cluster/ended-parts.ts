@@ -2,7 +2,7 @@
 import type { Clock } from '../lib/clock.ts';
 import { terminate } from './host/process-identity.ts';
 import type { SupervisedHome } from './part.ts';
-import { readParts } from './supervisor.ts';
+import { readComponents } from './supervisor.ts';
 
 const graceMs = 5000;
 
@@ -10,11 +10,11 @@ const graceMs = 5000;
  * Stops the supervisor first, so that it restarts nothing, then the node agents, then the other components in
  * reverse start order. Returns a summary such as "5 processes".
  */
-export async function endParts(home: Pick<SupervisedHome, 'partsFile'>, clock: Clock): Promise<string> {
-  const { supervisor, parts } = await readParts(home);
+export async function stopComponents(home: Pick<SupervisedHome, 'partsFile'>, clock: Clock): Promise<string> {
+  const { supervisor, parts } = await readComponents(home);
   // If this process is the supervisor, it has already stopped monitoring the components.
   if (supervisor && supervisor.pid !== process.pid) await terminate(supervisor, graceMs, clock);
-  const running = Object.entries((await readParts(home)).parts);
+  const running = Object.entries((await readComponents(home)).parts);
   const isAgent = ([name]: [string, unknown]): boolean => name.startsWith('node-');
   await Promise.all(running.filter(isAgent).map(([, part]) => terminate(part, graceMs, clock)));
   for (const [, part] of running.filter((entry) => !isAgent(entry)).reverse())

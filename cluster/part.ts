@@ -1,7 +1,7 @@
 /** A process that the supervisor runs, in a local cluster or on an installed machine. */
 import { join } from 'node:path';
 
-export interface Part {
+export interface Component {
   name: string;
   command: string;
   args: string[];
@@ -39,7 +39,7 @@ export interface Program {
 export function processOf(
   { node, dist }: Installation,
   { name, entry, args, env, memoryMb }: Program,
-): Pick<Part, 'name' | 'command' | 'args' | 'env'> {
+): Pick<Component, 'name' | 'command' | 'args' | 'env'> {
   return {
     name,
     command: node,

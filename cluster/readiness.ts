@@ -10,13 +10,13 @@ import { type Clock, sleep } from '../lib/clock.ts';
 import { listensOn } from './host/ports.ts';
 import { isAlive } from './host/process-identity.ts';
 import type { SupervisedHome } from './part.ts';
-import { type PartsRecord, type RunningPart, readParts } from './supervisor.ts';
+import { type ComponentsRecord, type RunningComponent, readComponents } from './supervisor.ts';
 
 /** The number of log lines to show for a failed component. */
 const shownLines = 12;
 const shownCharacters = 300;
 
-export interface Waiting {
+export interface WaitOptions {
   home: SupervisedHome;
   clock: Clock;
   timeoutMs: number;
@@ -26,7 +26,7 @@ export interface Waiting {
  * The error for a component that failed to start. It carries the last lines of the component's log for the
  * command to print.
  */
-export class PartFailure extends ApiError {
+export class ComponentFailure extends ApiError {
   readonly part: string;
   readonly logTail: string;
 
@@ -40,13 +40,13 @@ export class PartFailure extends ApiError {
 export async function waitForApiServer(
   client: Client,
   { apiPort }: { apiPort: number },
-  waiting: Waiting,
+  waiting: WaitOptions,
 ): Promise<void> {
   await waitFor('apiserver', waiting, async () => {
     for await (const _answer of client.stream('/readyz'));
     return undefined;
   });
-  const { parts } = await readParts(waiting.home);
+  const { parts } = await readComponents(waiting.home);
   const pid = parts['apiserver']?.pid;
   if (pid !== undefined && listensOn(pid, apiPort) === false) {
     throw await failure(
@@ -61,7 +61,7 @@ export async function waitForApiServer(
 export interface ExpectedAgent {
   address: string;
   /** The process that the supervisor is about to replace. */
-  replaces: RunningPart | undefined;
+  replaces: RunningComponent | undefined;
 }
 
 /**
@@ -70,7 +70,7 @@ export interface ExpectedAgent {
  */
 export function isReadyNow(
   { status }: Pick<Node, 'status'>,
-  agent: RunningPart | undefined,
+  agent: RunningComponent | undefined,
   expected?: ExpectedAgent,
 ): boolean {
   const ready = conditionOf(status.conditions, 'Ready');
@@ -86,7 +86,7 @@ export function isReadyNow(
 export async function waitForNodes(
   client: Client,
   nodes: readonly string[],
-  waiting: Waiting & { agent?: ExpectedAgent },
+  waiting: WaitOptions & { agent?: ExpectedAgent },
 ): Promise<void> {
   const wanted = new Set(nodes);
   if (wanted.size === 0) return;
@@ -94,7 +94,7 @@ export async function waitForNodes(
     // Select by name, because a node's credentials may only list its own Node.
     const own = wanted.size === 1 ? { fieldSelector: `metadata.name=${nodes[0]}` } : {};
     const { items } = await client.list<Node>(NodeResource, own);
-    const { parts } = await readParts(waiting.home);
+    const { parts } = await readComponents(waiting.home);
     const ready = new Set(
       items
         .filter((node) => isReadyNow(node, parts[`node-${node.metadata.name}`], waiting.agent))
@@ -107,7 +107,10 @@ export async function waitForNodes(
 }
 
 /** Waits until the Mesos master is the leader and reports healthy. */
-export async function waitForMesos({ mesosPort }: { mesosPort?: number }, waiting: Waiting): Promise<void> {
+export async function waitForMesos(
+  { mesosPort }: { mesosPort?: number },
+  waiting: WaitOptions,
+): Promise<void> {
   if (mesosPort === undefined) return;
   await waitFor('mesos', waiting, async () => {
     const { ok } = await fetch(`http://127.0.0.1:${mesosPort}/health`);
@@ -119,7 +122,7 @@ export async function waitForMesos({ mesosPort }: { mesosPort?: number }, waitin
 export async function waitForJobs(
   client: Client,
   applied: readonly string[],
-  { home, clock, timeoutMs }: Waiting,
+  { home, clock, timeoutMs }: WaitOptions,
 ): Promise<void> {
   const prefix = `${JobResource.singular}.${JobResource.group}/`;
   const waiting = new Set(
@@ -164,11 +167,11 @@ function isSettled({ metadata, status }: Job): boolean {
  */
 export async function waitFor(
   part: string,
-  { home, clock, timeoutMs }: Waiting,
+  { home, clock, timeoutMs }: WaitOptions,
   check: () => Promise<string | undefined>,
 ): Promise<void> {
   const deadline = clock.monotonicMs() + timeoutMs;
-  const before = await readParts(home);
+  const before = await readComponents(home);
   for (let late: string | undefined = part, problem = 'is not ready'; ; await sleep(clock, 40)) {
     try {
       late = await check();
@@ -183,24 +186,31 @@ export async function waitFor(
         late ?? part,
         `${late ?? part} did not become ready within ${timeoutMs / 1000} s: ${problem}`,
       );
-    const dead = await deadPart(home, before);
+    const dead = await crashLoopingComponent(home, before);
     if (dead) throw await failure(home, dead, `${dead} exits as soon as it is started`);
   }
 }
 
 /** Returns the name of a component that is down and has restarted more than twice since `before`. */
-async function deadPart(home: SupervisedHome, before: PartsRecord): Promise<string | undefined> {
-  const { parts } = await readParts(home);
+async function crashLoopingComponent(
+  home: SupervisedHome,
+  before: ComponentsRecord,
+): Promise<string | undefined> {
+  const { parts } = await readComponents(home);
   return Object.entries(parts).find(
     ([name, running]) => running.restarts > (before.parts[name]?.restarts ?? 0) + 2 && !isAlive(running),
   )?.[0];
 }
 
-async function failure(home: SupervisedHome, part: string, message: string): Promise<PartFailure> {
+async function failure(home: SupervisedHome, part: string, message: string): Promise<ComponentFailure> {
   const file = join(home.logs, `${part}.log`);
   const text = await readFile(file, 'utf8').catch(() => '');
   const lines = text.trimEnd().split('\n').slice(-shownLines).map(readableLine);
-  return new PartFailure(part, message, text === '' ? '' : `last lines of ${file}:\n${lines.join('\n')}`);
+  return new ComponentFailure(
+    part,
+    message,
+    text === '' ? '' : `last lines of ${file}:\n${lines.join('\n')}`,
+  );
 }
 
 /**

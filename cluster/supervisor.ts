@@ -23,7 +23,7 @@ import {
   signal,
   terminate,
 } from './host/process-identity.ts';
-import type { Part, SupervisedHome } from './part.ts';
+import type { Component, SupervisedHome } from './part.ts';
 
 export interface SupervisorIdentity extends ProcessIdentity {
   /** Whether the supervisor runs inside a `--foreground` command, and exits with that command. */
@@ -31,12 +31,12 @@ export interface SupervisorIdentity extends ProcessIdentity {
 }
 
 /** The contents of parts.json: the running supervisor and components. */
-export interface PartsRecord {
+export interface ComponentsRecord {
   supervisor?: SupervisorIdentity;
-  parts: Record<string, RunningPart>;
+  parts: Record<string, RunningComponent>;
 }
 
-export interface RunningPart extends ProcessIdentity {
+export interface RunningComponent extends ProcessIdentity {
   /** The number of times the component was restarted. */
   restarts: number;
   /** A digest of the component's configuration at its start, used to detect changes. */
@@ -59,9 +59,9 @@ const frozenForMs = 60_000;
 /** The grace period between SIGTERM and SIGKILL when a component is reconfigured or removed. */
 const graceMs = 5000;
 
-interface PartState {
-  part: Part;
-  running?: RunningPart;
+interface ComponentState {
+  part: Component;
+  running?: RunningComponent;
   restarts: number;
   startedMs: number;
   /** The number of consecutive exits since the component last ran for `healthyAfterMs`. */
@@ -71,8 +71,8 @@ interface PartState {
   frozenSinceMs?: number | undefined;
 }
 
-export async function readParts(home: Pick<SupervisedHome, 'partsFile'>): Promise<PartsRecord> {
-  return (await readJson<PartsRecord>(home.partsFile)) ?? { parts: {} };
+export async function readComponents(home: Pick<SupervisedHome, 'partsFile'>): Promise<ComponentsRecord> {
+  return (await readJson<ComponentsRecord>(home.partsFile)) ?? { parts: {} };
 }
 
 export class Supervisor {
@@ -80,9 +80,9 @@ export class Supervisor {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #self: SupervisorIdentity;
-  readonly #states = new Map<string, PartState>();
+  readonly #states = new Map<string, ComponentState>();
   /** Components that were removed from the configuration but not yet terminated. */
-  #dropped: RunningPart[] = [];
+  #dropped: RunningComponent[] = [];
   /** Whether parts.json needs to be written. Stays true while writes fail, for example on a full disk. */
   #isUnsaved = false;
   readonly #loop: Loop;
@@ -111,8 +111,8 @@ export class Supervisor {
    * Starts the components, adopting those that already run, and keeps them running until `stop`. The
    * supervisor appears in parts.json only together with its components.
    */
-  async start(parts: readonly Part[]): Promise<void> {
-    const known = await readParts(this.#home);
+  async start(parts: readonly Component[]): Promise<void> {
+    const known = await readComponents(this.#home);
     this.setParts(parts, known.parts);
     await this.#check();
     await this.#save();
@@ -124,7 +124,7 @@ export class Supervisor {
    * Replaces the set of components. Changed components are restarted, and removed ones are terminated. Failed
    * components are retried immediately, because the change may have fixed the cause.
    */
-  setParts(parts: readonly Part[], running: Record<string, RunningPart> = {}): void {
+  setParts(parts: readonly Component[], running: Record<string, RunningComponent> = {}): void {
     for (const part of parts) {
       const state = this.#states.get(part.name);
       if (state) Object.assign(state, { part, failures: 0, retryAtMs: 0 });
@@ -150,8 +150,8 @@ export class Supervisor {
     await Promise.all([this.#loop.stop(), this.#logs.stop()]);
   }
 
-  #adopt(part: Part, running: RunningPart | undefined): PartState {
-    const state: PartState = {
+  #adopt(part: Component, running: RunningComponent | undefined): ComponentState {
+    const state: ComponentState = {
       part,
       restarts: running?.restarts ?? 0,
       startedMs: this.#clock.monotonicMs(),
@@ -185,7 +185,7 @@ export class Supervisor {
     return nextMs;
   }
 
-  async #endChanged({ part, running }: PartState): Promise<void> {
+  async #endChanged({ part, running }: ComponentState): Promise<void> {
     if (!running || running.startedAs === digestOf(part)) return;
     this.#logger.info(
       { part: part.name, pid: running.pid },
@@ -194,7 +194,7 @@ export class Supervisor {
     await terminate(running, graceMs, this.#clock);
   }
 
-  #endFrozen(state: PartState, nowMs: number): void {
+  #endFrozen(state: ComponentState, nowMs: number): void {
     const { part, running } = state;
     state.frozenSinceMs = running && isFrozen(running) ? (state.frozenSinceMs ?? nowMs) : undefined;
     if (!running || state.frozenSinceMs === undefined || nowMs - state.frozenSinceMs < frozenForMs) return;
@@ -205,7 +205,7 @@ export class Supervisor {
     signal(running, 'SIGKILL');
   }
 
-  #died(state: PartState, nowMs: number): void {
+  #died(state: ComponentState, nowMs: number): void {
     const { part, running } = state;
     state.failures = nowMs - state.startedMs > healthyAfterMs ? 1 : state.failures + 1;
     state.retryAtMs = nowMs + (state.failures === 1 ? 0 : backoffMs(restartBackoff, state.failures - 1));
@@ -215,7 +215,7 @@ export class Supervisor {
   }
 
   /** Starts a component. Returns true if it started, in which case parts.json must be updated. */
-  #launch(state: PartState, nowMs: number, execa: ExecaMethod): boolean {
+  #launch(state: ComponentState, nowMs: number, execa: ExecaMethod): boolean {
     const { part } = state;
     const log = part.logFile === undefined ? 'inherit' : openSync(part.logFile, 'a');
     const startedAtMs = this.#clock.now();
@@ -223,7 +223,7 @@ export class Supervisor {
       const child = execa(part.command, part.args, {
         detached: true,
         stdio: outputTo(log),
-        env: { ...partEnvironment(process.env), ...part.env },
+        env: { ...componentEnvironment(process.env), ...part.env },
         extendEnv: false,
         cwd: '/',
         reject: false,
@@ -250,21 +250,21 @@ export class Supervisor {
   }
 
   async #save(): Promise<void> {
-    const parts: Record<string, RunningPart> = {};
+    const parts: Record<string, RunningComponent> = {};
     for (const [name, { running }] of this.#states) if (running) parts[name] = running;
-    await writeJson(this.#home.partsFile, { supervisor: this.#self, parts } satisfies PartsRecord);
+    await writeJson(this.#home.partsFile, { supervisor: this.#self, parts } satisfies ComponentsRecord);
     this.#isUnsaved = false;
   }
 }
 
-function digestOf(part: Part): string {
+function digestOf(part: Component): string {
   return createHash('sha256').update(JSON.stringify(part)).digest('hex');
 }
 
 /**
  * Returns a minimal environment for components, so that variables such as NODE_OPTIONS cannot affect them.
  */
-function partEnvironment(from: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+function componentEnvironment(from: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const path = `${from['PATH'] ?? ''}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin`;
   return { PATH: path, HOME: from['HOME'], LANG: 'C.UTF-8' };
 }

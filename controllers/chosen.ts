@@ -4,10 +4,10 @@
  */
 import { ApiError } from '../api/meta/api-error.ts';
 
-export type Choice = (name: string) => boolean;
+export type ControllerFilter = (name: string) => boolean;
 
 /** Parses the value of the `--controllers` flag. `known` lists the valid controller names. */
-export function chosen(list: string, known: readonly string[]): Choice {
+export function parseControllersFlag(list: string, known: readonly string[]): ControllerFilter {
   const items = list.split(',').map((item) => item.trim());
   const named = items.map((item) => item.replace(/^-/, ''));
   const unknown = named.find((name) => name !== '*' && !known.includes(name));

@@ -31,7 +31,7 @@ export function customResources(definitions: readonly CustomResourceDefinition[]
 }
 
 /** Returns a fingerprint that is equal for equal sets of resources. */
-export function identityOf(resources: readonly Resource<KubeObject>[]): string {
+export function resourcesFingerprint(resources: readonly Resource<KubeObject>[]): string {
   return JSON.stringify(
     resources
       .map(({ apiVersion, plural, kind, namespaced }) => [apiVersion, plural, kind, namespaced])

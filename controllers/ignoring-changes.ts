@@ -23,6 +23,6 @@ export async function isWritten(write: () => Promise<unknown>): Promise<boolean>
  * Returns whether the API server rejected a write in a way that retries may never fix. Such an error concerns
  * one object, and must not block the others.
  */
-export function isRefusal(error: unknown): boolean {
+export function isApiRejection(error: unknown): boolean {
   return hasReason(error, 'Invalid', 'Forbidden', 'BadRequest');
 }

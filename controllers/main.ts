@@ -16,10 +16,10 @@ import { addressRanges } from '../lib/address-guard.ts';
 import { durationError, durationMs } from '../lib/duration.ts';
 import { runProcess, terminated } from '../lib/process-life.ts';
 import { processLogger } from '../lib/process-logger.ts';
-import type { AuthorityFiles, Signing } from './certificate-signer/authority.ts';
-import { chosen } from './chosen.ts';
+import type { CaFiles, SignerConfig } from './certificate-signer/authority.ts';
+import { parseControllersFlag } from './chosen.ts';
 import { poolOfFlag } from './load-balancer/address-pool.ts';
-import { readClusterRanges, usualClusterRange } from './node-ipam/cluster-range.ts';
+import { readClusterRanges, defaultClusterRange } from './node-ipam/cluster-range.ts';
 import { controllerNames, runControllers } from './run-controllers.ts';
 
 const component = 'gantry-controllers';
@@ -68,17 +68,17 @@ const flags = new Command(component)
   .option(
     '--cluster-cidr <range>',
     'CIDR range for task addresses, from which each agent with --task-cidr auto gets a subnet; for dual-stack, give one range per IP family: 10.64.0.0/12,fd64::/48',
-    usualClusterRange.clusterCidr,
+    defaultClusterRange.clusterCidr,
   )
   .option(
     '--node-cidr-mask-size <n>',
     "prefix length of each node's IPv4 subnet",
-    usualClusterRange.nodeCidrMaskSize,
+    defaultClusterRange.nodeCidrMaskSize,
   )
   .option(
     '--node-cidr-mask-size-ipv6 <n>',
     "prefix length of each node's IPv6 subnet",
-    usualClusterRange.nodeCidrMaskSizeIpv6,
+    defaultClusterRange.nodeCidrMaskSizeIpv6,
   )
   .option(
     '--load-balancer-addresses <first-last,range,…>',
@@ -109,28 +109,28 @@ const flags = new Command(component)
  * Returns the signer configuration from the flags. Throws ApiError BadRequest if a certificate or key is
  * given without the other, or if the duration is invalid.
  */
-function signingFiles(): Signing | undefined {
+function signingFiles(): SignerConfig | undefined {
   const { clusterSigningDuration } = flags;
   const problem = durationError(clusterSigningDuration);
   if (problem) throw new ApiError('BadRequest', `--cluster-signing-duration: ${problem}`);
   const mostSeconds = Math.floor((durationMs(clusterSigningDuration) ?? 0) / 1000);
-  const cluster = authorityOf('cluster', flags.clusterSigningCertFile, flags.clusterSigningKeyFile);
-  const store = authorityOf('store', flags.storeSigningCertFile, flags.storeSigningKeyFile);
+  const cluster = caFilesOf('cluster', flags.clusterSigningCertFile, flags.clusterSigningKeyFile);
+  const store = caFilesOf('store', flags.storeSigningCertFile, flags.storeSigningKeyFile);
   return cluster && { ...cluster, mostSeconds, store };
 }
 
-function authorityOf(whose: string, certificate = '', key = ''): AuthorityFiles | undefined {
+function caFilesOf(flagPrefix: string, certificate = '', key = ''): CaFiles | undefined {
   if (certificate && key) return { certificate, key };
   if (!certificate && !key) return undefined;
   throw new ApiError(
     'BadRequest',
-    `--${whose}-signing-cert-file and --${whose}-signing-key-file must be specified together`,
+    `--${flagPrefix}-signing-cert-file and --${flagPrefix}-signing-key-file must be specified together`,
   );
 }
 
 async function main(): Promise<void> {
   const { identity = `${hostname()}_${randomUUID()}` } = flags;
-  const isChosen = chosen(flags.controllers, controllerNames);
+  const isChosen = parseControllersFlag(flags.controllers, controllerNames);
   const signing = signingFiles();
   const clusterRanges = readClusterRanges(flags);
   const alarms = flags.notifyAddresses ? { allowed: addressRanges(flags.notifyAddresses) } : {};

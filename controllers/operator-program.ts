@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { systemClock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
-import { maxAnswerBytes, wordsOf } from './node-pool/provider/request.ts';
+import { maxResponseBytes, sanitizeOutput } from './node-pool/provider/request.ts';
 
 export interface ProgramCall {
   /** The directory that the operator has designated for these programs. */
@@ -24,14 +24,14 @@ export interface ProgramCall {
   signal: AbortSignal;
 }
 
-export type ProgramAnswer = { ok: true; text: string } | { ok: false; message: string };
+export type ProgramResult = { ok: true; text: string } | { ok: false; message: string };
 
 /** The time between SIGTERM and SIGKILL. */
 const graceMs = 3_000;
 /**
  * How long to wait for remaining output after the program exits. Its child processes may keep the pipes open.
  */
-const lastWordsMs = 500;
+const outputDrainMs = 500;
 const path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 /**
@@ -68,7 +68,7 @@ export function runProgram({
   input,
   timeoutMs,
   signal,
-}: ProgramCall): Promise<ProgramAnswer> {
+}: ProgramCall): Promise<ProgramResult> {
   const [program = '', ...args] = command;
   return new Promise((resolve) => {
     const env = { PATH: path, HOME: homedir(), LANG: 'C.UTF-8', ...environment };
@@ -94,29 +94,29 @@ export function runProgram({
     const timer = systemClock.after(timeoutMs, () => end(`timed out after ${timeoutMs / 1000} s`));
     const onAbort = (): void => end('was terminated because the controllers are stopping');
     signal.addEventListener('abort', onAbort, { once: true });
-    const finish = (answer: ProgramAnswer): void => {
+    const finish = (result: ProgramResult): void => {
       timer.cancel();
       signal.removeEventListener('abort', onAbort);
       // Close the pipes, because the program's child processes could keep them open indefinitely.
       for (const stream of [child.stdout, child.stderr]) stream.destroy();
-      resolve(answer);
+      resolve(result);
     };
-    const judge = (code: number | null, by: string | null): void => {
+    const onExit = (code: number | null, by: string | null): void => {
       const isDone = code === 0 && ended === undefined;
       const how = ended ?? (by ? `was killed by ${by}` : `failed with exit code ${code}`);
-      const words = wordsOf(errors.text) || wordsOf(output.text);
-      const failure = { ok: false, message: `${program} ${how}${words && `: ${words}`}` } as const;
+      const detail = sanitizeOutput(errors.text) || sanitizeOutput(output.text);
+      const failure = { ok: false, message: `${program} ${how}${detail && `: ${detail}`}` } as const;
       finish(isDone ? { ok: true, text: output.text } : failure);
     };
     if (child.pid === undefined) {
       void child.then(({ cause }) =>
-        finish({ ok: false, message: `${program}: ${wordsOf(messageOf(cause))}` }),
+        finish({ ok: false, message: `${program}: ${sanitizeOutput(messageOf(cause))}` }),
       );
       return;
     }
-    child.once('close', judge);
+    child.once('close', onExit);
     // The program's last output may arrive after the exit event.
-    child.once('exit', (code, by) => void systemClock.after(lastWordsMs, () => judge(code, by)));
+    child.once('exit', (code, by) => void systemClock.after(outputDrainMs, () => onExit(code, by)));
   });
 }
 
@@ -135,7 +135,7 @@ class LastBytes {
   #bytes = Buffer.alloc(0);
 
   add(chunk: Buffer): void {
-    this.#bytes = Buffer.concat([this.#bytes, chunk]).subarray(-maxAnswerBytes);
+    this.#bytes = Buffer.concat([this.#bytes, chunk]).subarray(-maxResponseBytes);
   }
 
   get text(): string {

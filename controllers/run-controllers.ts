@@ -13,17 +13,17 @@ import { LinkedAbort } from '../lib/linked-abort.ts';
 import type { Logger } from '../lib/logger.ts';
 import { Loop } from '../lib/loop.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
-import { alarmDeliveryController, type DeliveryOptions } from './alerts/delivery/reconcile.ts';
-import { cronAlarmController, jobAlarmController, probeAlarmController } from './alerts/reconcile.ts';
+import { alertDeliveryController, type DeliveryOptions } from './alerts/delivery/reconcile.ts';
+import { cronJobAlertController, jobAlertController, probeAlertController } from './alerts/reconcile.ts';
 import { batchJobController } from './batch-job/reconcile.ts';
 import { certificateApprover } from './certificate-signer/approver.ts';
-import type { Signing } from './certificate-signer/authority.ts';
+import type { SignerConfig } from './certificate-signer/authority.ts';
 import { certificateSigner } from './certificate-signer/reconcile.ts';
 import type { CertificateOptions } from './certificates/obtain.ts';
 import { certificatesController } from './certificates/reconcile.ts';
-import type { Choice } from './chosen.ts';
+import type { ControllerFilter } from './chosen.ts';
 import { batchCronJobController, cronJobController } from './cron-job/reconcile.ts';
-import { customResources, identityOf } from './custom-resources.ts';
+import { customResources, resourcesFingerprint } from './custom-resources.ts';
 import { daemonSetController } from './daemon-set/reconcile.ts';
 import { deploymentController } from './deployment/reconcile.ts';
 import { replicaSetController, replicationControllerController } from './deployment/replica-set.ts';
@@ -33,14 +33,14 @@ import { garbageCollectors } from './garbage-collector/garbage-collector.ts';
 import { gatewayController } from './gateway/reconcile.ts';
 import { jobSizeController } from './horizontal-autoscaler/job-size.ts';
 import { autoscalerController } from './horizontal-autoscaler/reconcile.ts';
-import { wakingController } from './horizontal-autoscaler/waking.ts';
+import { scaleFromZeroController } from './horizontal-autoscaler/waking.ts';
 import { canaryTrafficController } from './ingress/canary-traffic.ts';
 import { ingressController } from './ingress/reconcile.ts';
 import { jobController } from './job/reconcile.ts';
 import type { AddressPool } from './load-balancer/address-pool.ts';
 import { loadBalancerController } from './load-balancer/reconcile.ts';
 import { namespaceController } from './namespace/namespace.ts';
-import { networkPeersController, sharedNetworkNotices } from './network-policy/reconcile.ts';
+import { networkPeersController, hostNetworkWarningController } from './network-policy/reconcile.ts';
 import type { ClusterRange } from './node-ipam/cluster-range.ts';
 import { nodeIpamController } from './node-ipam/reconcile.ts';
 import { NodeLifecycle } from './node-lifecycle/node-lifecycle.ts';
@@ -55,7 +55,7 @@ import { serviceAccountController } from './service-account/service-account.ts';
 import { statefulSetController } from './stateful-set/reconcile.ts';
 import { taintEvictionController } from './taint-eviction/reconcile.ts';
 import { tokenCleaner } from './token-cleaner/reconcile.ts';
-import { rightSizeController } from './vertical-autoscaler/reconcile.ts';
+import { verticalAutoscalerController } from './vertical-autoscaler/reconcile.ts';
 import { claimController, volumeController } from './volumes/reconcile.ts';
 import { workflowController } from './workflow/reconcile.ts';
 
@@ -101,16 +101,16 @@ const controllers = (
   volumeController,
   autoscalerController(),
   jobSizeController(),
-  wakingController,
-  rightSizeController(),
+  scaleFromZeroController,
+  verticalAutoscalerController(),
   nodePoolController(calls),
   nodeIpamController(clusterRanges),
-  jobAlarmController,
-  cronAlarmController,
-  probeAlarmController,
-  alarmDeliveryController(alarms),
+  jobAlertController,
+  cronJobAlertController,
+  probeAlertController,
+  alertDeliveryController(alarms),
   networkPeersController,
-  sharedNetworkNotices(),
+  hostNetworkWarningController(),
   loadBalancerController(loadBalancerPool),
   probeController({ allowed: alarms?.allowed }),
 ];
@@ -142,13 +142,13 @@ export interface RunOptions {
   /**
    * The CA that signs approved CertificateSigningRequests. If unset, requests that need it are not signed.
    */
-  signing?: Signing | undefined;
+  signing?: SignerConfig | undefined;
   /** The cluster CIDRs that task addresses are allocated from. */
   clusterRanges?: readonly ClusterRange[];
   /** The address pool for Services of type LoadBalancer, used if the cluster's ConfigMap specifies none. */
   loadBalancerPool?: AddressPool | undefined;
   /** Returns whether the controller with this name is enabled. Defaults to all controllers. */
-  isChosen?: Choice;
+  isChosen?: ControllerFilter;
   /** Options for alert delivery, including the addresses that receivers may use. */
   alarms?: DeliveryOptions;
   /** The directory of the provider programs that node pools may use. If unset, no program is run. */
@@ -160,7 +160,7 @@ export async function runControllers(options: RunOptions): Promise<void> {
   const { clock, random, logger, signal, machineProviders: directory } = options;
   // Created outside the loop, so that machine provisioning continues when the controllers restart.
   const calls = new ProviderCalls({ directory, signal });
-  const lives = new Loop({
+  const restartLoop = new Loop({
     name: 'controllers',
     step: (ended) => runUntilKindsChange(options, { calls, ended }),
     intervalMs: 0,
@@ -172,9 +172,9 @@ export async function runControllers(options: RunOptions): Promise<void> {
   await new Promise<void>((resolve) => {
     if (signal.aborted) return resolve();
     signal.addEventListener('abort', () => resolve(), { once: true });
-    lives.start();
+    restartLoop.start();
   });
-  await lives.stop();
+  await restartLoop.stop();
 }
 
 /** Runs the controllers until the set of custom resource types changes or `ended` aborts. */
@@ -204,7 +204,7 @@ async function runUntilKindsChange(
   const definitions = runtime.informer(CustomResourceDefinition);
   const checkKinds = (): void => {
     const served = customResources(definitions.cache.list());
-    if (definitions.hasSynced && identityOf(served) !== identityOf(custom)) life.abort();
+    if (definitions.hasSynced && resourcesFingerprint(served) !== resourcesFingerprint(custom)) life.abort();
   };
   definitions.onChange(checkKinds);
   definitions.whenSynced().then(checkKinds);

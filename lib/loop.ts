@@ -82,7 +82,7 @@ export class Loop {
 
   async #run(): Promise<void> {
     while (!this.#abort.signal.aborted) {
-      const pauseMs = await this.#turn();
+      const pauseMs = await this.#iterate();
       if (!this.#woken) await this.#pause(pauseMs);
       this.#woken = false;
     }
@@ -100,7 +100,7 @@ export class Loop {
     });
   }
 
-  async #turn(): Promise<number> {
+  async #iterate(): Promise<number> {
     const { step, intervalMs, backoff = { baseMs: 100, maxMs: 30_000 }, random, logger } = this.#options;
     try {
       const pauseMs = await step(this.#abort.signal);
@@ -113,13 +113,13 @@ export class Loop {
       this.#consecutiveFailures++;
       const fields = { loop: this.name, failures: this.#consecutiveFailures, ...describeError(error) };
       logger.warn(fields, 'iteration failed, backing off');
-      return Math.max(backoffMs(backoff, this.#consecutiveFailures, random), askedPauseMs(error));
+      return Math.max(backoffMs(backoff, this.#consecutiveFailures, random), retryAfterMsOf(error));
     }
   }
 }
 
 /** Returns the retry delay that the server requested with Retry-After, or 0. */
-export function askedPauseMs(error: unknown): number {
+export function retryAfterMsOf(error: unknown): number {
   return error instanceof ExpectedError ? error.retryAfterMs : 0;
 }
 

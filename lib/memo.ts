@@ -13,10 +13,10 @@ export class Memo<K, V> {
     this.#max = max;
   }
 
-  get(key: K, workOut: (key: K) => V): V {
+  get(key: K, compute: (key: K) => V): V {
     const known = this.#results.get(key);
     if (known !== undefined) return known;
-    const result = workOut(key);
+    const result = compute(key);
     if (this.#results.size >= this.#max) this.#results.clear();
     this.#results.set(key, result);
     return result;
@@ -34,8 +34,8 @@ export class JsonMemo<V> {
     this.#results = new Memo(max);
   }
 
-  get(value: object, workOut: () => V): V {
+  get(value: object, compute: () => V): V {
     const text = JSON.stringify(value);
-    return text.length > maxTextLength ? workOut() : this.#results.get(text, workOut);
+    return text.length > maxTextLength ? compute() : this.#results.get(text, compute);
   }
 }

@@ -4,7 +4,7 @@
  */
 import { request } from 'node:https';
 
-const maxAnswerBytes = 1024 * 1024;
+const maxResponseBytes = 1024 * 1024;
 const defaultTimeoutMs = 10_000;
 
 interface FetchOptions {
@@ -48,7 +48,7 @@ export function providerFetch({
         let bytes = 0;
         incoming.on('data', (chunk: Buffer) => {
           bytes += chunk.length;
-          if (bytes <= maxAnswerBytes) chunks.push(chunk);
+          if (bytes <= maxResponseBytes) chunks.push(chunk);
           else incoming.destroy(new Error('the response is too large'));
         });
         incoming.once('error', (error) => refuse(`sent an unreadable response: ${error.message}`));

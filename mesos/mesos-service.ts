@@ -11,15 +11,15 @@ import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
 import type { RoleAccess } from './http/acls.ts';
 import { addressInfo, hostAndPort } from './http/address.ts';
-import { type MesosAnswer, type MesosRequest, Refusal } from './http/answer.ts';
-import { answerScheduler } from './http/scheduler-endpoint.ts';
-import { Cell } from './master/cell.ts';
+import { type MesosResponse, type MesosRequest, MesosHttpError } from './http/answer.ts';
+import { handleSchedulerRequest } from './http/scheduler-endpoint.ts';
+import { ClusterCache } from './master/cell.ts';
 import { Master } from './master/master.ts';
-import { missedEnds, toldUntilAnnotation } from './master/missed-ends.ts';
-import { answerFiles, filePaths } from './operator/files-endpoint.ts';
+import { missedDeletions, deliveredVersionAnnotation } from './master/missed-ends.ts';
+import { handleFilesRequest, filePaths } from './operator/files-endpoint.ts';
 import { type MasterView, viewFor } from './operator/master-view.ts';
-import { answerOlder, olderPaths } from './operator/older-endpoints.ts';
-import { answerOperator } from './operator/operator-endpoint.ts';
+import { handleLegacyRequest, legacyPaths } from './operator/older-endpoints.ts';
+import { handleOperatorRequest } from './operator/operator-endpoint.ts';
 
 export interface MesosServiceOptions {
   client: Client;
@@ -51,31 +51,31 @@ const leaseTimes = { leaseDurationMs: 30_000, renewDeadlineMs: 20_000 };
 
 const schedulerPath = '/api/v1/scheduler';
 
-type Endpoint = (request: MesosRequest, master: MasterView) => Promise<MesosAnswer> | MesosAnswer;
+type Endpoint = (request: MesosRequest, master: MasterView) => Promise<MesosResponse> | MesosResponse;
 
 /** The operator API handlers, by path. As in Mesos, each is also served under /master. */
 const operatorEndpoints: Readonly<Record<string, Endpoint | undefined>> = {
-  '/api/v1': answerOperator,
-  '/api/v1/': answerOperator,
-  ...Object.fromEntries(olderPaths.map((path) => [path, answerOlder])),
-  ...Object.fromEntries(filePaths.map((path) => [path, answerFiles])),
+  '/api/v1': handleOperatorRequest,
+  '/api/v1/': handleOperatorRequest,
+  ...Object.fromEntries(legacyPaths.map((path) => [path, handleLegacyRequest])),
+  ...Object.fromEntries(filePaths.map((path) => [path, handleFilesRequest])),
 };
 
 export class MesosService {
   readonly #options: MesosServiceOptions;
-  readonly #cell: Cell;
+  readonly #cell: ClusterCache;
   readonly #election: LeaderElection;
   #master: Master | undefined;
 
   constructor(options: MesosServiceOptions) {
     const { client, clock, random, logger, identity, address } = options;
     this.#options = options;
-    this.#cell = new Cell(options);
+    this.#cell = new ClusterCache(options);
     this.#election = new LeaderElection({
       client,
       lease: masterLease,
       identity,
-      annotations: this.#said(hostAndPort(address.hostname, address.port)),
+      annotations: this.#leaseAnnotations(hostAndPort(address.hostname, address.port)),
       ...leaseTimes,
       clock,
       random,
@@ -95,47 +95,47 @@ export class MesosService {
   }
 
   /** Handles a request. Never rejects: errors become HTTP error responses. */
-  async answer(request: MesosRequest): Promise<MesosAnswer> {
+  async answer(request: MesosRequest): Promise<MesosResponse> {
     try {
       return await this.#answer(request);
     } catch (error) {
-      if (error instanceof Refusal)
+      if (error instanceof MesosHttpError)
         return { status: error.status, headers: error.headers, body: error.message };
       this.#options.logger.error({ err: error, path: request.path }, 'failed to handle a Mesos API request');
       return { status: 500, body: "internal error; see the master's log for details" };
     }
   }
 
-  #answer(request: MesosRequest): Promise<MesosAnswer> | MesosAnswer {
+  #answer(request: MesosRequest): Promise<MesosResponse> | MesosResponse {
     const path = request.path.replace(/^\/master(?=\/)/, '');
-    if (path === '/redirect') return this.#showLeader('');
+    if (path === '/redirect') return this.#redirectToLeader('');
     if (path === '/health') return { status: this.#leaderAddress ? 200 : 503 };
     const endpoint = Object.hasOwn(operatorEndpoints, path) ? operatorEndpoints[path] : undefined;
-    if (!endpoint && path !== schedulerPath) throw new Refusal(404, `no endpoint at ${request.path}`);
+    if (!endpoint && path !== schedulerPath) throw new MesosHttpError(404, `no endpoint at ${request.path}`);
     if (this.#master && this.#election.isLeader) {
-      if (!endpoint) return answerScheduler(request, this.#master);
+      if (!endpoint) return handleSchedulerRequest(request, this.#master);
       const { operators = [] } = this.#options;
       return endpoint({ ...request, path }, viewFor(this.#master, request.principal, operators));
     }
-    if (this.#election.isLeader) throw new Refusal(503, 'Master has not finished recovery');
-    return this.#showLeader(request.path);
+    if (this.#election.isLeader) throw new MesosHttpError(503, 'Master has not finished recovery');
+    return this.#redirectToLeader(request.path);
   }
 
   /** Returns the Lease annotations. A getter re-evaluates the delivered resourceVersion on every renewal. */
-  #said(address: string): Record<string, string> {
+  #leaseAnnotations(address: string): Record<string, string> {
     const toldUntil = (): string =>
-      this.#master?.toldUntil ?? this.#election.leaderAnnotations[toldUntilAnnotation] ?? '';
+      this.#master?.toldUntil ?? this.#election.leaderAnnotations[deliveredVersionAnnotation] ?? '';
     return {
       [masterAddressAnnotation]: address,
-      get [toldUntilAnnotation]() {
+      get [deliveredVersionAnnotation]() {
         return toldUntil();
       },
     };
   }
 
-  #showLeader(path: string): MesosAnswer {
+  #redirectToLeader(path: string): MesosResponse {
     const address = this.#leaderAddress;
-    if (!address) throw new Refusal(503, 'No leader elected');
+    if (!address) throw new MesosHttpError(503, 'No leader elected');
     return { status: 307, headers: { location: `//${address}${path}` } };
   }
 
@@ -154,8 +154,8 @@ export class MesosService {
 
   async #lead(signal: AbortSignal): Promise<void> {
     await this.#cell.whenSynced();
-    const toldUntil = this.#election.leaderAnnotations[toldUntilAnnotation];
-    const missed = await missedEnds({ client: this.#options.client, cell: this.#cell }, toldUntil);
+    const toldUntil = this.#election.leaderAnnotations[deliveredVersionAnnotation];
+    const missed = await missedDeletions({ client: this.#options.client, cell: this.#cell }, toldUntil);
     if (signal.aborted) return;
     const { client, address, ...options } = this.#options;
     const info = addressInfo(address.hostname, address.port);

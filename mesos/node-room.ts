@@ -3,9 +3,13 @@
  * tasks.
  */
 
-import { takenBesideUnit, takenBeyond, type UnitRoom } from '../api/kinds/reservations/reservation-units.ts';
+import {
+  requestsOutsideUnit,
+  unitOverflow,
+  type UnitCapacity,
+} from '../api/kinds/reservations/reservation-units.ts';
 import type { Node, Task } from '../api/kinds/resources.ts';
-import { requestedRoom } from '../api/kinds/scheduling/reclaimed-resources.ts';
+import { accountedRequests } from '../api/kinds/scheduling/reclaimed-resources.ts';
 import { allocatableOf } from '../api/kinds/tasks/devices.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import { taskHostPorts, withoutAddress } from '../api/kinds/tasks/task-request.ts';
@@ -21,7 +25,7 @@ import { withoutPorts } from './port-ranges.ts';
  */
 export const offeredPorts: Range = { begin: 31_000, end: 32_000 };
 
-export interface NodeRoom {
+export interface NodeResources {
   total: ResourceAmounts;
   /** The free amount of each resource. Never negative. */
   free: ResourceAmounts;
@@ -35,7 +39,11 @@ export interface NodeRoom {
  * Returns a node's total and free resources. `tasks` are the tasks bound to it; terminated ones are ignored.
  * `reserved` is the unused capacity that is reserved for roles.
  */
-export function roomOf(node: Node, tasks: readonly Task[], reserved: ResourceAmounts = {}): NodeRoom {
+export function nodeResourcesOf(
+  node: Node,
+  tasks: readonly Task[],
+  reserved: ResourceAmounts = {},
+): NodeResources {
   const total = allocatableOf(node.status);
   const free = { ...total };
   const ports: number[] = [];
@@ -48,10 +56,10 @@ export function roomOf(node: Node, tasks: readonly Task[], reserved: ResourceAmo
     const unit = task.spec.unit === undefined ? undefined : units.get(unitKey(task));
     const need = needOf(task);
     if (unit) addAmounts(unit.inside, need.room);
-    take(unit ? takenBesideUnit(need.room) : need.room);
+    take(unit ? requestsOutsideUnit(need.room) : need.room);
     ports.push(...need.ports);
   }
-  for (const unit of units.values()) take(takenBeyond(unit));
+  for (const unit of units.values()) take(unitOverflow(unit));
   const room = { total, free, ports: withoutPorts(offeredPorts, ports) };
   if (Object.keys(reserved).length === 0) return room;
   return { ...room, free: { ...free, ...reserved }, hasReserved: true };
@@ -70,14 +78,14 @@ function needOf(task: Task): Need {
   if (!need) {
     // Drop the host IP, because Mesos port resources cannot express one.
     const ports = taskHostPorts(task.spec).map((key) => Number(withoutAddress(key).split('/')[1]));
-    needs.set(task.spec, (need = { room: requestedRoom(task), ports }));
+    needs.set(task.spec, (need = { room: accountedRequests(task), ports }));
   }
   return need;
 }
 
 /** Returns the reservation units (placeholder tasks that hold capacity) among these tasks, by key. */
-function unitsOf(tasks: readonly Task[]): Map<string, UnitRoom> {
-  const units = new Map<string, UnitRoom>();
+function unitsOf(tasks: readonly Task[]): Map<string, UnitCapacity> {
+  const units = new Map<string, UnitCapacity>();
   for (const task of tasks)
     if (task.spec.reservation !== undefined)
       units.set(keyOf(task), { key: keyOf(task), size: needOf(task).room, inside: {} });

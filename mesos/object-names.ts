@@ -9,7 +9,7 @@ const maxFrameworkLength = 30;
 const maxTaskLength = 63;
 
 export function frameworkName(given: string): string {
-  return plain(given).slice(0, maxFrameworkLength).replace(/-+$/, '') || 'framework';
+  return sanitizeName(given).slice(0, maxFrameworkLength).replace(/-+$/, '') || 'framework';
 }
 
 /**
@@ -18,17 +18,17 @@ export function frameworkName(given: string): string {
  */
 export function taskName(framework: string, taskId: string): string {
   const name = `${framework}-${taskId}`;
-  if (name.length <= maxTaskLength && plain(taskId) === taskId) return name;
+  if (name.length <= maxTaskLength && sanitizeName(taskId) === taskId) return name;
   const digest = createHash('sha256').update(taskId).digest('hex').slice(0, 8);
   const room = maxTaskLength - framework.length - digest.length - 2;
   // Many task IDs already start with the framework name. Do not repeat it.
-  const own = plain(taskId).replace(new RegExp(`^${framework}-`), '');
+  const own = sanitizeName(taskId).replace(new RegExp(`^${framework}-`), '');
   const start = own.slice(0, room).replace(/-+$/, '');
   return [framework, ...(start === '' ? [] : [start]), digest].join('-');
 }
 
 /** Converts arbitrary text to lowercase letters, digits and hyphens. */
-export function plain(text: string): string {
+export function sanitizeName(text: string): string {
   return text
     .toLowerCase()
     .replace(/[^a-z0-9]+/g, '-')

@@ -14,13 +14,13 @@ export function withoutPorts({ begin, end }: Range, taken: Iterable<number>): Ra
 }
 
 /** Returns whether `ranges` contain every range in `ports`. */
-export function haveAll(ranges: readonly Range[], ports: readonly Range[]): boolean {
+export function containsAllPorts(ranges: readonly Range[], ports: readonly Range[]): boolean {
   return ports.every(
     ({ begin, end }) => begin <= end && ranges.some((range) => range.begin <= begin && end <= range.end),
   );
 }
 
 /** Formats port ranges as `31000-31004,31007`. */
-export function textOf(ranges: readonly Range[]): string {
+export function formatPortRanges(ranges: readonly Range[]): string {
   return ranges.map(({ begin, end }) => (begin === end ? `${begin}` : `${begin}-${end}`)).join(',');
 }

@@ -12,7 +12,7 @@ import { isLoopback } from '../lib/ip-address.ts';
 import type { Logger } from '../lib/logger.ts';
 import { systemRandom } from '../lib/random.ts';
 import { decodeText } from '../lib/text-encoding.ts';
-import { admission, operatorOnly, parseCredentials, parseListenAddress } from './http/access.ts';
+import { requestAuthenticator, operatorOnly, parseCredentials, parseListenAddress } from './http/access.ts';
 import { parseAcls } from './http/acls.ts';
 import { hostAndPort } from './http/address.ts';
 import { listen } from './http/server.ts';
@@ -83,7 +83,7 @@ export async function serveMesos(options: MesosOptions): Promise<RunningMaster> 
     port: wantedPort,
     ...(tls ? { tls } : {}),
     ...(credentials || options.trustLoopback ? {} : { admitConnection: operatorOnly() }),
-    admit: admission(credentials),
+    admit: requestAuthenticator(credentials),
     answer: async (request) => service?.answer(request) ?? { status: 503, body: 'the master is starting' },
   });
   // Clients cannot connect to a wildcard address, so advertise the host name instead.

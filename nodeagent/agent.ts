@@ -20,12 +20,12 @@ import { type Action, decideNode } from './decide-node.ts';
 import { ImagePuller } from './images/image-puller.ts';
 import type { KnownCluster } from './known-cluster.ts';
 import type { Runtime } from './runtime/runtime.ts';
-import { isWorthTelling } from './stats/usage-report.ts';
+import { shouldReportUsage } from './stats/usage-report.ts';
 import { allDone } from './task/all-done.ts';
 import { type Eviction, liveCid, newRecord, type TaskRecord } from './task/task-record.ts';
 import type { TaskRecords } from './task/task-records.ts';
 import { TaskRunner } from './task/task-runner.ts';
-import { update } from './task/task-update.ts';
+import { applyTaskUpdate } from './task/task-update.ts';
 import { keyOfTask, type ReportOptions, TaskReports } from './task-reports.ts';
 import { ConfigSource } from './volumes/config-source.ts';
 import { removeStrayDirectories } from './volumes/task-directory.ts';
@@ -61,7 +61,7 @@ export class NodeAgent {
   readonly #startSlots = new InFlightLimit(parallelStarts);
   readonly #reports: TaskReports;
   readonly #deferred: Loop;
-  readonly #strays: Loop;
+  readonly #orphanCleanup: Loop;
   /**
    * Checks the cluster's identity after each task list. The agent acts on a list only after this check has
    * passed.
@@ -92,10 +92,10 @@ export class NodeAgent {
       step: () => this.#retryResizes(),
       intervalMs: retryResizesMs,
     });
-    this.#strays = new Loop({
+    this.#orphanCleanup = new Loop({
       ...loop,
       name: 'strays',
-      step: () => this.#removeStrays(),
+      step: () => this.#removeOrphans(),
       intervalMs: strayIntervalMs,
       backoff: { baseMs: 1000, maxMs: strayIntervalMs },
     });
@@ -114,13 +114,13 @@ export class NodeAgent {
     const { runtime, executors, logger } = this.#options;
     await this.#adopt();
     // An orphan that cannot be removed must not prevent the agent from managing its tasks.
-    await this.#removeStrays().catch((error: unknown) =>
+    await this.#removeOrphans().catch((error: unknown) =>
       logger.warn({ err: error }, 'failed to remove orphaned containers or files'),
     );
     executors?.start({ onChange: (uid) => this.#reports.add(uid), onEnd: () => this.#syncOnce() });
     for (const runner of this.#runners.values()) runner.start();
     await runtime.watchExits((cid) => this.#onExit(cid));
-    this.#strays.start();
+    this.#orphanCleanup.start();
     this.#reports.start();
     this.#tasks.onList(() => {
       this.#lists++;
@@ -143,7 +143,7 @@ export class NodeAgent {
 
   async #halt(): Promise<void> {
     this.#stopped = true;
-    const loops = [this.#deferred, this.#strays, this.#confirmation];
+    const loops = [this.#deferred, this.#orphanCleanup, this.#confirmation];
     await Promise.all([this.#tasks, ...loops].map((part) => part.stop()));
     await this.#options.executors?.stop();
     await Promise.all([...this.#runners.values()].map((runner) => runner.halt()));
@@ -200,7 +200,7 @@ export class NodeAgent {
   usageChanged(): void {
     for (const { uid, task } of this.records) {
       const usage = this.#options.usageOf?.(uid);
-      if (usage && !isTerminal(task.status.phase) && isWorthTelling(task.status.usage, usage))
+      if (usage && !isTerminal(task.status.phase) && shouldReportUsage(task.status.usage, usage))
         this.#reports.add(uid);
     }
   }
@@ -220,7 +220,7 @@ export class NodeAgent {
    * Removes containers and files that have no task record. They are left by a start or deletion that failed
    * or was interrupted.
    */
-  async #removeStrays(): Promise<void> {
+  async #removeOrphans(): Promise<void> {
     const { node, runtime, logger } = this.#options;
     const found = await runtime.list();
     // Read the records after listing the containers. A container is recorded before it is created, so a new
@@ -265,7 +265,7 @@ export class NodeAgent {
         break;
       case 'update': {
         const runner = this.#runners.get(action.task.metadata.uid ?? '');
-        if (runner) update(runner, action.task, this.#options.node.policies);
+        if (runner) applyTaskUpdate(runner, action.task, this.#options.node.policies);
         this.#reports.add(action.task.metadata.uid ?? '');
         break;
       }
@@ -302,7 +302,7 @@ export class NodeAgent {
         this.#reports.add(uid);
         executors?.wake();
       },
-      onEvent: (task, happening) => events.record(task, happening),
+      onEvent: (task, event) => events.record(task, event),
     });
     this.#runners.set(record.uid, runner);
     void runner.whenCleaned().then(() => this.#syncOnce());

@@ -22,18 +22,18 @@ export type Action =
 const vanishedGraceSeconds = 5;
 
 /** The fields of a task record that the decision needs. */
-type Held = Pick<TaskRecord, 'uid' | 'task' | 'cleaned'>;
+type LocalTask = Pick<TaskRecord, 'uid' | 'task' | 'cleaned'>;
 
-export function decideNode(desired: readonly Task[], held: readonly Held[]): Action[] {
+export function decideNode(desired: readonly Task[], held: readonly LocalTask[]): Action[] {
   const records = new Map(held.map((record) => [record.uid, record]));
   const wanted = new Set(desired.map(({ metadata }) => metadata.uid));
   return [
-    ...desired.flatMap((task) => decideWanted(task, records.get(task.metadata.uid ?? ''))),
+    ...desired.flatMap((task) => decideDesired(task, records.get(task.metadata.uid ?? ''))),
     ...held.filter(({ uid }) => !wanted.has(uid)).map(decideVanished),
   ];
 }
 
-function decideWanted(task: Task, record: Held | undefined): Action[] {
+function decideDesired(task: Task, record: LocalTask | undefined): Action[] {
   const { deletionTimestamp, deletionGracePeriodSeconds } = task.metadata;
   const isOver = isTerminal(task.status.phase);
   if (!record) {
@@ -52,7 +52,7 @@ function decideWanted(task: Task, record: Held | undefined): Action[] {
   return actions;
 }
 
-function decideVanished({ uid, cleaned, task }: Held): Action {
+function decideVanished({ uid, cleaned, task }: LocalTask): Action {
   if (cleaned) return { do: 'forget', uid };
   const { terminationGracePeriodSeconds } = task.spec;
   return { do: 'stop', uid, graceSeconds: Math.min(vanishedGraceSeconds, terminationGracePeriodSeconds) };

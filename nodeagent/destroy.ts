@@ -83,12 +83,16 @@ async function recordStop(rootDirectory: string): Promise<void> {
 
 async function deleteAll(runtime: Runtime, graceMs: number): Promise<void> {
   const cids = await runtime.list();
-  if (graceMs > 0) await letEnd(runtime, cids, graceMs);
+  if (graceMs > 0) await terminateGracefully(runtime, cids, graceMs);
   await Promise.all(cids.map((cid) => runtime.delete(cid)));
   await runtime.close();
 }
 
-async function letEnd(runtime: Runtime, cids: readonly string[], graceMs: number): Promise<void> {
+async function terminateGracefully(
+  runtime: Runtime,
+  cids: readonly string[],
+  graceMs: number,
+): Promise<void> {
   const untilMs = systemClock.monotonicMs() + graceMs;
   const isRunning = async (cid: string): Promise<boolean> => (await runtime.state(cid)).status === 'running';
   const running = async (): Promise<string[]> => {

@@ -10,7 +10,7 @@ import { dnsSubdomainError, labelValueError, qualifiedNameError } from '../api/m
 import { canonicalQuantity, isQuantity, wholeUnits } from '../api/meta/quantity.ts';
 import { durationError, durationMs } from '../lib/duration.ts';
 import { canonicalAddress, familyOf, parseRanges, rangeText } from '../lib/ip-address.ts';
-import { type ArchivePlace, archivePlace } from './logs/archive/open-archive.ts';
+import { type ArchiveLocation, parseArchiveLocation } from './logs/archive/open-archive.ts';
 import { otlpUrl } from './logs/archive/otlp-export.ts';
 import { type AllowedPath, parseAllowedPaths } from './volumes/host-path.ts';
 
@@ -28,72 +28,72 @@ export function list(given: string): string[] {
 
 export function wholeNumber(given: string, name: string): number {
   if (/^\d{1,9}$/.test(given)) return Number(given);
-  throw wrong(name, `must be a whole number, not ${JSON.stringify(given)}`);
+  throw invalidFlag(name, `must be a whole number, not ${JSON.stringify(given)}`);
 }
 
 /** Parses a duration such as `7d` or `12h` into milliseconds. */
 export function duration(given: string, name: string): number {
   const ms = durationMs(given);
   if (ms !== undefined) return ms;
-  throw wrong(name, durationError(given) ?? '');
+  throw invalidFlag(name, durationError(given) ?? '');
 }
 
 /** Parses a quantity such as `500M` or `1Gi` into bytes. */
 export function bytes(given: string, name: string): number {
   if (isQuantity(given) && wholeUnits(given) >= 0) return wholeUnits(given);
-  throw wrong(name, `must be an amount such as 500M or 1Gi, not ${JSON.stringify(given)}`);
+  throw invalidFlag(name, `must be an amount such as 500M or 1Gi, not ${JSON.stringify(given)}`);
 }
 
 /** Parses a positive decimal number, such as `0.01`. */
 export function positive(given: string, name: string): number {
   if (/^\d{1,6}(\.\d{1,6})?$/.test(given) && Number(given) > 0) return Number(given);
-  throw wrong(name, `must be a number above 0, not ${JSON.stringify(given)}`);
+  throw invalidFlag(name, `must be a number above 0, not ${JSON.stringify(given)}`);
 }
 
 export function port(given: string, name: string): number {
   const value = wholeNumber(given, name);
   if (value > 0 && value < 65536) return value;
-  throw wrong(name, `must be from 1 to 65535, not ${given}`);
+  throw invalidFlag(name, `must be from 1 to 65535, not ${given}`);
 }
 
 export function percent(given: string, name: string): number {
   const value = wholeNumber(given, name);
   if (value <= 100) return value;
-  throw wrong(name, `must be from 0 to 100, not ${given}`);
+  throw invalidFlag(name, `must be from 0 to 100, not ${given}`);
 }
 
 export function oneOf<const T extends string>(...values: T[]): Reader<T> {
   return (given, name) => {
     const value = values.find((each) => each === given);
     if (value !== undefined) return value;
-    throw wrong(name, `must be one of ${values.join(', ')}, not ${JSON.stringify(given)}`);
+    throw invalidFlag(name, `must be one of ${values.join(', ')}, not ${JSON.stringify(given)}`);
   };
 }
 
 export function subdomain(given: string, name: string): string {
   const problem = dnsSubdomainError(given);
-  if (problem) throw wrong(name, problem);
+  if (problem) throw invalidFlag(name, problem);
   return given;
 }
 
 /** Validates a Unix socket URL, such as `unix:///run/containerd/containerd.sock`. */
 export function unixSocket(given: string, name: string): string {
   if (/^unix:\/\/\/./.test(given)) return given;
-  throw wrong(name, `must be unix:///path, not ${JSON.stringify(given)}`);
+  throw invalidFlag(name, `must be unix:///path, not ${JSON.stringify(given)}`);
 }
 
 /** Parses a log archive location, such as `/srv/logs` or `s3://bucket/prefix`. */
-export function archive(given: string, name: string): ArchivePlace {
-  const place = archivePlace(given);
+export function archive(given: string, name: string): ArchiveLocation {
+  const place = parseArchiveLocation(given);
   if (place) return place;
-  throw wrong(name, `must be an absolute path or s3://bucket/prefix, not ${JSON.stringify(given)}`);
+  throw invalidFlag(name, `must be an absolute path or s3://bucket/prefix, not ${JSON.stringify(given)}`);
 }
 
 /** Parses an OTLP endpoint URL. The error omits the value, because it may contain a password. */
 export function logReceiver(given: string, name: string): URL {
   const url = otlpUrl(given);
   if (url) return url;
-  throw wrong(
+  throw invalidFlag(
     name,
     `must be an http or https URL without credentials; put credentials in the --${name}-headers file`,
   );
@@ -108,7 +108,7 @@ export function addresses(given: string, name: string): string[] {
   const families = all.map(familyOf);
   if (all.length === 1 || (all.length === 2 && families.every(Boolean) && families[0] !== families[1]))
     return all;
-  throw wrong(name, `must be an address, or one of each IP family, not ${JSON.stringify(given)}`);
+  throw invalidFlag(name, `must be an address, or one of each IP family, not ${JSON.stringify(given)}`);
 }
 
 /** Parses one CIDR (`10.1.0.0/16`), one per IP family, or `auto`. Returns CIDRs in canonical form. */
@@ -117,7 +117,7 @@ export function taskRange(given: string, name: string): string {
   try {
     return parseRanges(given).map(rangeText).join(',');
   } catch (error) {
-    throw wrong(name, `${(error as Error).message}, or ${automatic}`);
+    throw invalidFlag(name, `${(error as Error).message}, or ${automatic}`);
   }
 }
 
@@ -125,7 +125,7 @@ export function taskRange(given: string, name: string): string {
 export function allowedPaths(given: string, name: string): AllowedPath[] {
   const paths = parseAllowedPaths(given);
   if (paths) return paths;
-  throw wrong(
+  throw invalidFlag(
     name,
     `must be a list of absolute paths, such as /data (read-only) or /data:rw (writable), not ${JSON.stringify(given)}`,
   );
@@ -139,7 +139,7 @@ export function amounts(given: string, name: string): Record<string, string> {
 /** Parses a per-second rate, such as `10G`. */
 export function rate(given: string, name: string): string {
   const problem = rateProblem(given);
-  if (problem) throw wrong(name, `${problem}, not ${JSON.stringify(given)}`);
+  if (problem) throw invalidFlag(name, `${problem}, not ${JSON.stringify(given)}`);
   return canonicalQuantity(given);
 }
 
@@ -148,7 +148,7 @@ export function labels(given: string, name: string): Record<string, string> {
   const all = pairs(given, name);
   for (const [key, value] of all) {
     const problem = qualifiedNameError(key) ?? labelValueError(value);
-    if (problem) throw wrong(name, `${key}=${value}: ${problem}`);
+    if (problem) throw invalidFlag(name, `${key}=${value}: ${problem}`);
   }
   return Object.fromEntries(all);
 }
@@ -161,7 +161,7 @@ export function taints(given: string, name: string): Taint[] {
     const problem = effect
       ? (qualifiedNameError(key) ?? labelValueError(value ?? ''))
       : 'must have the form name[=value]:effect';
-    if (problem) throw wrong(name, `${JSON.stringify(text)}: ${problem}`);
+    if (problem) throw invalidFlag(name, `${JSON.stringify(text)}: ${problem}`);
     return { key, effect: effect as Taint['effect'], ...(value === undefined ? {} : { value }) };
   });
 }
@@ -169,11 +169,11 @@ export function taints(given: string, name: string): Taint[] {
 function pairs(given: string, name: string): [string, string][] {
   return list(given).map((pair) => {
     const at = pair.indexOf('=');
-    if (at <= 0) throw wrong(name, `must be a list of name=value pairs, not ${JSON.stringify(pair)}`);
+    if (at <= 0) throw invalidFlag(name, `must be a list of name=value pairs, not ${JSON.stringify(pair)}`);
     return [pair.slice(0, at), pair.slice(at + 1)];
   });
 }
 
-function wrong(name: string, problem: string): ApiError {
+function invalidFlag(name: string, problem: string): ApiError {
   return new ApiError('BadRequest', `--${name}: ${problem}`);
 }

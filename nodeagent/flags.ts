@@ -7,7 +7,7 @@ import { Command, Option } from 'commander';
 import { ApiError } from '../api/meta/api-error.ts';
 import { defaultHard, parseThresholds } from './eviction/thresholds.ts';
 import * as read from './flag-values.ts';
-import { familyWords } from './network/ip-family.ts';
+import { familySyntax } from './network/ip-family.ts';
 
 const rows = {
   kubeconfig: required(
@@ -359,7 +359,7 @@ function flagsOf(texts: Record<string, Given>) {
   ) as { [Field in keyof typeof rows]: ReturnType<(typeof rows)[Field]['read']> };
   const { rootDirectory, name, addresses } = given;
   const [address = '', secondAddress] = addresses;
-  refuseForeignRanges(addresses, given.taskCidr);
+  checkTaskCidrFamilies(addresses, given.taskCidr);
   return {
     ...given,
     address,
@@ -382,10 +382,10 @@ function flagsOf(texts: Record<string, Given>) {
  * Rejects a task CIDR in an IP family in which the node has no address, because other nodes could not route
  * to it.
  */
-function refuseForeignRanges(addresses: readonly string[], taskCidr = ''): void {
-  const families = addresses.map((address) => familyWords(address).family);
+function checkTaskCidrFamilies(addresses: readonly string[], taskCidr = ''): void {
+  const families = addresses.map((address) => familySyntax(address).family);
   const ranges = taskCidr.includes('/') ? taskCidr.split(',') : [];
-  const foreign = ranges.find((range) => !families.includes(familyWords(range).family));
+  const foreign = ranges.find((range) => !families.includes(familySyntax(range).family));
   if (foreign !== undefined)
     throw new ApiError(
       'BadRequest',

@@ -22,11 +22,11 @@ import { listImages } from './images/image-store.ts';
 import { NodeImages } from './images/node-images.ts';
 import { ImagePeers } from './images/registry/image-peers.ts';
 import { KnownCluster } from './known-cluster.ts';
-import type { Archive } from './logs/archive/archive.ts';
+import type { LogArchive } from './logs/archive/archive.ts';
 import { intoArchive, LogCopier, type LogDestination } from './logs/archive/log-copier.ts';
 import { openArchive } from './logs/archive/open-archive.ts';
 import { OtlpExport } from './logs/archive/otlp-export.ts';
-import type { KeptLogs } from './logs/kept-logs.ts';
+import type { RetainedLogs } from './logs/kept-logs.ts';
 import { logRotation } from './logs/log-rotation.ts';
 import { logFormat } from './logs/log-source.ts';
 import { removeNodeNetwork } from './network/remove-network.ts';
@@ -34,7 +34,7 @@ import { allocatable } from './node/allocatable.ts';
 import { nodeInfo, pressure, pressureConditions } from './node/machine.ts';
 import {
   certificateCondition,
-  refuseOthersCertificate,
+  checkCertificateMatchesNode,
   ServingCertificate,
 } from './node/node-certificates.ts';
 import { NodeLease, takenError } from './node/node-lease.ts';
@@ -58,12 +58,12 @@ async function main(): Promise<void> {
   const { name: node, address, port, leaseDurationSeconds } = flags;
   const logger = processLogger('gantry-node');
   const config = await loadConfigFile(flags.kubeconfig);
-  refuseOthersCertificate(config, node);
+  checkCertificateMatchesNode(config, node);
   const serving = await ServingCertificate.open(flags.pkiDirectory);
   const userAgent = 'gantry-node';
   const client = connect(config, { userAgent });
   const leaseClient = connect(config, { userAgent, maxConnections: 1 });
-  const parts = await createParts({ flags, config, client, serving, logger, programs });
+  const parts = await createComponents({ flags, config, client, serving, logger, programs });
   const { agent, images, server, shutdown, loops, registration, events } = parts;
   const { network, facts } = parts.setup;
   const { fence } = facts;
@@ -84,25 +84,33 @@ async function main(): Promise<void> {
   // Start renewing the lease now. The rest of startup may take minutes, and without a lease the node would be
   // declared lost.
   lease.start();
-  let rival = await Promise.race([lease.taken, lease.settled]);
-  if (rival === undefined) {
-    await startParts(parts);
+  let otherAgent = await Promise.race([lease.taken, lease.settled]);
+  if (otherAgent === undefined) {
+    await startComponents(parts);
     logger.info({ ...place, driver: parts.setup.driver }, 'started');
-    rival = await Promise.race([lease.taken, terminated()]);
+    otherAgent = await Promise.race([lease.taken, terminated()]);
   }
   // Another agent has taken over this node and now runs its tasks, so stop the local copies.
-  if (rival !== undefined) await agent.endTasks();
+  if (otherAgent !== undefined) await agent.endTasks();
   await shutdown.whenDone();
   const stopping = [lease, ...loops, registration, agent, images, events, network].map((part) => part.stop());
   await Promise.all([server.close(), ...stopping]);
   for (const each of [client, leaseClient]) each.close();
   // Remove this agent's network configuration, unless the other agent is on the same machine and shares it.
-  if (rival !== undefined && !rival.startsWith(`${address}:`)) await removeNodeNetwork(flags.runDirectory);
-  if (rival !== undefined) throw takenError(node, rival);
+  if (otherAgent !== undefined && !otherAgent.startsWith(`${address}:`))
+    await removeNodeNetwork(flags.runDirectory);
+  if (otherAgent !== undefined) throw takenError(node, otherAgent);
   logger.info({ node }, 'node agent stopped; tasks keep running');
 }
 
-async function startParts({ setup, agent, shutdown, loops, images, registration }: Parts): Promise<void> {
+async function startComponents({
+  setup,
+  agent,
+  shutdown,
+  loops,
+  images,
+  registration,
+}: Components): Promise<void> {
   await agent.start();
   process.on('SIGPWR', () => void shutdown.begin());
   for (const loop of loops) loop.start();
@@ -115,13 +123,13 @@ async function startParts({ setup, agent, shutdown, loops, images, registration 
   registration.start();
 }
 
-type Parts = Awaited<ReturnType<typeof createParts>>;
+type Components = Awaited<ReturnType<typeof createComponents>>;
 
 /**
  * Creates the agent's components. They refer to each other through callbacks, which run only after all
  * components exist.
  */
-async function createParts(base: Omit<AgentContext, 'records'>) {
+async function createComponents(base: Omit<AgentContext, 'records'>) {
   const { flags, config, client, logger } = base;
   const { name: node, logDirectory, shutdownGraceSeconds: graceSeconds } = flags;
   const records = () => agent.records;
@@ -207,7 +215,7 @@ async function createParts(base: Omit<AgentContext, 'records'>) {
  * Returns the configured log destinations. Each gets its own copy loop, so that an outage of one does not
  * block the other.
  */
-function logDestinations({ flags, logger }: AgentContext, archive: Archive | undefined): LogDestination[] {
+function logDestinations({ flags, logger }: AgentContext, archive: LogArchive | undefined): LogDestination[] {
   const { logExport: url, logExportHeaders: headersFile, name: node, cell } = flags;
   return [
     ...(archive ? [intoArchive(archive)] : []),
@@ -220,8 +228,8 @@ interface ServerParts {
   images: NodeImages;
   resources: NodeResources;
   executors: Executors;
-  keptLogs: KeptLogs | undefined;
-  archive: Archive | undefined;
+  keptLogs: RetainedLogs | undefined;
+  archive: LogArchive | undefined;
 }
 
 function createServer(

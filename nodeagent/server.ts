@@ -20,7 +20,7 @@ import { Revocations, revokedMessage } from '../api/kinds/access/revocations.ts'
 import { isDigest } from '../api/kinds/tasks/image-digest.ts';
 import { ApiError } from '../api/meta/api-error.ts';
 import { ClientConnections, certificateOf } from '../api/meta/certificates/client-connections.ts';
-import { refusalText } from '../api/meta/streams/stream-requests.ts';
+import { upgradeErrorResponse } from '../api/meta/streams/stream-requests.ts';
 import { type HttpServer, httpServer, listenOn, onUpgrade } from '../client/transport/http-server.ts';
 import type { Logger } from '../lib/logger.ts';
 import { LogRequests, type LogRequestsOptions } from './logs/log-requests.ts';
@@ -72,7 +72,7 @@ export class AgentServer {
     if (streams)
       onUpgrade(this.#server, (request, socket, head) => {
         const refusal = this.#refusalIfRevoked(request);
-        if (refusal) socket.end(refusalText(refusal));
+        if (refusal) socket.end(upgradeErrorResponse(refusal));
         else upgrade(streams, request, socket, head);
       });
   }
@@ -148,7 +148,7 @@ function admit(request: IncomingMessage): void {
 
 function upgrade(streams: StreamServer, request: IncomingMessage, socket: Duplex, head: Buffer): void {
   if (isTrusted(request.socket as TLSSocket)) streams.accept(request, socket, head);
-  else socket.end(refusalText(untrusted()));
+  else socket.end(upgradeErrorResponse(untrusted()));
 }
 
 function untrusted(): ApiError {

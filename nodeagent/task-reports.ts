@@ -12,7 +12,7 @@ import type { Logger } from '../lib/logger.ts';
 import type { Executors } from './executors/executors.ts';
 import { reportHanded } from './executors/handed-report.ts';
 import type { NodeFacts } from './node/node-facts.ts';
-import { isWorthTelling } from './stats/usage-report.ts';
+import { shouldReportUsage } from './stats/usage-report.ts';
 import { statusPatch } from './task/status-patch.ts';
 import type { TaskRecord } from './task/task-record.ts';
 import { taskStatus } from './task/task-status.ts';
@@ -114,7 +114,7 @@ export class TaskReports {
     const status = taskStatus({ ...record, task: seen }, node, this.#clock.now());
     const usage = usageOf?.(record.uid);
     const isLast = isTerminal(status.phase);
-    if (usage && isWorthTelling(task.status.usage, usage, isLast)) status.usage = usage;
+    if (usage && shouldReportUsage(task.status.usage, usage, isLast)) status.usage = usage;
     // A deleted task did not fail, so no final phase is reported; and a final phase never changes.
     if (task.metadata.deletionTimestamp && isLast) return;
     if (isTerminal(task.status.phase) && task.status.phase !== status.phase) return;

@@ -18,7 +18,7 @@ import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../api/meta/api-error.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
 import type { Client } from '../client/client.ts';
-import type { CellClaims } from '../scheduler/cell-objects.ts';
+import type { StorageObjects } from '../scheduler/cell-objects.ts';
 import type { Profile } from '../scheduler/core/profile.ts';
 import {
   chooseProfile,
@@ -29,17 +29,17 @@ import {
 import { leaseNameOf, profileAnnotation } from '../scheduler/scheduler.ts';
 import type { WarningHandler } from './warnings.ts';
 
-export interface LiveCell {
+export interface ClusterSnapshot {
   nodes: Node[];
   tasks: Task[];
   namespaces: Namespace[];
   jobs: Job[];
   podBudgets: PodDisruptionBudget[];
-  claims: CellClaims;
+  claims: StorageObjects;
   priorityClasses: PriorityClass[];
 }
 
-export async function readLiveCell(client: Client): Promise<LiveCell> {
+export async function readClusterSnapshot(client: Client): Promise<ClusterSnapshot> {
   const [nodes, tasks, namespaces, jobs, podBudgets, classes, claims] = await Promise.all([
     client.list(Node),
     client.list(Task),
@@ -64,7 +64,10 @@ export async function readLiveCell(client: Client): Promise<LiveCell> {
  * Reads the snapshot for a user who has permissions only in these namespaces. It has no nodes, volumes,
  * disruption budgets or priority classes.
  */
-export async function readNamespaces(client: Client, namespaces: readonly string[]): Promise<LiveCell> {
+export async function readNamespaces(
+  client: Client,
+  namespaces: readonly string[],
+): Promise<ClusterSnapshot> {
   const listIn = async <T extends KubeObject>(resource: Resource<T>): Promise<T[]> => {
     const lists = await Promise.all(namespaces.map((namespace) => client.list(resource, { namespace })));
     return lists.flatMap(({ items }) => items);
@@ -119,7 +122,7 @@ async function settingsOf(client: Client, schedulerName: string): Promise<Profil
   }
 }
 
-async function readClaims(client: Client): Promise<CellClaims> {
+async function readClaims(client: Client): Promise<StorageObjects> {
   const [claims, volumes, classes] = await Promise.all([
     client.list(PersistentVolumeClaim),
     client.list(PersistentVolume),

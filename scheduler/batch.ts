@@ -15,7 +15,7 @@ export interface Placed {
   scores?: readonly { plugin: string; score: number }[];
 }
 
-export interface Refused {
+export interface UnschedulableTask {
   queued: QueuedTask;
   explanation: Explanation;
 }
@@ -40,7 +40,7 @@ export interface FailedDecision {
 export interface Batch {
   placed: Placed[];
   /** The tasks that were not placed, including tasks that are preempting others. */
-  refused: Refused[];
+  refused: UnschedulableTask[];
   displacements: Displacement[];
   failed: FailedDecision[];
 }

@@ -2,7 +2,7 @@
  * Applies objects other than tasks (nodes, volumes, jobs and so on) to the scheduler's cluster state. Used
  * for live clusters, plans and traces.
  */
-import { deadlineOf, disruptionBudget } from '../api/kinds/jobs/job-state.ts';
+import { jobDeadlineMs, disruptionBudget } from '../api/kinds/jobs/job-state.ts';
 import {
   Job,
   Namespace,
@@ -18,7 +18,7 @@ import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
 import type { ClusterState } from './cluster-state.ts';
 import { selectingBudget } from './core/budgets.ts';
 
-type Observer<T> = (state: ClusterState, object: T, isGone: boolean) => void;
+type Observer<T> = (state: ClusterState, object: T, isDeleted: boolean) => void;
 
 interface ObservedKind {
   resource: Resource<KubeObject>;
@@ -35,38 +35,40 @@ function observed<T extends KubeObject>(resource: Resource<T>, observe: Observer
  */
 export const observedKinds: readonly ObservedKind[] = [
   observed(Namespace, (state, { metadata }) => state.setNamespace(metadata.name, metadata.labels ?? {})),
-  observed(Node, (state, node, isGone) =>
-    isGone ? state.removeNode(node.metadata.name) : state.setNode(node),
+  observed(Node, (state, node, isDeleted) =>
+    isDeleted ? state.removeNode(node.metadata.name) : state.setNode(node),
   ),
-  observed(StorageClass, (state, storageClass, isGone) => state.claims.setStorageClass(storageClass, isGone)),
-  observed(PersistentVolumeClaim, (state, claim, isGone) => state.claims.setClaim(claim, isGone)),
-  observed(PersistentVolume, (state, volume, isGone) => state.claims.setVolume(volume, isGone)),
-  observed(Job, (state, job, isGone) => {
-    state.setSucceeded(keyOf(job), isGone ? 0 : (job.status.succeeded ?? 0));
-    state.setBudget(keyOf(job), isGone ? undefined : disruptionBudget(job));
-    const endMs = deadlineOf(job);
-    if (isGone || endMs === undefined) state.rooms.jobEnds.delete(keyOf(job));
+  observed(StorageClass, (state, storageClass, isDeleted) =>
+    state.claims.setStorageClass(storageClass, isDeleted),
+  ),
+  observed(PersistentVolumeClaim, (state, claim, isDeleted) => state.claims.setClaim(claim, isDeleted)),
+  observed(PersistentVolume, (state, volume, isDeleted) => state.claims.setVolume(volume, isDeleted)),
+  observed(Job, (state, job, isDeleted) => {
+    state.setSucceeded(keyOf(job), isDeleted ? 0 : (job.status.succeeded ?? 0));
+    state.setBudget(keyOf(job), isDeleted ? undefined : disruptionBudget(job));
+    const endMs = jobDeadlineMs(job);
+    if (isDeleted || endMs === undefined) state.rooms.jobEnds.delete(keyOf(job));
     else state.rooms.jobEnds.set(keyOf(job), endMs);
   }),
-  observed(PodDisruptionBudget, (state, budget, isGone) =>
-    state.budgets.select(keyOf(budget), isGone ? undefined : selectingBudget(budget)),
+  observed(PodDisruptionBudget, (state, budget, isDeleted) =>
+    state.budgets.select(keyOf(budget), isDeleted ? undefined : selectingBudget(budget)),
   ),
 ];
 
 const observers = new Map(observedKinds.map(({ resource, observe }) => [resource.kind, observe]));
 
 /** Applies an object from the API server, or its deletion, to the cluster state. */
-export function observe(state: ClusterState, object: KubeObject, isGone = false): void {
-  observers.get(object.kind)?.(state, object, isGone);
+export function observe(state: ClusterState, object: KubeObject, isDeleted = false): void {
+  observers.get(object.kind)?.(state, object, isDeleted);
 }
 
-export interface CellClaims {
+export interface StorageObjects {
   claims: readonly PersistentVolumeClaim[];
   volumes: readonly PersistentVolume[];
   classes: readonly StorageClass[];
 }
 
-export interface CellObjects {
+export interface ClusterObjects {
   nodes: readonly Node[];
   /** Needed because affinity terms can select tasks by the labels of their namespace. */
   namespaces?: readonly Namespace[];
@@ -75,7 +77,7 @@ export interface CellObjects {
   podBudgets?: readonly PodDisruptionBudget[];
   /** Needed to identify the priority classes that never preempt. */
   priorityClasses?: readonly PriorityClass[];
-  claims?: CellClaims;
+  claims?: StorageObjects;
 }
 
 /**
@@ -89,7 +91,7 @@ export function objectsOf({
   podBudgets = [],
   priorityClasses = [],
   claims: storage,
-}: CellObjects): KubeObject[] {
+}: ClusterObjects): KubeObject[] {
   const { classes, claims, volumes } = storage ?? { classes: [], claims: [], volumes: [] };
   return [
     ...namespaces,

@@ -7,7 +7,7 @@ import { type SchedulingTask, schedulingTask } from './core/cell/scheduling-task
 import type { Decision } from './core/schedule.ts';
 import { type PlacedTask, unbound } from './placed-task.ts';
 
-export interface MovingTools {
+export interface SimulationContext {
   state: ClusterState;
   /** Runs the real scheduling algorithm for one task. Callers here need no explanation if no node fits. */
   schedule(task: SchedulingTask): Decision | undefined;
@@ -25,7 +25,7 @@ interface Trial {
  * task fits on another node.
  */
 export function fitsWithout(
-  { state, schedule }: MovingTools,
+  { state, schedule }: SimulationContext,
   task: SchedulingTask,
   { slot, leaving, moving = [] }: Trial,
 ): boolean {

@@ -8,7 +8,7 @@ import { keyOf } from '../api/meta/object-meta.ts';
 import type { ClaimTable } from './core/cell/claim-table.ts';
 import type { ClusterEvent } from './core/plugin.ts';
 
-interface Ears {
+interface ClaimListeners {
   onEvent: (event: ClusterEvent) => void;
   /** Called when disk space is freed on the node. */
   onFree: (node: string) => void;
@@ -16,28 +16,28 @@ interface Ears {
 
 export class ClusterClaims {
   readonly #table: ClaimTable;
-  readonly #ears: Ears;
+  readonly #listeners: ClaimListeners;
 
-  constructor(table: ClaimTable, ears: Ears) {
+  constructor(table: ClaimTable, listeners: ClaimListeners) {
     this.#table = table;
-    this.#ears = ears;
+    this.#listeners = listeners;
   }
 
-  setClaim(claim: PersistentVolumeClaim, isGone = false): void {
-    if (isGone) this.#table.removeClaim(claim);
+  setClaim(claim: PersistentVolumeClaim, isDeleted = false): void {
+    if (isDeleted) this.#table.removeClaim(claim);
     else this.#table.setClaim(claim);
-    this.#ears.onEvent({ type: 'ClaimChanged', claim: keyOf(claim) });
+    this.#listeners.onEvent({ type: 'ClaimChanged', claim: keyOf(claim) });
   }
 
-  setVolume(volume: PersistentVolume, isGone = false): void {
-    const claim = isGone ? this.#table.removeVolume(volume) : this.#table.setVolume(volume);
-    if (claim !== undefined) this.#ears.onEvent({ type: 'ClaimChanged', claim });
-    if (isGone) this.#ears.onFree(nodeOfVolume(volume) ?? '');
+  setVolume(volume: PersistentVolume, isDeleted = false): void {
+    const claim = isDeleted ? this.#table.removeVolume(volume) : this.#table.setVolume(volume);
+    if (claim !== undefined) this.#listeners.onEvent({ type: 'ClaimChanged', claim });
+    if (isDeleted) this.#listeners.onFree(nodeOfVolume(volume) ?? '');
   }
 
-  setStorageClass(storageClass: StorageClass, isGone = false): void {
-    if (isGone) this.#table.removeClass(storageClass);
+  setStorageClass(storageClass: StorageClass, isDeleted = false): void {
+    if (isDeleted) this.#table.removeClass(storageClass);
     else this.#table.setClass(storageClass);
-    this.#ears.onEvent({ type: 'ClaimChanged', claim: undefined });
+    this.#listeners.onEvent({ type: 'ClaimChanged', claim: undefined });
   }
 }

@@ -12,10 +12,10 @@ import type { DeviceShares } from '../api/kinds/tasks/devices.ts';
 import type { Task } from '../api/kinds/tasks/task.ts';
 import { isServing, isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import type { Labels } from '../api/meta/label-selector.ts';
-import { type KeptRoom, KeptRooms } from './backfill/kept-rooms.ts';
+import { type CapacityHold, CapacityHolds } from './backfill/kept-rooms.ts';
 import { ClusterClaims } from './cluster-claims.ts';
 import { type Budget, Budgets } from './core/budgets.ts';
-import { hasCrashed, workOf } from './core/cell/crash-record.ts';
+import { hasCrashed, attemptKeyOf } from './core/cell/crash-record.ts';
 import { helpfulChanges, type NodeFacts, nodeFacts } from './core/cell/node-facts.ts';
 import { byName, type NodeOrder } from './core/cell/node-order.ts';
 import { NodeTable } from './core/cell/node-table.ts';
@@ -30,7 +30,7 @@ import {
   boundTo,
   freedBy,
   type PlacedTask,
-  roomFor,
+  holdEntryFor,
   specVersionOf,
   startedMsOf,
 } from './placed-task.ts';
@@ -50,9 +50,9 @@ export class ClusterState {
   readonly #nodes = new Map<string, NodeFacts>();
   /** The placed tasks, by UID rather than by name, because a name can be reused. */
   readonly #placed = new Map<string, PlacedTask>();
-  readonly rooms: KeptRooms;
+  readonly rooms: CapacityHolds;
   #attempt: Attempt | undefined;
-  readonly #tell: (event: ClusterEvent) => void;
+  readonly #emit: (event: ClusterEvent) => void;
   readonly #onRoom: (key: string) => void;
 
   /**
@@ -66,8 +66,8 @@ export class ClusterState {
   ) {
     this.#table = new NodeTable(order);
     this.residents = this.#table.residents;
-    this.rooms = new KeptRooms({ table: this.#table, residents: this.residents, placed: this.#placed });
-    this.#tell = onEvent;
+    this.rooms = new CapacityHolds({ table: this.#table, residents: this.residents, placed: this.#placed });
+    this.#emit = onEvent;
     this.#onRoom = onRoom;
     this.claims = new ClusterClaims(this.#table.claims, {
       onEvent: (event) => this.#onEvent(event),
@@ -87,21 +87,21 @@ export class ClusterState {
     const outer = this.#attempt;
     const attempt: Attempt = { undo: [], events: [] };
     const { reliefs } = this.#table;
-    let stands = false;
+    let isCommitted = false;
     this.#attempt = attempt;
     try {
-      stands = act();
+      isCommitted = act();
     } finally {
-      if (!stands) {
+      if (!isCommitted) {
         // Undo steps record further undo steps and events, which are discarded.
         for (const undo of attempt.undo.splice(0).reverse()) undo();
         this.#table.reliefs = reliefs;
       }
       this.#attempt = outer;
     }
-    if (stands) outer?.undo.push(...attempt.undo);
-    if (stands) for (const event of attempt.events) this.#onEvent(event);
-    return stands;
+    if (isCommitted) outer?.undo.push(...attempt.undo);
+    if (isCommitted) for (const event of attempt.events) this.#onEvent(event);
+    return isCommitted;
   }
 
   #onEvent(event: ClusterEvent): void {
@@ -109,8 +109,8 @@ export class ClusterState {
       this.#attempt.events.push(event);
       return;
     }
-    this.#tell(event);
-    if (event.type === 'TaskReleased') this.#tellKeepers(event.slot);
+    this.#emit(event);
+    if (event.type === 'TaskReleased') this.#notifyHolders(event.slot);
   }
 
   setNode(node: Node | NodeFacts): void {
@@ -211,7 +211,7 @@ export class ClusterState {
   setTask(task: Task): void {
     const { uid = '' } = task.metadata;
     const { nodeName } = task.spec;
-    const work = hasCrashed(task) ? workOf(task) : undefined;
+    const work = hasCrashed(task) ? attemptKeyOf(task) : undefined;
     if (work !== undefined && nodeName !== undefined) this.#table.crashes.note(work, nodeName, uid);
     if (nodeName === undefined || isTerminal(task.status.phase)) {
       this.#release(uid);
@@ -254,12 +254,12 @@ export class ClusterState {
   }
 
   /** Holds capacity on a node for a pending task. The capacity counts as allocated from now on. */
-  keepRoom(room: KeptRoom): void {
-    this.#addRoom(room);
+  keepRoom(room: CapacityHold): void {
+    this.#addHold(room);
     this.#attempt?.undo.push(() => this.giveUpRoom(room.task.uid));
   }
 
-  #addRoom(room: KeptRoom): void {
+  #addHold(room: CapacityHold): void {
     const { node, task, awaited } = room;
     const returned = new Set<DeviceShares>();
     for (const uid of awaited) {
@@ -271,7 +271,7 @@ export class ClusterState {
     const own = devices || task.unitUse ? { ...plain, ...(devices ? { devices } : {}) } : task;
     this.rooms.set(task.uid, { ...room, task: own });
     this.#table.charge(node, own);
-    this.residents.add(this.#table.slotOf(node)!, roomFor(own));
+    this.residents.add(this.#table.slotOf(node)!, holdEntryFor(own));
   }
 
   /** Releases the capacity held for a task and notifies the pending tasks that could use it. */
@@ -290,10 +290,10 @@ export class ClusterState {
    * Releases the capacity held for a task without emitting an event. Returns the hold so that it can be
    * restored.
    */
-  giveUpRoom(uid: string): KeptRoom | undefined {
+  giveUpRoom(uid: string): CapacityHold | undefined {
     const room = this.rooms.get(uid);
     if (!room) return undefined;
-    this.#attempt?.undo.push(() => this.#addRoom(room));
+    this.#attempt?.undo.push(() => this.#addHold(room));
     this.rooms.delete(uid);
     this.residents.remove(this.#table.slotOf(room.node) ?? -1, uid);
     this.#table.discharge(room.node, room.task);
@@ -394,7 +394,7 @@ export class ClusterState {
     if (slot !== undefined) this.#onEvent({ type: 'TaskReleased', slot, identity, priority });
   }
 
-  #tellKeepers(slot: number): void {
+  #notifyHolders(slot: number): void {
     for (const { key, uid } of this.rooms.keepersOn(slot))
       if (this.rooms.isReady(uid) || !this.rooms.isAwaiting(this.rooms.get(uid)!)) this.#onRoom(key);
   }

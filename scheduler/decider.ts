@@ -9,11 +9,11 @@
  */
 import { timestamp } from '../api/meta/object-meta.ts';
 import { backfill } from './backfill/ending-room.ts';
-import { makeRoomForGang } from './backfill/gang-room.ts';
-import type { KeptRoom } from './backfill/kept-rooms.ts';
-import { MovingRoom } from './backfill/moving-room.ts';
+import { preemptForGang } from './backfill/gang-room.ts';
+import type { CapacityHold } from './backfill/kept-rooms.ts';
+import { MoveSearch } from './backfill/moving-room.ts';
 import type { Batch } from './batch.ts';
-import type { MovingTools } from './cell-trial.ts';
+import type { SimulationContext } from './cell-trial.ts';
 import type { ClusterState } from './cluster-state.ts';
 import { classKeyOf } from './core/cell/class-key.ts';
 import { DecisionHash } from './core/cell/decision-hash.ts';
@@ -21,7 +21,7 @@ import type { Resident } from './core/cell/residents.ts';
 import type { SchedulingTask } from './core/cell/scheduling-task.ts';
 import { ClassIndex } from './core/class-index.ts';
 import type { Explanation } from './core/explain.ts';
-import { lentForm } from './core/lent-form.ts';
+import { onReclaimedResources } from './core/lent-form.ts';
 import { type Preemption, PreemptionIndex } from './core/preemption-index.ts';
 import type { Profile } from './core/profile.ts';
 import type { Decision } from './core/schedule.ts';
@@ -32,13 +32,13 @@ import {
   placeGang,
   type WaitingGang,
 } from './gang-placement.ts';
-import { KnownRefusals } from './known-refusals.ts';
+import { RejectionCache } from './known-refusals.ts';
 import type { QueuedTask, SchedulingQueue } from './queue.ts';
 
-interface Refusal {
+interface ParkRequest {
   explanation: Explanation;
   /** The capacity that was held for these tasks before this decision. */
-  rooms: readonly KeptRoom[];
+  rooms: readonly CapacityHold[];
   /** The job of the gang, if the tasks are a gang. */
   gang?: string;
   /** An extra key, in addition to the equivalence class, that tasks must share to be parked together. */
@@ -78,9 +78,9 @@ export class Decider {
   readonly #index: ClassIndex;
   readonly #preemptions: PreemptionIndex;
   readonly #gangTools: GangTools;
-  readonly #movingTools: MovingTools;
-  readonly #moves: MovingRoom;
-  readonly #refusals: KnownRefusals;
+  readonly #movingTools: SimulationContext;
+  readonly #moves: MoveSearch;
+  readonly #refusals: RejectionCache;
 
   constructor({ profile, state, queue, mayPreempt = () => false, lends = true }: DeciderOptions) {
     this.#profile = profile;
@@ -89,16 +89,16 @@ export class Decider {
     this.#mayPreempt = mayPreempt;
     this.#lends = lends;
     this.#index = new ClassIndex(profile, state.snapshot);
-    this.#refusals = new KnownRefusals(state.snapshot);
+    this.#refusals = new RejectionCache(state.snapshot);
     this.#preemptions = new PreemptionIndex(profile, state);
     this.#gangTools = {
       state,
       schedule: (task) => this.#index.schedule(task),
       preempt: (task) => this.#preemptions.find(task),
-      keepRoom: (task, preemption) => this.#keepRoom(task, preemption),
+      keepRoom: (task, preemption) => this.#holdCapacity(task, preemption),
     };
     this.#movingTools = { state, schedule: (task) => this.#index.place(task) };
-    this.#moves = new MovingRoom(this.#movingTools, queue);
+    this.#moves = new MoveSearch(this.#movingTools, queue);
   }
 
   /**
@@ -159,7 +159,7 @@ export class Decider {
       return;
     }
     const needed = (gang?.minMember ?? 1) - bound - succeeded;
-    const rooms = together.flatMap(({ task }) => this.#takeRoom(task) ?? []);
+    const rooms = together.flatMap(({ task }) => this.#takeHold(task) ?? []);
     const waiting = { members: together.map(({ task }) => task), needed };
     const decision: GangDecision =
       together.length < needed
@@ -173,7 +173,7 @@ export class Decider {
     } else {
       const need = together.length < needed ? job : needed;
       const refusal = { rooms, explanation: decision.explanation, gang: job, need };
-      this.#refuse(together, refusal, batch, () => this.#makeRoomForGang(together[0]!, waiting));
+      this.#parkUnschedulable(together, refusal, batch, () => this.#preemptForMembers(together[0]!, waiting));
     }
   }
 
@@ -210,20 +210,20 @@ export class Decider {
    * Parks unschedulable tasks. Keeps their existing capacity holds if those can still succeed, and otherwise
    * calls `makeRoom` to attempt preemption.
    */
-  #refuse(
+  #parkUnschedulable(
     together: readonly QueuedTask[],
-    { rooms, explanation, gang, need = '', alike = false, alsoBy }: Refusal,
+    { rooms, explanation, gang, need = '', alike = false, alsoBy }: ParkRequest,
     batch: Batch,
     makeRoom: () => GangPlaces<Preemption> | undefined,
   ): void {
-    const goesOn =
+    const keepsHolds =
       rooms.some((room) => this.#state.rooms.isAwaiting(room)) &&
       rooms.every(({ task, node }) => this.#preemptions.canMakeRoom(task, node));
     for (const room of rooms)
-      if (goesOn) this.#state.keepRoom(room);
+      if (keepsHolds) this.#state.keepRoom(room);
       else this.#state.announceFree(room.node);
     const mayPreempt =
-      !goesOn &&
+      !keepsHolds &&
       explanation.reason === 'Unschedulable' &&
       together.every(({ task }) => this.#mayPreempt(task));
     const made = mayPreempt ? makeRoom() : undefined;
@@ -232,7 +232,7 @@ export class Decider {
       const { task } = queued;
       const preemption = made?.get(task.uid);
       if (preemption) batch.displacements.push({ queued, preemption, ...(gang ? { gang } : {}) });
-      const kept = goesOn ? rooms.find((room) => room.task.uid === task.uid) : preemption;
+      const kept = keepsHolds ? rooms.find((room) => room.task.uid === task.uid) : preemption;
       const told = kept ? preempting(explanation, kept) : explanation;
       const key = `${classKeyOf(task, this.#state.snapshot)}\n${need}`;
       this.#queue.park(queued, { key, filters: filtersOf(explanation, alsoBy) }, { alike });
@@ -262,18 +262,18 @@ export class Decider {
       this.#holdBack([queued], held, batch);
       return;
     }
-    const room = this.#takeRoom(task);
+    const room = this.#takeHold(task);
     const key = classKeyOf(task, this.#state.snapshot);
     const known = this.#refusals.of(task, key);
     const own = this.#choose(task, known);
     // A task that has capacity held for it waits for that capacity instead of using reclaimed resources.
-    const guest = own.node === undefined && !room ? this.#guestOf(task) : undefined;
-    const asGuest = guest && this.#decideGuest(guest);
-    const decision = asGuest?.node === undefined ? own : asGuest;
+    const reclaimedTask = own.node === undefined && !room ? this.#reclaimedFormOf(task) : undefined;
+    const reclaimedDecision = reclaimedTask && this.#decideOnReclaimed(reclaimedTask);
+    const decision = reclaimedDecision?.node === undefined ? own : reclaimedDecision;
     this.hash.add(task.key, decision.node);
     if (decision.node !== undefined) {
-      const lent = decision === asGuest;
-      this.#state.assume(lent ? guest! : task, decision.node);
+      const lent = decision === reclaimedDecision;
+      this.#state.assume(lent ? reclaimedTask! : task, decision.node);
       if (room && room.node !== decision.node) this.#state.announceFree(room.node);
       const { node, score, scores } = decision;
       batch.placed.push({ queued, node, score, scores, ...(lent ? { lent } : {}) });
@@ -282,10 +282,10 @@ export class Decider {
     }
     const { explanation } = decision;
     this.#refusals.add(key, explanation);
-    const alsoBy = asGuest?.node === undefined ? asGuest?.explanation : undefined;
+    const alsoBy = reclaimedDecision?.node === undefined ? reclaimedDecision?.explanation : undefined;
     const refusal = { rooms: room ? [room] : [], explanation, alike: known !== undefined, alsoBy };
-    const makeRoom = () => this.#makeRoom(task, key) ?? this.#moveOthers(queued, key);
-    this.#refuse([queued], refusal, batch, makeRoom);
+    const makeRoom = () => this.#preemptFor(task, key) ?? this.#moveOthers(queued, key);
+    this.#parkUnschedulable([queued], refusal, batch, makeRoom);
   }
 
   /**
@@ -299,17 +299,17 @@ export class Decider {
     return decision;
   }
 
-  #guestOf(task: SchedulingTask): SchedulingTask | undefined {
-    return this.#lends ? lentForm(task, this.#state.snapshot) : undefined;
+  #reclaimedFormOf(task: SchedulingTask): SchedulingTask | undefined {
+    return this.#lends ? onReclaimedResources(task, this.#state.snapshot) : undefined;
   }
 
   /** Schedules a task on reclaimed resources, caching a rejection for equivalent tasks. */
-  #decideGuest(guest: SchedulingTask): Decision {
+  #decideOnReclaimed(reclaimedTask: SchedulingTask): Decision {
     const { snapshot } = this.#state;
-    const key = classKeyOf(guest, snapshot);
-    const known = this.#refusals.of(guest, key);
+    const key = classKeyOf(reclaimedTask, snapshot);
+    const known = this.#refusals.of(reclaimedTask, key);
     if (known) return { node: undefined, explanation: known };
-    const decision = this.#index.schedule(guest);
+    const decision = this.#index.schedule(reclaimedTask);
     if (decision.node === undefined) this.#refusals.add(key, decision.explanation);
     return decision;
   }
@@ -318,15 +318,15 @@ export class Decider {
    * Releases the task's own capacity hold so that the task can be placed there. Also releases lower-priority
    * holds if only they still block it.
    */
-  #takeRoom({ uid }: SchedulingTask): KeptRoom | undefined {
+  #takeHold({ uid }: SchedulingTask): CapacityHold | undefined {
     const inTheWay = this.#state.rooms.isReady(uid) ? this.#state.rooms.lesserThan(uid) : [];
     const room = this.#state.giveUpRoom(uid);
-    this.#displaceRooms(inTheWay);
+    this.#displaceHolds(inTheWay);
     return room;
   }
 
   /** Releases capacity holds, requeues the tasks that they were for, and announces the freed capacity. */
-  #displaceRooms(rooms: readonly Resident[]): void {
+  #displaceHolds(rooms: readonly Resident[]): void {
     for (const { uid, key } of rooms) {
       const { node } = this.#state.giveUpRoom(uid) ?? {};
       this.#queue.activate(key);
@@ -334,40 +334,40 @@ export class Decider {
     }
   }
 
-  #makeRoom(task: SchedulingTask, key: string): GangPlaces<Preemption> | undefined {
+  #preemptFor(task: SchedulingTask, key: string): GangPlaces<Preemption> | undefined {
     if (this.#refusals.isHopeless(key)) return undefined;
     const preemption = this.#preemptions.find(task);
     if (!preemption) {
       this.#refusals.giveUp(task, key);
       return undefined;
     }
-    return this.#roomFor(task, preemption);
+    return this.#commitPreemption(task, preemption);
   }
 
-  #roomFor(task: SchedulingTask, preemption: Preemption): GangPlaces<Preemption> {
+  #commitPreemption(task: SchedulingTask, preemption: Preemption): GangPlaces<Preemption> {
     this.hash.add(`${task.key} preempts on`, preemption.node);
-    this.#keepRoom(task, preemption);
+    this.#holdCapacity(task, preemption);
     return new Map([[task.uid, preemption]]);
   }
 
   #moveOthers(queued: QueuedTask, key: string): GangPlaces<Preemption> | undefined {
     const preemption = this.#moves.when(queued, key, (find) => find(queued.task));
-    return preemption && this.#roomFor(queued.task, preemption);
+    return preemption && this.#commitPreemption(queued.task, preemption);
   }
 
-  #makeRoomForGang(queued: QueuedTask, waiting: WaitingGang): GangPlaces<Preemption> | undefined {
+  #preemptForMembers(queued: QueuedTask, waiting: WaitingGang): GangPlaces<Preemption> | undefined {
     const tools = this.#gangTools;
     return (
-      makeRoomForGang(tools, waiting) ??
+      preemptForGang(tools, waiting) ??
       this.#moves.when(queued, `${queued.task.signature} ${waiting.needed}`, (find) =>
-        makeRoomForGang({ ...tools, preempt: (task) => tools.preempt(task) ?? find(task) }, waiting),
+        preemptForGang({ ...tools, preempt: (task) => tools.preempt(task) ?? find(task) }, waiting),
       )
     );
   }
 
-  #keepRoom(task: SchedulingTask, { node, slot, victims, endsByMs }: Preemption): void {
+  #holdCapacity(task: SchedulingTask, { node, slot, victims, endsByMs }: Preemption): void {
     const ending = this.#state.residents.on(slot).filter((resident) => resident.ending);
-    this.#displaceRooms(victims.filter(({ isReservation }) => isReservation));
+    this.#displaceHolds(victims.filter(({ isReservation }) => isReservation));
     const awaited = [...ending, ...victims]
       .filter(({ isReservation }) => !isReservation)
       .map(({ uid }) => uid);
@@ -382,7 +382,7 @@ function filtersOf(...explanations: (Explanation | undefined)[]): string[] {
 
 function preempting(
   explanation: Explanation,
-  { node, endsByMs }: Pick<KeptRoom, 'node' | 'endsByMs'>,
+  { node, endsByMs }: Pick<CapacityHold, 'node' | 'endsByMs'>,
 ): Explanation {
   const how =
     endsByMs === undefined

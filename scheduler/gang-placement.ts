@@ -9,7 +9,7 @@ import type { ClusterState } from './cluster-state.ts';
 import type { SchedulingTask } from './core/cell/scheduling-task.ts';
 import type { Snapshot } from './core/cell/snapshot.ts';
 import type { Explanation, RejectedNodes } from './core/explain.ts';
-import { type Domain, emptyCellCapacity, gangDomains, withinDomain } from './core/gang-domains.ts';
+import { type Domain, emptyClusterCapacity, gangDomains, withinDomain } from './core/gang-domains.ts';
 import type { Preemption } from './core/preemption-index.ts';
 import type { Decision } from './core/schedule.ts';
 
@@ -36,7 +36,7 @@ export type GangPlaces<Place> = ReadonlyMap<string, Place>;
 
 export type GangDecision = { places: GangPlaces<string> } | { places: undefined; explanation: Explanation };
 
-interface Trial {
+interface PlacementAttempt {
   places: Map<string, string>;
   /** The reason why the first unplaced member did not fit. */
   explanation: Explanation | undefined;
@@ -46,17 +46,17 @@ interface Trial {
  * The maximum number of members bound together, unless the gang's minimum size is larger. They are bound in
  * one transaction, which must not grow too large.
  */
-const mostTogether = 250;
+const maxMembersPerBind = 250;
 
 export function placeGang(tools: GangTools, waiting: WaitingGang): GangDecision {
   const { needed } = waiting;
-  const members = waiting.members.slice(0, Math.max(needed, mostTogether));
+  const members = waiting.members.slice(0, Math.max(needed, maxMembersPerBind));
   const gang = { members, needed };
   const [first] = members;
-  let best: Trial | undefined;
+  let best: PlacementAttempt | undefined;
   for (const target of new Set([members.length, needed])) {
     for (const domain of first ? gangDomains(tools.state.snapshot, first, target) : []) {
-      const trial: Trial = { places: new Map(), explanation: undefined };
+      const trial: PlacementAttempt = { places: new Map(), explanation: undefined };
       const stands = tools.state.attempt(() => {
         tryWithin(tools, gang, { domain, trial });
         return trial.places.size >= target;
@@ -71,7 +71,7 @@ export function placeGang(tools: GangTools, waiting: WaitingGang): GangDecision 
 function tryWithin(
   { state, schedule }: GangTools,
   { members, needed }: WaitingGang,
-  { domain, trial }: { domain: Domain | undefined; trial: Trial },
+  { domain, trial }: { domain: Domain | undefined; trial: PlacementAttempt },
 ): void {
   const { places } = trial;
   const failed = new Set<string>();
@@ -93,14 +93,14 @@ function tryWithin(
 function explained(
   { state, schedule }: GangTools,
   { members, needed }: WaitingGang,
-  best: Trial | undefined,
+  best: PlacementAttempt | undefined,
 ): Explanation {
   const { snapshot } = state;
   const [first] = members;
   const single = first && !best ? schedule(first) : undefined;
   const found = best?.explanation ?? (single?.node === undefined ? single?.explanation : undefined);
   const within = first?.gang?.topologyKey;
-  const most = first ? emptyCellCapacity(snapshot, first) : 0;
+  const most = first ? emptyClusterCapacity(snapshot, first) : 0;
   const never = most < needed ? `; even an empty cluster would fit at most ${most}` : '';
   const fit = best ? `${best.places.size} fit` : `no single ${within} has capacity for them`;
   const message = `the gang needs ${needed} tasks scheduled together, but ${fit}${never}`;

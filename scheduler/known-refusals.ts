@@ -8,7 +8,7 @@ import type { Snapshot } from './core/cell/snapshot.ts';
 import type { Explanation } from './core/explain.ts';
 import { waitsForOthers } from './core/plugins/inter-task-affinity.ts';
 
-export class KnownRefusals {
+export class RejectionCache {
   readonly #snapshot: Snapshot;
   /** The cached explanations, by equivalence class key. */
   readonly #explanations = new Map<string, { explanation: Explanation; changes: number }>();

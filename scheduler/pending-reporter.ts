@@ -45,7 +45,7 @@ const refreshMs = 30_000;
  * The delay before reporting a preemption. If the task is bound sooner, no report is needed, and its status
  * already names the nominated node.
  */
-const roomMadeWithinMs = 1_000;
+const preemptionReportDelayMs = 1_000;
 /**
  * How long to wait for a newer version of a task. After that, the store may have been restored from a backup
  * that predates it.
@@ -79,7 +79,7 @@ export class PendingReporter {
     const known = this.#reports.get(key);
     const before = known?.uid === uid ? known : { writtenMs: Number.NEGATIVE_INFINITY };
     this.#reports.set(key, { ...before, uid, explanation });
-    this.#queue.addAfter(key, explanation.nominated === undefined ? 0 : roomMadeWithinMs);
+    this.#queue.addAfter(key, explanation.nominated === undefined ? 0 : preemptionReportDelayMs);
   }
 
   /**
@@ -124,13 +124,14 @@ export class PendingReporter {
     const before = task.status.pending;
     const pending = pendingOf(report.explanation, before, nowMs);
     const { nominated } = report.explanation;
-    const isNews = !before || !sameReasons(before, pending) || task.status.nominatedNodeName !== nominated;
+    const hasChanged =
+      !before || !sameReasons(before, pending) || task.status.nominatedNodeName !== nominated;
     const isStale =
       before?.message !== pending.message && clock.monotonicMs() - report.writtenMs >= refreshMs;
-    if (!isNews && !isStale) return;
+    if (!hasChanged && !isStale) return;
     await this.#patch(task, report, pendingPatch(task, { pending, nominated }, nowMs));
     report.writtenMs = clock.monotonicMs();
-    if (!isNews) return;
+    if (!hasChanged) return;
     const { reason, message } = pending;
     // A scheduling gate is intentional, so it needs no event.
     if (reason === 'SchedulingGated') return;

@@ -26,8 +26,8 @@ export function sameReasons(left: Pending, right: Pending): boolean {
 }
 
 function reasonsOf({ reason, nodes }: Pending): string {
-  const said = (nodes?.rejected ?? []).map((rejection) => `${rejection.filter}: ${rejection.reason}`);
-  return [reason, ...said.sort()].join('\n');
+  const rejections = (nodes?.rejected ?? []).map((rejection) => `${rejection.filter}: ${rejection.reason}`);
+  return [reason, ...rejections.sort()].join('\n');
 }
 
 /**

@@ -4,11 +4,11 @@
  * itself.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { awayFromAnnotation, withoutDetour } from '../api/kinds/disruptions/detour.ts';
-import { takenBesideUnit } from '../api/kinds/reservations/reservation-units.ts';
+import { awayFromAnnotation, withoutNodeExclusion } from '../api/kinds/disruptions/detour.ts';
+import { requestsOutsideUnit } from '../api/kinds/reservations/reservation-units.ts';
 import type { Task } from '../api/kinds/tasks/task.ts';
 import { isServing } from '../api/kinds/tasks/task-phase.ts';
-import { isAllottedPort } from '../api/kinds/tasks/task-request.ts';
+import { isDynamicHostPort } from '../api/kinds/tasks/task-request.ts';
 import { isAdmitted } from '../api/kinds/tasks/task-resize.ts';
 import { keyOf } from '../api/meta/object-meta.ts';
 import { notStarted, type Resident } from './core/cell/residents.ts';
@@ -83,7 +83,7 @@ export function boundTo(node: string, task: Task): PlacedTask {
  * Creates the node entry for capacity held for a pending task. It has no job or gang, because releasing a
  * hold breaks up no gang.
  */
-export function roomFor({
+export function holdEntryFor({
   key,
   uid,
   requests,
@@ -114,7 +114,7 @@ export function roomFor({
  */
 export function freedBy({ requests, unitUse }: Footprint, left: Footprint['requests'] | undefined) {
   if (!left) return requests;
-  return unitUse?.reservation === undefined ? takenBesideUnit(requests) : left;
+  return unitUse?.reservation === undefined ? requestsOutsideUnit(requests) : left;
 }
 
 export function startedMsOf({ metadata, status }: Task): number {
@@ -133,7 +133,7 @@ export function specVersionOf(task: Task): string {
  * Reports whether a reported footprint matches the footprint already charged to the node. If it names no
  * GPUs, as in a plan, the charged GPUs are assumed.
  */
-export function areAlike(counted: Footprint, told: Footprint): boolean {
+export function areAlike(counted: Footprint, reported: Footprint): boolean {
   const compared = ({ requests, ports, claims, identity, devices, unitUse }: Footprint): unknown[] => [
     requests,
     ports,
@@ -142,18 +142,22 @@ export function areAlike(counted: Footprint, told: Footprint): boolean {
     devices ?? counted.devices,
     unitUse,
   ];
-  return isDeepStrictEqual(compared(counted), compared(told));
+  return isDeepStrictEqual(compared(counted), compared(reported));
 }
 
 /** Returns a copy of the task as it was before binding, so that it can be scheduled again. */
 export function unbound({ spec, ...task }: Task): Task {
   const { nodeName: _node, devices: _devices, lent: _lent, ...placeable } = spec;
-  const rest = withoutDetour(task.metadata.annotations?.[awayFromAnnotation], placeable);
+  const rest = withoutNodeExclusion(task.metadata.annotations?.[awayFromAnnotation], placeable);
   const containers = rest.containers.map(({ ports, ...container }) => ({
     ...container,
     // Reset dynamically allocated host ports, which are only valid on the old node.
     ...(ports
-      ? { ports: ports.map((port) => (isAllottedPort(port.hostPort ?? 0) ? { ...port, hostPort: 0 } : port)) }
+      ? {
+          ports: ports.map((port) =>
+            isDynamicHostPort(port.hostPort ?? 0) ? { ...port, hostPort: 0 } : port,
+          ),
+        }
       : {}),
   }));
   return { ...task, spec: { ...rest, containers }, status: { phase: 'Pending' } };

@@ -82,9 +82,9 @@ export class PlanCommitter {
   commit(placed: readonly Placed[], displacements: readonly Displacement[]): void {
     for (const [gang, members] of byGang(placed)) this.#start(() => this.#bind(members, modeOf(gang)));
     for (const [gang, members] of byGang(displacements)) {
-      const plans = gang === undefined ? inPortions(members) : [members];
+      const plans = gang === undefined ? inChunks(members) : [members];
       for (const plan of plans)
-        if (plan.some(endsSomebody)) this.#start(() => this.#evict(plan, modeOf(gang)));
+        if (plan.some(evictsAnyTask)) this.#start(() => this.#evict(plan, modeOf(gang)));
     }
   }
 
@@ -144,21 +144,21 @@ export class PlanCommitter {
 }
 
 /** Splits evictions into chunks, to stay below the request size limit and keep responses fast. */
-function inPortions(displacements: readonly Displacement[]): Displacement[][] {
+function inChunks(displacements: readonly Displacement[]): Displacement[][] {
   const portions: Displacement[][] = [];
-  let room = 0;
-  for (const displacement of displacements.filter(endsSomebody)) {
-    if (room <= 0) {
+  let remaining = 0;
+  for (const displacement of displacements.filter(evictsAnyTask)) {
+    if (remaining <= 0) {
       portions.push([]);
-      room = evictionsPerCall;
+      remaining = evictionsPerCall;
     }
     portions.at(-1)?.push(displacement);
-    room -= displacement.preemption.victims.length;
+    remaining -= displacement.preemption.victims.length;
   }
   return portions;
 }
 
-function endsSomebody({ preemption: { victims } }: Displacement): boolean {
+function evictsAnyTask({ preemption: { victims } }: Displacement): boolean {
   return victims.some(({ isReservation }) => !isReservation);
 }
 

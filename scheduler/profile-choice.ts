@@ -63,7 +63,7 @@ export async function chooseProfile({ profile = 'pack' }: ProfileFlags): Promise
 export async function profileOf(settings: ProfileSettings): Promise<ProfileChoice> {
   const { extends: base = 'pack', weights = {}, requestedToCapacityRatio: ratio, plugins } = settings;
   const known = pluginSets.get(base);
-  if (!known) throw wrong('extends', `one of ${[...pluginSets.keys()].join(', ')}`);
+  if (!known) throw invalidField('extends', `one of ${[...pluginSets.keys()].join(', ')}`);
   const userPlugins = plugins === undefined ? undefined : await loadUserPlugins(plugins);
   const entries: PluginEntry[] = [
     ...known,
@@ -71,9 +71,9 @@ export async function profileOf(settings: ProfileSettings): Promise<ProfileChoic
     ...(userPlugins?.entries ?? []),
   ];
   const scorers = entries.filter(({ plugin }) => plugin.score).map(({ plugin }) => plugin.name);
-  const stranger = Object.keys(weights).find((name) => !scorers.includes(name));
-  if (stranger !== undefined)
-    throw wrong(`weights.${stranger}`, `the weight of a scoring plugin: ${scorers.join(', ')}`);
+  const unknownScorer = Object.keys(weights).find((name) => !scorers.includes(name));
+  if (unknownScorer !== undefined)
+    throw invalidField(`weights.${unknownScorer}`, `the weight of a scoring plugin: ${scorers.join(', ')}`);
   const profile = new Profile(entries.map((entry) => weighed(entry, weights[entry.plugin.name])));
   return { profile, settings, ...(userPlugins ? { userPlugins } : {}) };
 }
@@ -89,23 +89,23 @@ function checked(content: unknown): ProfileSettings {
   const fields = asRecord(content, 'the file');
   const { extends: base, weights = {}, requestedToCapacityRatio: ratio, plugins, ...others } = fields;
   const [unknown] = Object.keys(others);
-  if (unknown !== undefined) throw wrong(unknown, 'removed: it is not a known field');
+  if (unknown !== undefined) throw invalidField(unknown, 'removed: it is not a known field');
   for (const [field, value] of Object.entries({ extends: base, plugins }))
-    if (value !== undefined && typeof value !== 'string') throw wrong(field, 'a string');
+    if (value !== undefined && typeof value !== 'string') throw invalidField(field, 'a string');
   for (const [plugin, weight] of Object.entries(asRecord(weights, 'weights')))
     if (!Number.isInteger(weight) || (weight as number) < 0)
-      throw wrong(`weights.${plugin}`, 'a non-negative integer');
+      throw invalidField(`weights.${plugin}`, 'a non-negative integer');
   if (ratio !== undefined && !Array.isArray(asRecord(ratio, 'requestedToCapacityRatio')['shape']))
-    throw wrong('requestedToCapacityRatio.shape', 'a list of {utilization, score}');
+    throw invalidField('requestedToCapacityRatio.shape', 'a list of {utilization, score}');
   return fields;
 }
 
 function asRecord(value: unknown, where: string): Record<string, unknown> {
   if (typeof value === 'object' && value !== null && !Array.isArray(value))
     return value as Record<string, unknown>;
-  throw wrong(where, 'a map');
+  throw invalidField(where, 'a map');
 }
 
-function wrong(where: string, wanted: string): ApiError {
-  return new ApiError('Invalid', `${where} must be ${wanted}`);
+function invalidField(where: string, expected: string): ApiError {
+  return new ApiError('Invalid', `${where} must be ${expected}`);
 }

@@ -50,7 +50,7 @@ interface ParkedClass {
 }
 
 /** The equivalence class of an unschedulable task, and the names of the filters that rejected it. */
-export interface Refusal {
+export interface ParkingReason {
   key: string;
   filters: Iterable<string>;
 }
@@ -200,7 +200,7 @@ export class SchedulingQueue {
    * Parks an unschedulable task with its equivalence class. `alike` means that the result was reused from an
    * equivalent task, so it does not count as a failed attempt.
    */
-  park(queued: QueuedTask, { key, filters }: Refusal, { alike = false } = {}): void {
+  park(queued: QueuedTask, { key, filters }: ParkingReason, { alike = false } = {}): void {
     if (queued.place !== 'deciding') return;
     if (!alike) this.#countFailure(queued);
     queued.refusedMs = this.#clock.monotonicMs();
@@ -285,7 +285,7 @@ export class SchedulingQueue {
       if (next.queued.place === 'backoff' && next.dueMs === next.queued.dueMs) this.#toActive(next.queued);
     }
     for (const { tasks } of this.#parked.values()) {
-      this.#giveLongTurn(tasks);
+      this.#retryLongWaiting(tasks);
       // The tasks are ordered by when they were parked, so stop at the first that has not expired.
       for (const queued of tasks) {
         if (queued.refusedMs + parkedForMs > nowMs) break;
@@ -298,7 +298,7 @@ export class SchedulingQueue {
   /**
    * Activates the first task of a parked class if it has waited for `longWaitMs` since its last such retry.
    */
-  #giveLongTurn(tasks: ReadonlySet<QueuedTask>): void {
+  #retryLongWaiting(tasks: ReadonlySet<QueuedTask>): void {
     const [first] = tasks;
     if (!first || this.nowMs - first.longTurnMs < this.#longWaitMs) return;
     first.longTurnMs = this.nowMs;

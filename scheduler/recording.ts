@@ -43,13 +43,13 @@ export function recorded(options: SchedulerCoreOptions, write: (line: string) =>
     get(target, name: keyof SchedulerCore) {
       const member = target[name] as unknown;
       if (typeof member !== 'function') return member;
-      return (...asked: unknown[]) => {
+      return (...args: unknown[]) => {
         nowMs = options.clock.monotonicMs();
-        const answer: unknown = member.apply(target, asked);
-        if (!inputs.has(name)) return answer;
-        const call: Call = [nowMs, name as Input, ...asked];
-        write(JSON.stringify(name === 'decide' ? [...call, placesOf(answer as Batch)] : call));
-        return answer;
+        const result: unknown = member.apply(target, args);
+        if (!inputs.has(name)) return result;
+        const call: Call = [nowMs, name as Input, ...args];
+        write(JSON.stringify(name === 'decide' ? [...call, placesOf(result as Batch)] : call));
+        return result;
       };
     },
   });
@@ -83,13 +83,13 @@ export async function replay(
   let [placed, number] = [0, 0];
   for await (const line of lines) {
     number++;
-    const [atMs, input, ...asked] = parsed(line, number);
+    const [atMs, input, ...args] = parsed(line, number);
     nowMs = atMs;
     if (input !== 'decide') {
-      (core[input] as (...asked: unknown[]) => void)(...asked);
+      (core[input] as (...args: unknown[]) => void)(...args);
       continue;
     }
-    const [max, before] = asked as [number, Places];
+    const [max, before] = args as [number, Places];
     const now = placesOf(core.decide(max));
     placed += Object.keys(now).length;
     for (const task of new Set([...Object.keys(before), ...Object.keys(now)]))

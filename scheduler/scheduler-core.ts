@@ -14,8 +14,8 @@ import { observe } from './cell-objects.ts';
 import { ClusterState } from './cluster-state.ts';
 import { byName, type NodeOrder } from './core/cell/node-order.ts';
 import { type SchedulingTask, schedulingTask } from './core/cell/scheduling-task.ts';
-import { givesHope, givesVictims } from './core/hints.ts';
-import { lentForm } from './core/lent-form.ts';
+import { mayBecomeSchedulable, mayEnablePreemption } from './core/hints.ts';
+import { onReclaimedResources } from './core/lent-form.ts';
 import { Profile } from './core/profile.ts';
 import { Decider } from './decider.ts';
 import { SchedulingQueue } from './queue.ts';
@@ -59,7 +59,7 @@ export class SchedulerCore {
   readonly #name: string | undefined;
   readonly #onWork: () => void;
   /** The names of the priority classes with `preemptionPolicy: Never`. */
-  readonly #patient = new Set<string>();
+  readonly #nonPreemptingClasses = new Set<string>();
 
   constructor(options: SchedulerCoreOptions) {
     const {
@@ -85,7 +85,7 @@ export class SchedulerCore {
       order,
     );
     const mayPreempt = ({ priorityClassName = '', isPatient }: SchedulingTask): boolean =>
-      preempts && !isPatient && !this.#patient.has(priorityClassName);
+      preempts && !isPatient && !this.#nonPreemptingClasses.has(priorityClassName);
     this.queue = new SchedulingQueue({
       clock,
       sort: profile.queueSort,
@@ -93,10 +93,11 @@ export class SchedulerCore {
       hint: (event, task, refusedBy) => {
         const { snapshot } = this.state;
         const question = { event, task, refusedBy };
-        if (givesHope(profile, snapshot, question)) return true;
-        const guest = lends ? lentForm(task, snapshot) : undefined;
-        if (guest && givesHope(profile, snapshot, { ...question, task: guest })) return true;
-        return mayPreempt(task) && givesVictims(profile, this.state, question);
+        if (mayBecomeSchedulable(profile, snapshot, question)) return true;
+        const reclaimedTask = lends ? onReclaimedResources(task, snapshot) : undefined;
+        if (reclaimedTask && mayBecomeSchedulable(profile, snapshot, { ...question, task: reclaimedTask }))
+          return true;
+        return mayPreempt(task) && mayEnablePreemption(profile, this.state, question);
       },
     });
     this.#decider = new Decider({ profile, state: this.state, queue: this.queue, mayPreempt, lends });
@@ -118,7 +119,7 @@ export class SchedulerCore {
     if (object.kind === Task.kind) {
       this.#dequeue(object);
       this.state.removeTask(object.metadata.uid ?? '');
-    } else if (object.kind === PriorityClass.kind) this.#patient.delete(object.metadata.name);
+    } else if (object.kind === PriorityClass.kind) this.#nonPreemptingClasses.delete(object.metadata.name);
     else observe(this.state, object, true);
   }
 
@@ -151,8 +152,8 @@ export class SchedulerCore {
   }
 
   #setPriorityClass({ metadata, preemptionPolicy }: PriorityClass): void {
-    if (preemptionPolicy === 'Never') this.#patient.add(metadata.name);
-    else this.#patient.delete(metadata.name);
+    if (preemptionPolicy === 'Never') this.#nonPreemptingClasses.add(metadata.name);
+    else this.#nonPreemptingClasses.delete(metadata.name);
   }
 
   /**
@@ -182,10 +183,10 @@ export class SchedulerCore {
   }
 
   /** Reverts a failed bind. The task is dropped from the queue if it was deleted, and otherwise retried. */
-  bindFailed({ key, uid }: TaskReference, isGone: boolean): void {
+  bindFailed({ key, uid }: TaskReference, isDeleted: boolean): void {
     this.state.forget(uid);
     const queued = this.queue.find(key, uid);
-    if (queued && isGone) this.queue.remove(key);
+    if (queued && isDeleted) this.queue.remove(key);
     else if (queued) this.queue.retry(queued);
   }
 

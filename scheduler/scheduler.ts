@@ -21,7 +21,7 @@ import { Loop } from '../lib/loop.ts';
 import { type Random, systemRandom } from '../lib/random.ts';
 import type { Displacement, Placed } from './batch.ts';
 import { observedKinds } from './cell-objects.ts';
-import { type CellInformer, PoolKeeper } from './cluster-autoscaler/pool-keeper.ts';
+import { type AnyKindInformer, AutoscalerLoop } from './cluster-autoscaler/pool-keeper.ts';
 import { byName, type NodeOrder, orderOf } from './core/cell/node-order.ts';
 import type { Explanation } from './core/explain.ts';
 import { Profile } from './core/profile.ts';
@@ -102,7 +102,7 @@ interface Term {
    * The cluster autoscaler. Only the default scheduler runs it, so that each node pool has a single decision
    * maker.
    */
-  pools?: PoolKeeper;
+  pools?: AutoscalerLoop;
 }
 
 export class Scheduler {
@@ -124,7 +124,7 @@ export class Scheduler {
   readonly #core: SchedulerCore;
   readonly #tasks: Informer<Task>;
   readonly #profile: Profile;
-  readonly #informers: readonly (CellInformer & Startable)[];
+  readonly #informers: readonly (AnyKindInformer & Startable)[];
   /**
    * The NodePool informer. Scheduling does not wait for it to sync, because an older API server does not
    * serve NodePools.
@@ -171,8 +171,8 @@ export class Scheduler {
     if (name === defaultScheduler) this.#pools = new Informer({ ...shared, resource: NodePool });
   }
 
-  #onTask(task: Task, isGone: boolean): void {
-    if (isGone) this.#core.remove(task);
+  #onTask(task: Task, isDeleted: boolean): void {
+    if (isDeleted) this.#core.remove(task);
     else this.#core.set(task);
     if (!this.queue.placeOf(keyOf(task))) this.#term?.reporter.forget(keyOf(task));
   }
@@ -259,7 +259,7 @@ export class Scheduler {
       }),
     };
     if (this.#pools)
-      term.pools = new PoolKeeper({
+      term.pools = new AutoscalerLoop({
         ...shared,
         pools: this.#pools,
         informers: this.#informers,
@@ -301,7 +301,7 @@ export class Scheduler {
     events.record(task, {
       type: 'Normal',
       reason: 'Scheduled',
-      message: `assigned ${key} to ${node}${how}${whyThere(placed)}`,
+      message: `assigned ${key} to ${node}${how}${placementDetails(placed)}`,
       related: { kind: names.Node.kind, name: node },
     });
   }
@@ -348,11 +348,13 @@ export class Scheduler {
  * Returns the suffix of a Scheduled event: the task's gang, or the plugin scores of the chosen node, highest
  * first.
  */
-function whyThere({ gang, scores = [] }: Placed): string {
+function placementDetails({ gang, scores = [] }: Placed): string {
   if (gang !== undefined) return `, together with its gang ${gang}`;
-  const told = scores.filter(({ score }) => score > 0).sort((left, right) => right.score - left.score);
-  const words = told.map(({ plugin, score }) => `${plugin} ${Math.round(score)}`);
-  return words.length === 0 ? '' : `: ${words.join(', ')}`;
+  const positiveScores = scores
+    .filter(({ score }) => score > 0)
+    .sort((left, right) => right.score - left.score);
+  const scoreTexts = positiveScores.map(({ plugin, score }) => `${plugin} ${Math.round(score)}`);
+  return scoreTexts.length === 0 ? '' : `: ${scoreTexts.join(', ')}`;
 }
 
 function bindFailure(node: string, error: Error, total: number): Explanation {

@@ -54,7 +54,7 @@ const batch = { group: 'batch', version: 'v1', namespaced: true, categories: ['a
 const core = { group: '', version: 'v1', namespaced: true, categories: [] } as const;
 
 /** Derives the singular and plural resource names from the kind. */
-function called<const K extends string, B extends object>(kind: K, base: B) {
+function deriveNames<const K extends string, B extends object>(kind: K, base: B) {
   const singular = kind.toLowerCase();
   return { ...base, kind, singular, plural: `${singular}s` };
 }
@@ -82,10 +82,10 @@ export const names = {
     namespaced: false,
     categories: ['gantry'],
   },
-  Reservation: called('Reservation', { ...gantry, shortNames: ['rsv'] }),
-  Probe: called('Probe', { ...gantry, shortNames: [], categories: ['gantry'] }),
-  Framework: called('Framework', { ...gantry, shortNames: ['fw'] }),
-  Offer: called('Offer', { ...gantry, shortNames: [], categories: ['gantry'] }),
+  Reservation: deriveNames('Reservation', { ...gantry, shortNames: ['rsv'] }),
+  Probe: deriveNames('Probe', { ...gantry, shortNames: [], categories: ['gantry'] }),
+  Framework: deriveNames('Framework', { ...gantry, shortNames: ['fw'] }),
+  Offer: deriveNames('Offer', { ...gantry, shortNames: [], categories: ['gantry'] }),
   Deployment: {
     ...apps,
     kind: 'Deployment',
@@ -304,14 +304,14 @@ export const names = {
     categories: ['api-extensions'],
     namespaced: false,
   },
-  MutatingWebhookConfiguration: called('MutatingWebhookConfiguration', admission),
-  ValidatingWebhookConfiguration: called('ValidatingWebhookConfiguration', admission),
+  MutatingWebhookConfiguration: deriveNames('MutatingWebhookConfiguration', admission),
+  ValidatingWebhookConfiguration: deriveNames('ValidatingWebhookConfiguration', admission),
   ValidatingAdmissionPolicy: {
-    ...called('ValidatingAdmissionPolicy', admission),
+    ...deriveNames('ValidatingAdmissionPolicy', admission),
     plural: 'validatingadmissionpolicies',
   },
-  APIService: called('APIService', { ...admission, group: 'apiregistration.k8s.io' }),
-  ValidatingAdmissionPolicyBinding: called('ValidatingAdmissionPolicyBinding', admission),
+  APIService: deriveNames('APIService', { ...admission, group: 'apiregistration.k8s.io' }),
+  ValidatingAdmissionPolicyBinding: deriveNames('ValidatingAdmissionPolicyBinding', admission),
   ...foreignNames,
 } as const satisfies Record<string, KindNames>;
 
@@ -384,7 +384,7 @@ export const runPolicyAnnotation = 'gantry.dev/run-policy';
  * The default run policy, which determines what happens to a task when its node is lost
  * (tasks/run-policy.ts).
  */
-export const usualRunPolicy = 'AtLeastOnce';
+export const defaultRunPolicy = 'AtLeastOnce';
 
 /** The task annotation that stores, as JSON, the Pod fields that Task has no equivalent for. */
 export const podAnnotation = 'gantry.dev/pod';

@@ -13,7 +13,7 @@ import { validatingAdmissionPolicyBindingKind } from './admission/validating-adm
 import { validatingWebhookConfigurationKind } from './admission/validating-webhook-configuration.ts';
 import { autoscalerKind } from './autoscaling/horizontal-pod-autoscaler.ts';
 import { nodePoolKind } from './autoscaling/node-pool.ts';
-import { olderAutoscalerKind } from './autoscaling/older-autoscaler.ts';
+import { autoscalerV1Kind } from './autoscaling/older-autoscaler.ts';
 import { signingRequestKind } from './certificates/signing-request.ts';
 import { leaseKind } from './control-plane/lease.ts';
 import { apiServiceKind } from './custom/api-service.ts';
@@ -116,7 +116,7 @@ export const builtinKinds: readonly AnyKind[] = [
   anyKind(resourceQuotaKind),
   anyKind(limitRangeKind),
   anyKind(autoscalerKind),
-  anyKind(olderAutoscalerKind),
+  anyKind(autoscalerV1Kind),
   anyKind(ingressKind),
   anyKind(ingressClassKind),
   anyKind(gatewayClassKind),

@@ -23,7 +23,7 @@ export function withDefault<S extends TSchema>(schema: S, value: unknown): S {
  * Marks a field as optional on input but always present in stored objects, because the kind's strategy
  * computes its default from other fields.
  */
-export function alwaysGiven<S extends TSchema>(schema: S): S {
+export function withComputedDefault<S extends TSchema>(schema: S): S {
   return Type.Optional(schema) as S;
 }
 
@@ -65,10 +65,13 @@ export const flag = (description: string) => Type.Boolean({ description });
 export const absentMeans = Symbol('meaning of an unset field');
 
 /** Marks a field for which unset and empty mean different things. */
-export const unlessAbsent = <S extends TSchema>(schema: S): S => ({ ...schema, [absentMeans]: 'other' });
+export const unsetDiffersFromEmpty = <S extends TSchema>(schema: S): S => ({
+  ...schema,
+  [absentMeans]: 'other',
+});
 
 /** Returns the schema of a boolean for which unset does not mean false. */
-export const choice = (description: string) => unlessAbsent(flag(description));
+export const choice = (description: string) => unsetDiffersFromEmpty(flag(description));
 
 /** Returns the schema of a string enum. */
 export const oneOf = <const W extends readonly string[]>(words: W, description: string) =>
@@ -151,7 +154,7 @@ export const protocolField = withDefault(oneOf(['TCP', 'UDP', 'SCTP'], 'Transpor
  * Returns the schema of an object that Gantry does not interpret, and stores unchanged for Kubernetes
  * clients.
  */
-export const kept = (description: string) =>
+export const opaqueObject = (description: string) =>
   Type.Unsafe<Record<string, unknown>>({ type: 'object', additionalProperties: true, description });
 
 export const time = (description: string) => Type.String({ format: 'date-time', description });

@@ -19,7 +19,7 @@ export const build: string = typeof GANTRY_BUILD === 'undefined' ? '' : GANTRY_B
 /**
  * Appends the build digest to `version` as semver build metadata, which does not affect version precedence.
  */
-export function ofThisBuild(version: string): string {
+export function withBuildMetadata(version: string): string {
   if (build === '') return version;
   return `${version}${version.includes('+') ? '.' : '+'}${build}`;
 }

@@ -71,19 +71,19 @@ async function* linesOf(head: BackupHead, entries: AsyncIterable<BackupEntry>): 
  * version.
  */
 export async function readBackup(file: Buffer): Promise<Backup> {
-  const text = await textOf(file);
+  const text = await decompress(file);
   const lastAt = text.lastIndexOf(newline, text.length - 2) + 1;
   const [headEnd, last] = [text.indexOf(newline), parsed(text.subarray(lastAt))];
   const head = parsed(text.subarray(0, Math.max(0, headEnd)));
-  if (head['format'] !== format) throw notOne('it was not written by gantry backup');
+  if (head['format'] !== format) throw invalidBackup('it was not written by gantry backup');
   if (head['version'] !== formatVersion)
-    throw notOne(
+    throw invalidBackup(
       `it has format version ${head['version']}, but this build of Gantry supports only version ${formatVersion}`,
     );
   const body = text.subarray(0, lastAt);
-  if (last['sha256'] === undefined) throw notOne('it is truncated');
+  if (last['sha256'] === undefined) throw invalidBackup('it is truncated');
   if (last['sha256'] !== createHash('sha256').update(body).digest('hex'))
-    throw notOne('its checksum does not match, so it was modified or corrupted');
+    throw invalidBackup('its checksum does not match, so it was modified or corrupted');
   const { cluster, time, revision } = head as BackupHead;
   return { cluster, time, revision, entries: [...entriesIn(body, headEnd + 1)] };
 }
@@ -101,13 +101,13 @@ function* entriesIn(text: Buffer, from: number): Generator<BackupEntry> {
   }
 }
 
-async function textOf(file: Buffer): Promise<Buffer> {
-  if (file[0] !== 0x1f || file[1] !== 0x8b) throw notOne('it was not written by gantry backup');
+async function decompress(file: Buffer): Promise<Buffer> {
+  if (file[0] !== 0x1f || file[1] !== 0x8b) throw invalidBackup('it was not written by gantry backup');
   try {
     return await promisify(gunzip)(file, { maxOutputLength: maxTextBytes });
   } catch (error) {
     const isCut = (error as NodeJS.ErrnoException).code === 'Z_BUF_ERROR';
-    throw notOne(isCut ? 'it is truncated' : `it is damaged (${(error as Error).message})`, error);
+    throw invalidBackup(isCut ? 'it is truncated' : `it is damaged (${(error as Error).message})`, error);
   }
 }
 
@@ -120,6 +120,6 @@ function parsed(line: Buffer): Record<string, unknown> {
   }
 }
 
-function notOne(why: string, cause?: unknown): ApiError {
+function invalidBackup(why: string, cause?: unknown): ApiError {
   return new ApiError('BadRequest', `the file is not a valid backup: ${why}`, {}, cause);
 }

@@ -52,7 +52,7 @@ export const kubernetesYaml: ParseOptions & DocumentOptions & SchemaOptions = {
 /**
  * Reports whether an unquoted scalar that kubectl reads as a boolean or number would be a string in YAML 1.2.
  */
-export function isTextElsewhere(word: string): boolean {
+export function isStringInYaml12(word: string): boolean {
   return /^(?:y|yes|on|n|no|off)$/i.test(word) || /_|^[-+]?0[bB]/.test(word);
 }
 

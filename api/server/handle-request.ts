@@ -14,10 +14,10 @@ import type { Auditor, RequestFacts } from './access/auditor.ts';
 import type { Authenticator } from './access/authenticate.ts';
 import { requireAuthorized, type Verb } from './access/authorize.ts';
 import { actingUser } from './access/impersonate.ts';
-import { withIssued } from './access/issuers/token-issuers.ts';
+import { withIssuerToken } from './access/issuers/token-issuers.ts';
 import type { LimitedRequest, RequestLimits } from './access/request-limits.ts';
-import { answerReview, type ReviewKind, reviewKindOf, tokenIn } from './access/reviews.ts';
-import { passToServer, remoteServiceOf } from './aggregation/pass-on.ts';
+import { evaluateReview, type ReviewKind, reviewKindOf, tokenIn } from './access/reviews.ts';
+import { proxyToAggregatedServer as passToServer, remoteServiceOf } from './aggregation/pass-on.ts';
 import { isDashboardPath } from './aggregation/pass-to-dashboard.ts';
 import type { Backend } from './call.ts';
 import { decodeYaml, yamlMediaType } from './http/decode-yaml.ts';
@@ -37,8 +37,8 @@ import {
   type RouteServices,
 } from './non-resource-routes.ts';
 import { requireServable } from './responses/negotiate.ts';
-import { statusAnswer } from './responses/status-answer.ts';
-import { asksForText, inTextForm } from './responses/text-form.ts';
+import { statusResponse } from './responses/status-answer.ts';
+import { wantsReadableFormat, toReadableFormat } from './responses/text-form.ts';
 import { type Handler, type RouteOptions, route } from './route.ts';
 import type { User } from './user.ts';
 import { jsonBody } from './verbs/body.ts';
@@ -53,7 +53,7 @@ export interface Pipeline extends RouteServices {
  * The maximum duration of any request except watches and streams; clients may set a shorter timeout. A write
  * that times out may still have been applied.
  */
-const longestMs = 60_000;
+const maxRequestMs = 60_000;
 
 export async function handleRequest(pipeline: Pipeline, request: ApiRequest): Promise<ApiResponse> {
   const { clock, logger } = pipeline.backend;
@@ -72,13 +72,13 @@ export async function handleRequest(pipeline: Pipeline, request: ApiRequest): Pr
   let text: ApiResponse | undefined;
   let failure: unknown;
   try {
-    response = await answer(pipeline, facts, rawPath);
-    if (asksForText(request)) text = await inTextForm(response, request);
+    response = await runPipeline(pipeline, facts, rawPath);
+    if (wantsReadableFormat(request)) text = await toReadableFormat(response, request);
   } catch (error) {
     const problem = hasReason(error, 'Unauthorized') && request.certificateProblem?.();
     failure = problem ? new ApiError('Unauthorized', `Unauthorized: ${problem}`) : error;
-    response = statusAnswer(failure, logger);
-    if (asksForText(request)) text = await inTextForm(response, request);
+    response = statusResponse(failure, logger);
+    if (wantsReadableFormat(request)) text = await toReadableFormat(response, request);
   }
   count(pipeline.backend, facts, response.status);
   pipeline.auditor?.answered(facts, response, failure);
@@ -89,7 +89,7 @@ export async function handleRequest(pipeline: Pipeline, request: ApiRequest): Pr
  * Runs the pipeline steps and records each result in `facts`, so that metrics and the audit log have as much
  * detail as possible if a later step fails.
  */
-async function answer(pipeline: Pipeline, facts: RequestFacts, rawPath: string): Promise<ApiResponse> {
+async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: string): Promise<ApiResponse> {
   const { request, query } = facts;
   const { backend, limits, auditor } = pipeline;
   const path = pathOf(rawPath, query);
@@ -113,22 +113,22 @@ async function answer(pipeline: Pipeline, facts: RequestFacts, rawPath: string):
   if (path.type === 'other') {
     if (remote) {
       requireAuthorized({ user, verb: facts.verb, path: path.path }, backend.grants);
-      return answerElsewhere(pipeline, remote, { request, path, user });
+      return proxyToAggregatedServer(pipeline, remote, { request, path, user });
     }
     const type = request.method === 'GET' ? 'read' : 'write';
     return limits.run({ request, path, user, type }, () =>
-      answerProtected(pipeline, pathRoute as ProtectedRoute, { request, path: path.path, query, user }),
+      handleProtectedRoute(pipeline, pathRoute as ProtectedRoute, { request, path: path.path, query, user }),
     );
   }
   if (!verb) throw methodNotAllowed(request.method);
   authorizeResource(pipeline, { user, verb, path, query });
-  if (remote) return answerElsewhere(pipeline, remote, { request, path, user });
+  if (remote) return proxyToAggregatedServer(pipeline, remote, { request, path, user });
   // Most review kinds are cluster-scoped, so permissions within a namespace must not grant access to them.
   const review = reviewKindOf(path.group, path.version, path.resource, path.namespace);
   requireServable(request.headers['accept'], Boolean(review) || plainSubresources.has(path.subresource));
   const handle = review
-    ? async () => answerReviewRequest(pipeline, { review, request, verb, user, namespace: path.namespace })
-    : route(partsOf(pipeline, request), { request, path, verb, query, user, audit: facts.notes });
+    ? async () => handleReviewRequest(pipeline, { review, request, verb, user, namespace: path.namespace })
+    : route(subRequestOptions(pipeline, request), { request, path, verb, query, user, audit: facts.notes });
   if (isLongRunning(verb, path)) return limits.run({ request, path, user, type: 'long-running' }, handle);
   const receiveAndHandle = async (): Promise<ApiResponse> => {
     await request.receiveBody?.();
@@ -138,11 +138,11 @@ async function answer(pipeline: Pipeline, facts: RequestFacts, rawPath: string):
   };
   const type = verb === 'get' || verb === 'list' ? 'read' : 'write';
   const handleInLane = async (): Promise<ApiResponse> =>
-    limits.run({ request, path, user, type }, () => withDeadline(pipeline, longestMs, receiveAndHandle));
+    limits.run({ request, path, user, type }, () => withDeadline(pipeline, maxRequestMs, receiveAndHandle));
   // Apply the client's timeout outside the concurrency limiter: the work continues after the timeout and must
   // keep its slot.
   const timeoutMs = durationMsOf(query, 'timeout') ?? 0;
-  return timeoutMs > 0 && timeoutMs < longestMs
+  return timeoutMs > 0 && timeoutMs < maxRequestMs
     ? withDeadline(pipeline, timeoutMs, handleInLane)
     : handleInLane();
 }
@@ -155,7 +155,7 @@ function pathOf(rawPath: string, query: URLSearchParams): Readonly<RequestPath> 
   return path.type === 'resource' && path.isWatch ? watchedCollection(path, query) : path;
 }
 
-async function answerProtected(
+async function handleProtectedRoute(
   pipeline: Pipeline,
   pathRoute: ProtectedRoute,
   asked: AuthenticatedRequest,
@@ -174,7 +174,7 @@ function beingRestored(): ApiError {
  * Proxies an authorized request to an aggregated API server. The request counts as long-running, so that a
  * slow server cannot use up the concurrency limit of ordinary requests.
  */
-function answerElsewhere(
+function proxyToAggregatedServer(
   { backend, limits }: Pipeline,
   remote: APIService,
   { request, path, user }: Omit<LimitedRequest, 'type'>,
@@ -260,14 +260,14 @@ interface ReviewRequest {
   namespace: string | undefined;
 }
 
-async function answerReviewRequest(
+async function handleReviewRequest(
   { authenticator, issuers, backend: { grants } }: Pipeline,
   { review, request, verb, user, namespace }: ReviewRequest,
 ): Promise<ApiResponse> {
   if (verb !== 'create') throw methodNotAllowed(request.method);
   const body = jsonBody({ request });
-  const asked = issuers ? await withIssued(authenticator, issuers, tokenIn(body)) : authenticator;
-  return jsonResponse(201, answerReview(review, body, { user, authenticator: asked, grants, namespace }));
+  const asked = issuers ? await withIssuerToken(authenticator, issuers, tokenIn(body)) : authenticator;
+  return jsonResponse(201, evaluateReview(review, body, { user, authenticator: asked, grants, namespace }));
 }
 
 const unlimited: Pipeline['limits'] = { run: (_who, act) => act(), runDashboard: (_request, act) => act() };
@@ -276,7 +276,7 @@ const unlimited: Pipeline['limits'] = { run: (_who, act) => act(), runDashboard:
  * Returns the options for running the sub-requests of a transaction. They bypass the concurrency limiter,
  * because the parent request already holds a slot and they could otherwise deadlock.
  */
-function partsOf(pipeline: Pipeline, whole: ApiRequest): RouteOptions {
+function subRequestOptions(pipeline: Pipeline, whole: ApiRequest): RouteOptions {
   const { backend } = pipeline;
   return {
     backend,

@@ -18,7 +18,7 @@ export interface HealthCheck {
   check: () => Promise<string | undefined>;
 }
 
-export async function healthAnswer(
+export async function healthResponse(
   checks: readonly HealthCheck[],
   path: string,
   { verbose, isKnown }: { verbose: boolean; isKnown: boolean },
@@ -39,8 +39,8 @@ export async function healthAnswer(
     if (isWarning) return `[!]${name} warning: ${isKnown ? problem : 'reason withheld'}`;
     return `[-]${name} failed: ${problem}`;
   });
-  const verdict = failed ? `${root} check failed` : `${root} check passed`;
-  return textResponse(failed ? 503 : 200, `${[...lines, verdict].join('\n')}\n`);
+  const summary = failed ? `${root} check failed` : `${root} check passed`;
+  return textResponse(failed ? 503 : 200, `${[...lines, summary].join('\n')}\n`);
 }
 
 /**

@@ -4,7 +4,7 @@ import { ApiError } from '../meta/api-error.ts';
 import { formatBytes, isQuantity, wholeUnits } from '../meta/quantity.ts';
 import type { AuditLogOptions } from './access/audit.ts';
 import { type Capacities, defaultCapacities } from './http/overload.ts';
-import { type StreamLimits, usualStreamLimits } from './http/upgrade.ts';
+import { type StreamLimits, defaultStreamLimits } from './http/upgrade.ts';
 import { defaultStorageSettings, type StorageSettings } from './writes/storage-limits.ts';
 
 const rows = {
@@ -25,11 +25,15 @@ const rows = {
     'maximum concurrent watch, log and proxy requests across all tenants',
     defaultCapacities.longRunning,
   ],
-  'max-streams': ['n', 'maximum concurrent exec, attach and port-forward streams', usualStreamLimits.streams],
+  'max-streams': [
+    'n',
+    'maximum concurrent exec, attach and port-forward streams',
+    defaultStreamLimits.streams,
+  ],
   'max-stream-idle': [
     'seconds',
     'close a stream after it has been idle for this long',
-    usualStreamLimits.idleMs / 1000,
+    defaultStreamLimits.idleMs / 1000,
   ],
   'max-stream-message': ['KiB', 'maximum size of a client message in a stream (at most 1024)', 1024],
   'namespace-storage-limit': [
@@ -85,7 +89,7 @@ export function limitsOf(given: (name: LimitFlag) => string | undefined): Server
   };
   const messageBytes = count('max-stream-message') * 1024;
   // Node agents reject larger messages.
-  if (messageBytes > usualStreamLimits.messageBytes) throw invalid('max-stream-message', 'at most 1024');
+  if (messageBytes > defaultStreamLimits.messageBytes) throw invalid('max-stream-message', 'at most 1024');
   const streams = count('max-streams');
   return {
     auditLog: { maxBytes: count('audit-log-maxsize') * 1024 ** 2, backups: count('audit-log-maxbackup') },

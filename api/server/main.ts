@@ -111,7 +111,7 @@ const flags = command.parse().opts<Flags>();
 const logger = processLogger('apiserver');
 
 async function main(): Promise<void> {
-  refuseForeignAddress(flags);
+  validateAdvertiseAddress(flags);
   const limits = readLimits();
   const { auditPolicy, followingPolicy } = await auditPolicyOfFlags();
   let files = await readServerFiles(flags.pkiDir);
@@ -121,7 +121,7 @@ async function main(): Promise<void> {
   const parts = { clock: systemClock, logger };
   const store = await openStore(flags.store, {
     ...parts,
-    onBroken: endForStore,
+    onBroken: exitOnBrokenStore,
     dataDirectory,
     outageAdvice: outageAdvice(),
   });
@@ -203,7 +203,7 @@ function outageAdvice(): string | undefined {
  * Validates --advertise-address. The `kubernetes` Service needs a cluster IP of the same family, so
  * --service-cidr must include that family.
  */
-function refuseForeignAddress({ advertiseAddress, serviceCidr }: Flags): void {
+function validateAdvertiseAddress({ advertiseAddress, serviceCidr }: Flags): void {
   if (advertiseAddress === undefined) return;
   const family = familyOf(advertiseAddress);
   if (family === undefined) throw new RangeError('--advertise-address must be an IP address');
@@ -226,7 +226,7 @@ function followCertificates(known: ServerFiles, onChange: (renewed: ServerFiles)
 }
 
 /** Exits so that the supervisor restarts the process, which reopens the store. */
-function endForStore(): void {
+function exitOnBrokenStore(): void {
   logger.error('exiting because the store rejects all writes until it is reopened');
   process.exit(1);
 }

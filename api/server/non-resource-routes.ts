@@ -6,18 +6,18 @@
 import { controlPlanePath, serverPath } from '../kinds/control-plane/control-plane.ts';
 import { loginPath, type RequestAttributes } from './access/authorize.ts';
 import type { TokenIssuers } from './access/issuers/token-issuers.ts';
-import { dashboardPath, passToDashboard } from './aggregation/pass-to-dashboard.ts';
-import { answerBackup, answerRestore } from './backup/answer-backup.ts';
-import { answerSecretKeys, isKeyExchange, secretKeysContentPath } from './backup/answer-secret-keys.ts';
+import { dashboardPath, proxyToDashboard } from './aggregation/pass-to-dashboard.ts';
+import { handleBackup, handleRestore } from './backup/answer-backup.ts';
+import { handleSecretKeys, isKeyExchange, secretKeysContentPath } from './backup/answer-secret-keys.ts';
 import type { Backend } from './call.ts';
-import { answerControlPlane } from './control-plane/answer-control-plane.ts';
+import { handleControlPlane } from './control-plane/answer-control-plane.ts';
 import type { ApiDocuments } from './discovery/api-documents.ts';
 import { secretKeysPath } from './encryption/secret-keys.ts';
-import { type HealthCheck, healthAnswer } from './health.ts';
+import { type HealthCheck, healthResponse } from './health.ts';
 import { methodNotAllowed, noSuchResource } from './http/refusals.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from './http/request.ts';
-import { answerJournal, journalPermission } from './journal/answer-journal.ts';
-import { answerMeasurements, measurementsPermission } from './journal/answer-measurements.ts';
+import { handleJournal, journalPermission } from './journal/answer-journal.ts';
+import { handleMeasurements, measurementsPermission } from './journal/answer-measurements.ts';
 import { stateMetrics, statePath } from './state-metrics/answer-state.ts';
 import type { User } from './user.ts';
 
@@ -69,8 +69,8 @@ function clusterAdmin({ user }: AuthenticatedRequest): RequestAttributes {
   return { user, verb: '*', group: '*', resource: '*' };
 }
 
-function secretKeysPermission(asked: AuthenticatedRequest): RequestAttributes | 'granted' {
-  return isKeyExchange(asked) ? 'granted' : clusterAdmin(asked);
+function secretKeysPermission(authenticated: AuthenticatedRequest): RequestAttributes | 'granted' {
+  return isKeyExchange(authenticated) ? 'granted' : clusterAdmin(authenticated);
 }
 
 /** Creates a GET-only route that RBAC authorizes as a non-resource URL. */
@@ -78,9 +78,9 @@ function readOnly(paths: readonly string[], handle: ProtectedRoute['handle']): P
   return {
     paths,
     permission: ({ user, request, path }) => ({ user, verb: request.method.toLowerCase(), path }),
-    handle: (services, asked) => {
-      if (asked.request.method !== 'GET') throw methodNotAllowed(asked.request.method);
-      return handle(services, asked);
+    handle: (services, authenticated) => {
+      if (authenticated.request.method !== 'GET') throw methodNotAllowed(authenticated.request.method);
+      return handle(services, authenticated);
     },
   };
 }
@@ -91,50 +91,50 @@ const metricsHeaders = { 'content-type': 'text/plain; version=0.0.4; charset=utf
  * The discovery route. It is also the fallback for unlisted paths, because API groups are added and removed
  * at run time.
  */
-const discovery = readOnly(['/', '/api', '/apis', '/openapi/v2', '/openapi/v3'], answerDiscovery);
+const discovery = readOnly(['/', '/api', '/apis', '/openapi/v2', '/openapi/v3'], handleDiscovery);
 
 export const nonResourceRoutes: readonly NonResourceRoute[] = [
   {
     paths: ['/healthz', '/livez', '/readyz'].flatMap((root) => [root, `${root}/*`]),
     permission: 'public',
     lane: 'unlimited',
-    handle: answerHealth,
+    handle: handleHealth,
   },
   {
     paths: [dashboardPath, `${dashboardPath}/*`],
     permission: 'public',
     lane: 'dashboard',
-    handle: ({ dashboardSocket }, { request }) => passToDashboard(request, dashboardSocket),
+    handle: ({ dashboardSocket }, { request }) => proxyToDashboard(request, dashboardSocket),
   },
   {
     paths: ['/backup'],
     permission: clusterAdmin,
-    handle: ({ backend }, { request }) => answerBackup(backend, request),
+    handle: ({ backend }, { request }) => handleBackup(backend, request),
   },
   {
     paths: ['/restore'],
     permission: clusterAdmin,
-    handle: ({ backend }, asked) => answerRestore(backend, asked),
+    handle: ({ backend }, authenticated) => handleRestore(backend, authenticated),
   },
   {
     paths: [secretKeysPath, secretKeysContentPath],
     permission: secretKeysPermission,
-    handle: ({ backend }, asked) => answerSecretKeys(backend, asked),
+    handle: ({ backend }, authenticated) => handleSecretKeys(backend, authenticated),
   },
   {
     paths: [controlPlanePath, serverPath('*')],
     permission: clusterAdmin,
-    handle: ({ backend }, asked) => answerControlPlane(backend, asked),
+    handle: ({ backend }, authenticated) => handleControlPlane(backend, authenticated),
   },
   {
     paths: ['/journal'],
     permission: journalPermission,
-    handle: ({ backend }, asked) => answerJournal(backend, asked),
+    handle: ({ backend }, authenticated) => handleJournal(backend, authenticated),
   },
   {
     paths: ['/measurements'],
     permission: measurementsPermission,
-    handle: ({ backend }, asked) => answerMeasurements(backend, asked),
+    handle: ({ backend }, authenticated) => handleMeasurements(backend, authenticated),
   },
   readOnly(['/version'], ({ version }) => jsonResponse(200, version)),
   readOnly([loginPath], ({ issuers }) => jsonResponse(200, { providers: issuers?.providers ?? [] })),
@@ -153,16 +153,16 @@ export function nonResourceRouteOf(path: string): NonResourceRoute {
   return nonResourceRoutes.find(({ paths }) => paths.some(matches)) ?? discovery;
 }
 
-function answerHealth(
+function handleHealth(
   { healthChecks }: RouteServices,
   { request, path, query }: PathRequest,
 ): Promise<ApiResponse> {
   if (request.method !== 'GET' && request.method !== 'HEAD') throw methodNotAllowed(request.method);
   const isKnown = request.user !== undefined || request.certificate !== undefined;
-  return healthAnswer(healthChecks, path, { verbose: query.has('verbose'), isKnown });
+  return healthResponse(healthChecks, path, { verbose: query.has('verbose'), isKnown });
 }
 
-function answerDiscovery(
+function handleDiscovery(
   { documents }: RouteServices,
   { request: { headers }, path }: PathRequest,
 ): ApiResponse {

@@ -1,17 +1,17 @@
 /** Routes a resource request to its handler by path and verb. */
 import { names } from '../kinds/names.ts';
 import { type Backend, type Call, checkScope } from './call.ts';
-import { answerComponents, isComponentsPath } from './computed/component-statuses.ts';
+import { handleComponentStatuses, isComponentsPath } from './computed/component-statuses.ts';
 import { computedKind } from './computed/computed-kinds.ts';
-import { answerPast, asksForPast } from './computed/past-objects.ts';
-import { answerVersions, asksForVersions } from './computed/past-versions.ts';
-import { answerMetrics, isMetricsPath } from './computed/resource-metrics.ts';
+import { handlePointInTimeRead, isPointInTimeRead } from './computed/past-objects.ts';
+import { handleHistoryRequest, isHistoryRequest } from './computed/past-versions.ts';
+import { handleResourceMetrics, isMetricsPath } from './computed/resource-metrics.ts';
 import { serveEndpoints } from './computed/service-endpoints.ts';
-import { refuseDryRun } from './http/parameters.ts';
+import { rejectDryRun } from './http/parameters.ts';
 import { methodNotAllowed, noSuchResource } from './http/refusals.ts';
 import type { ApiRequest, ApiResponse } from './http/request.ts';
 import { jsonBody } from './verbs/body.ts';
-import { orNamesake } from './verbs/namesake.ts';
+import { withJobGroupHints } from './verbs/namesake.ts';
 import { bindNamed, postPlan } from './verbs/plan.ts';
 import { verbFor } from './verbs/table.ts';
 import { postTransaction } from './verbs/transaction.ts';
@@ -41,10 +41,10 @@ export function route(
   if (path.group === 'gantry.dev' && path.version === 'v1' && Object.hasOwn(bulkVerbs, path.resource)) {
     if (verb !== 'create' || path.namespace !== undefined || path.name !== undefined)
       throw methodNotAllowed(request.method);
-    refuseDryRun(query);
+    rejectDryRun(query);
     return () => bulkVerbs[path.resource]!(options, request);
   }
-  if (isMetricsPath(path)) return () => answerMetrics({ backend, path, verb, query });
+  if (isMetricsPath(path)) return () => handleResourceMetrics({ backend, path, verb, query });
   const isBinding = path.group === '' && path.resource === 'bindings';
   const resource = isBinding ? names.Pod.plural : path.resource;
   const served = backend.kinds.byPlural(path.group, path.version, resource) ?? computedKind(path, verb);
@@ -54,13 +54,13 @@ export function route(
   serveEndpoints(backend, details);
   const call: Call = { backend, served, path, verb, query, user, request, warnings: [], audit };
   checkScope(call);
-  if (isComponentsPath(path)) return () => answerComponents(call);
-  if (asksForVersions(call)) return () => answerVersions(call);
-  if (asksForPast(call)) return () => answerPast(call);
+  if (isComponentsPath(path)) return () => handleComponentStatuses(call);
+  if (isHistoryRequest(call)) return () => handleHistoryRequest(call);
+  if (isPointInTimeRead(call)) return () => handlePointInTimeRead(call);
   const handle = isBinding ? bindingVerb(call) : verbFor(call);
   if (handle === 'no such subresource') throw noSuchResource();
   if (handle === 'no such verb') throw methodNotAllowed(request.method);
-  return () => (path.group === names.BatchJob.group ? orNamesake(call, handle) : handle(call));
+  return () => (path.group === names.BatchJob.group ? withJobGroupHints(call, handle) : handle(call));
 }
 
 /**

@@ -20,7 +20,7 @@ import type { AuditPolicy } from './access/audit-policy.ts';
 import { Auditor } from './access/auditor.ts';
 import { type Authenticator, withTokens } from './access/authenticate.ts';
 import { bootstrapUser } from './access/bootstrap-tokens.ts';
-import { CertificateEnds } from './access/certificate-ends.ts';
+import { CertificateExpiryTracker } from './access/certificate-ends.ts';
 import { Grants } from './access/grants.ts';
 import type { TokenIssuers } from './access/issuers/token-issuers.ts';
 import { withoutRemovedNodes } from './access/removed-nodes.ts';
@@ -37,7 +37,7 @@ import type { Backend } from './call.ts';
 import { ApiDocuments } from './discovery/api-documents.ts';
 import { versionInfo } from './discovery/version.ts';
 import type { KeyRing } from './encryption/key-ring.ts';
-import { SealedStore } from './encryption/sealed-store.ts';
+import { EncryptedStore } from './encryption/sealed-store.ts';
 import { SecretKeys } from './encryption/secret-keys.ts';
 import { handleRequest, type Pipeline } from './handle-request.ts';
 import { healthChecks } from './health.ts';
@@ -45,12 +45,12 @@ import { type Listener, type ListenOptions, listen } from './http/listener.ts';
 import { type Capacities, InFlightLimits } from './http/overload.ts';
 import type { ApiRequest, ApiResponse } from './http/request.ts';
 import { Journal } from './journal/journal.ts';
-import { MeasurementKeeper } from './journal/measurements.ts';
+import { MeasurementRecorder } from './journal/measurements.ts';
 import { Metrics } from './metrics.ts';
 import { KindTable } from './objects/kind-table.ts';
 import { VersionConverter } from './objects/version-converter.ts';
 import { createInitialObjects } from './reconcilers/bootstrap.ts';
-import { announceCertificates } from './reconcilers/certificate-events.ts';
+import { certificateExpiryWarnings } from './reconcilers/certificate-events.ts';
 import { CustomKinds } from './reconcilers/custom-kinds.ts';
 import { type ApiServerAddress, KubernetesService } from './reconcilers/kubernetes-service.ts';
 import { defaultServiceCidr } from './reconcilers/kubernetes-service-names.ts';
@@ -140,9 +140,9 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
   const backend = createBackend(options);
   const { cache, hubs, clock } = backend;
   const customKinds = new CustomKinds(backend);
-  const announcements = announceCertificates(backend);
+  const announcements = certificateExpiryWarnings(backend);
   const quotaStatus = new QuotaStatus(backend);
-  const measurements = new MeasurementKeeper(backend);
+  const measurements = new MeasurementRecorder(backend);
   let closing = false;
   const pipeline: Pipeline = {
     backend,
@@ -167,7 +167,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
   const handle = async (request: ApiRequest): Promise<ApiResponse> => {
     const response = await handleRequest(pipeline, request);
     tokenStreams.add(request, response);
-    tellServers(request, response, kubernetesService?.servers ?? []);
+    setServersHeader(request, response, kubernetesService?.servers ?? []);
     return response;
   };
   return {
@@ -233,7 +233,7 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
  * Supports client failover: a client sends the API servers that it knows in a header, and receives the
  * current list if it differs.
  */
-function tellServers({ headers }: ApiRequest, response: ApiResponse, servers: readonly string[]): void {
+function setServersHeader({ headers }: ApiRequest, response: ApiResponse, servers: readonly string[]): void {
   const known = headers[serversHeader];
   const text = servers.join(' ');
   if (known === undefined || text === '' || text === known || response.status === 401) return;
@@ -252,11 +252,11 @@ function tokenUsers(backend: Backend): Parameters<typeof withTokens>[1] {
 
 function createBackend(options: ApiServerOptions): Backend {
   const { store: stored, logger, clock = systemClock, random = systemRandom, nodeClient } = options;
-  const { store, secretKeys } = sealing(options, { clock, nodeClient });
+  const { store, secretKeys } = withEncryption(options, { clock, nodeClient });
   const cache = new WatchCache({ store, clock, logger });
   const hubs = new WatchHubs({ cache, clock, logger });
   const metrics = new Metrics();
-  const certificates = new CertificateEnds(clock, options.ownCertificates);
+  const certificates = new CertificateExpiryTracker(clock, options.ownCertificates);
   metrics.observeState({ cache, hubs, certificates });
   const allocations = new AllocationRecords(cache, new KeyedLock(clock));
   const expiry = new Expiry(store, clock);
@@ -320,12 +320,12 @@ function createBackend(options: ApiServerOptions): Backend {
  * Wraps the store to encrypt Secrets and creates the key manager. Returns the plain store if no keys are
  * configured.
  */
-function sealing(
+function withEncryption(
   { store: stored, secretKeys: keys, logger }: ApiServerOptions,
   { clock, nodeClient }: Pick<Backend, 'clock' | 'nodeClient'>,
 ): { store: Store; secretKeys: SecretKeys | undefined } {
   if (!keys) return { store: stored, secretKeys: undefined };
-  const store = new SealedStore(stored, { keys, logger });
+  const store = new EncryptedStore(stored, { keys, logger });
   const ask = async (url: URL, signal: AbortSignal) => nodeClient?.stream(url, signal) ?? [];
   return { store, secretKeys: new SecretKeys({ store, keys, clock, logger, ask }) };
 }

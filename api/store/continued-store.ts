@@ -23,32 +23,32 @@ import type {
 import { expired, RevisionError } from './store-errors.ts';
 
 /** The key of the migration record. It cannot collide with API server keys, which begin with a slash. */
-export const noteKey = 'moved';
+export const migrationRecordKey = 'moved';
 
 /** The migration record, which is present in the destination store from the first copied key onwards. */
-export interface MoveNote {
+export interface MigrationRecord {
   /** The last revision of the source store. */
   revision: Revision;
   /** Whether all keys have been copied. */
   isComplete: boolean;
 }
 
-export async function readMoveNote(store: Store): Promise<MoveNote | undefined> {
-  const { kv } = await store.get(noteKey);
-  return kv && (JSON.parse(kv.value.toString()) as MoveNote);
+export async function readMigrationRecord(store: Store): Promise<MigrationRecord | undefined> {
+  const { kv } = await store.get(migrationRecordKey);
+  return kv && (JSON.parse(kv.value.toString()) as MigrationRecord);
 }
 
 /** A revision that no key ever has, used to make a compare fail. */
 const never = Number.MAX_SAFE_INTEGER;
 
-export class ContinuedStore implements Store {
+export class MigratedStore implements Store {
   readonly #store: Store;
   readonly #read: () => Promise<Revision>;
   /**
    * The last revision of the source store: 0 if there was no migration, and undefined until it has been read.
    */
   #offset: Revision | undefined;
-  #asked: Promise<Revision> | undefined;
+  #pendingOffset: Promise<Revision> | undefined;
 
   /**
    * `read` returns the revision offset. It is called on first use, and again on later calls until it
@@ -63,13 +63,13 @@ export class ContinuedStore implements Store {
     key: string,
     { revision }: { revision?: Revision } = {},
   ): Promise<{ revision: Revision; kv: KeyValue | undefined }> {
-    const offset = this.#offset ?? (await this.#ask());
+    const offset = this.#offset ?? (await this.#loadOffset());
     const found = await this.#store.get(key, before(revision, offset)).catch(laterError(offset));
     return { revision: found.revision + offset, kv: found.kv && later(found.kv, offset) };
   }
 
   async list(prefix: string, { revision, ...options }: ListOptions = {}): Promise<ListResult> {
-    const offset = this.#offset ?? (await this.#ask());
+    const offset = this.#offset ?? (await this.#loadOffset());
     const page = await this.#store
       .list(prefix, { ...options, ...before(revision, offset) })
       .catch(laterError(offset));
@@ -78,7 +78,7 @@ export class ContinuedStore implements Store {
   }
 
   async transact({ compares, operations }: Transaction): Promise<TransactionResult> {
-    const offset = this.#offset ?? (await this.#ask());
+    const offset = this.#offset ?? (await this.#loadOffset());
     const result = await this.#store.transact({
       compares: compares.map(({ key, modRevision }) => ({ key, modRevision: compared(modRevision, offset) })),
       operations,
@@ -93,7 +93,7 @@ export class ContinuedStore implements Store {
       return this.#watch(prefix, fromRevision, { handler, offset: this.#offset });
     let watch: Watch | undefined;
     let isOver = false;
-    this.#ask().then(
+    this.#loadOffset().then(
       (offset) => {
         if (!isOver) watch = this.#watch(prefix, fromRevision, { handler, offset });
       },
@@ -122,12 +122,12 @@ export class ContinuedStore implements Store {
   }
 
   async compact(revision: Revision): Promise<void> {
-    const offset = this.#offset ?? (await this.#ask());
+    const offset = this.#offset ?? (await this.#loadOffset());
     if (revision > offset) await this.#store.compact(revision - offset).catch(laterError(offset));
   }
 
   async status(): Promise<StoreStatus> {
-    const offset = this.#offset ?? (await this.#ask());
+    const offset = this.#offset ?? (await this.#loadOffset());
     const { revision, compactRevision, sizeBytes } = await this.#store.status();
     return { revision: revision + offset, compactRevision: compactRevision + offset, sizeBytes };
   }
@@ -163,13 +163,13 @@ export class ContinuedStore implements Store {
     });
   }
 
-  #ask(): Promise<Revision> {
-    this.#asked ??= this.#read()
+  #loadOffset(): Promise<Revision> {
+    this.#pendingOffset ??= this.#read()
       .then((offset) => (this.#offset = offset))
       .finally(() => {
-        this.#asked = undefined;
+        this.#pendingOffset = undefined;
       });
-    return this.#asked;
+    return this.#pendingOffset;
   }
 }
 
@@ -178,7 +178,7 @@ export class ContinuedStore implements Store {
  * ServiceUnavailable while a migration is incomplete.
  */
 async function continuedFrom(store: Store): Promise<Revision> {
-  const note = await readMoveNote(store);
+  const note = await readMigrationRecord(store);
   if (note && !note.isComplete)
     throw new ApiError(
       'ServiceUnavailable',

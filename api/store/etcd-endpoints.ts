@@ -12,8 +12,8 @@ import { Etcd3, type IOptions } from 'etcd3';
 import type { Clock } from '../../lib/clock.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { ApiError } from '../meta/api-error.ts';
-import { Pulse } from '../meta/streams/pulse.ts';
-import { type CallRecord, etcdError, isConnectionTrouble } from './etcd-errors.ts';
+import { LivenessMonitor } from '../meta/streams/pulse.ts';
+import { type CallRecord, etcdError, isConnectionError } from './etcd-errors.ts';
 import { storeClosed } from './store-errors.ts';
 
 export interface EtcdTls {
@@ -34,15 +34,15 @@ export interface EndpointOptions {
 }
 
 /** The subset of a gRPC stream that the liveness check needs. */
-interface Followed {
+interface MonitoredStream {
   on(event: 'data' | 'status', listener: () => void): unknown;
   cancel(): void;
 }
 
 interface Member {
   client: Etcd3;
-  pulse: Pulse;
-  streams: Set<Followed>;
+  pulse: LivenessMonitor;
+  streams: Set<MonitoredStream>;
   /** The peer name that a gRPC call reports before it has a connection. */
   target: string;
 }
@@ -82,7 +82,7 @@ export class EtcdEndpoints {
   /** The deadline of a unary call. */
   readonly deadlineMs: number;
   readonly #inFlight = new InFlightLimit(maxInFlight);
-  readonly #memberOf = new WeakMap<Followed, Member>();
+  readonly #memberOf = new WeakMap<MonitoredStream, Member>();
   #current = 0;
   #closed = false;
 
@@ -116,7 +116,9 @@ export class EtcdEndpoints {
   }
 
   /** Opens a long-lived stream like `openStream`, and also cancels it if its member stops responding. */
-  async follow<T extends Followed>(open: (client: Etcd3, options: CallOptions) => Promise<T>): Promise<T> {
+  async follow<T extends MonitoredStream>(
+    open: (client: Etcd3, options: CallOptions) => Promise<T>,
+  ): Promise<T> {
     const member = this.#members[this.#current]!;
     const { streams, pulse } = member;
     const stream = await this.openStream(open);
@@ -134,7 +136,7 @@ export class EtcdEndpoints {
   }
 
   /** Directs the next call to a member other than the one serving this stream, if there is another. */
-  leave(stream: Followed): void {
+  leave(stream: MonitoredStream): void {
     if (this.#members[this.#current] === this.#memberOf.get(stream)) this.#moveOn();
   }
 
@@ -144,8 +146,8 @@ export class EtcdEndpoints {
 
   #member(endpoint: string, tls: EtcdTls | undefined): Member {
     const client = new Etcd3(clientOptions(endpoint, tls));
-    const streams = new Set<Followed>();
-    const pulse = new Pulse({
+    const streams = new Set<MonitoredStream>();
+    const pulse = new LivenessMonitor({
       clock: this.#clock,
       // Use a deadline beyond the probe timeout, so that the liveness check decides when the probe has
       // failed.
@@ -193,8 +195,8 @@ export class EtcdEndpoints {
       try {
         return await call(client, { deadline, interceptors: [recordInto(record, target)] });
       } catch (error) {
-        if (isConnectionTrouble(record) && at === this.#current) this.#moveOn();
-        const mayResend = !record.sent || (!mutates && isConnectionTrouble(record));
+        if (isConnectionError(record) && at === this.#current) this.#moveOn();
+        const mayResend = !record.sent || (!mutates && isConnectionError(record));
         if (!mayResend || left === 0 || this.#clock.now() >= deadline) {
           throw this.#explained(etcdError(error, record, mutates), record);
         }
@@ -204,7 +206,7 @@ export class EtcdEndpoints {
 
   #explained(error: ApiError, record: CallRecord): ApiError {
     // A member without a leader reports its own timeout as UNKNOWN.
-    const isOutage = isConnectionTrouble(record) || record.code === grpcStatus.UNKNOWN;
+    const isOutage = isConnectionError(record) || record.code === grpcStatus.UNKNOWN;
     const explanation = isOutage && this.#options.explainOutage?.();
     return explanation ? new ApiError(error.reason, `${explanation} (${error.message})`, {}, error) : error;
   }

@@ -15,7 +15,7 @@ export interface CallRecord {
 }
 
 /** The gRPC status codes with which etcd definitively rejects a request. */
-const refusals = new Map<number, Reason>([
+const rejectionReasons = new Map<number, Reason>([
   [grpcStatus.INVALID_ARGUMENT, 'BadRequest'],
   [grpcStatus.NOT_FOUND, 'NotFound'],
   [grpcStatus.OUT_OF_RANGE, 'Expired'],
@@ -32,7 +32,7 @@ const refusals = new Map<number, Reason>([
  */
 export function etcdError(error: unknown, { code, sent }: CallRecord, mutates: boolean): ApiError {
   const text = messageOf(error);
-  const refusal = code === undefined ? undefined : refusals.get(code);
+  const refusal = code === undefined ? undefined : rejectionReasons.get(code);
   if (refusal) return new ApiError(refusal, `etcd: ${text}`, {}, error);
   if (!sent) return new ApiError('ServiceUnavailable', `etcd cannot be reached: ${text}`, {}, error);
   if (mutates) {
@@ -48,6 +48,6 @@ export function etcdError(error: unknown, { code, sent }: CallRecord, mutates: b
 }
 
 /** Reports whether the call failed in a way that another member might not. */
-export function isConnectionTrouble({ code }: CallRecord): boolean {
+export function isConnectionError({ code }: CallRecord): boolean {
   return code === grpcStatus.UNAVAILABLE || code === grpcStatus.DEADLINE_EXCEEDED;
 }

@@ -15,8 +15,8 @@ interface Waiter {
 export class EtcdLeaseStream {
   readonly #endpoints: EtcdEndpoints;
   readonly #clock: Clock;
-  #current: Conversation | undefined;
-  #opening: Promise<Conversation> | undefined;
+  #current: KeepAliveSession | undefined;
+  #opening: Promise<KeepAliveSession> | undefined;
 
   constructor(endpoints: EtcdEndpoints, clock: Clock) {
     this.#endpoints = endpoints;
@@ -25,12 +25,12 @@ export class EtcdLeaseStream {
 
   /** Renews a lease. Returns false if it does not exist in etcd. */
   async keepAlive(leaseId: number): Promise<boolean> {
-    const conversation = await this.#conversation();
+    const session = await this.#conversation();
     const timer = this.#clock.after(this.#endpoints.deadlineMs, () => {
-      conversation.end(new ApiError('Timeout', 'etcd did not respond to a lease keepalive'));
+      session.end(new ApiError('Timeout', 'etcd did not respond to a lease keepalive'));
     });
     try {
-      return await conversation.ask(String(leaseId));
+      return await session.ask(String(leaseId));
     } finally {
       timer.cancel();
     }
@@ -40,7 +40,7 @@ export class EtcdLeaseStream {
     this.#current?.end(storeClosed());
   }
 
-  async #conversation(): Promise<Conversation> {
+  async #conversation(): Promise<KeepAliveSession> {
     if (this.#current && !this.#current.ended) return this.#current;
     this.#opening ??= this.#open().finally(() => {
       this.#opening = undefined;
@@ -48,18 +48,18 @@ export class EtcdLeaseStream {
     return this.#opening;
   }
 
-  async #open(): Promise<Conversation> {
+  async #open(): Promise<KeepAliveSession> {
     if (this.#current) this.#endpoints.leave(this.#current.stream);
     const stream = await this.#endpoints.follow((client: Etcd3, options) =>
       client.leaseClient.leaseKeepAlive(options),
     );
-    this.#current = new Conversation(stream);
+    this.#current = new KeepAliveSession(stream);
     return this.#current;
   }
 }
 
 /** A keepalive stream and its pending requests. */
-class Conversation {
+class KeepAliveSession {
   ended = false;
   readonly stream: Stream;
   /** The pending requests of each lease, in the order sent, which is also the order of the responses. */

@@ -96,7 +96,7 @@ export async function promoteById(store: EtcdEndpoints, ID: string): Promise<voi
 }
 
 /** The learners to promote, so that the number of voters is odd: two voters tolerate no more failures than one. */
-export function decideVotes(members: readonly KnownMember[]): KnownMember[] {
+export function learnersToPromote(members: readonly KnownMember[]): KnownMember[] {
   const learners = members.filter(({ isLearner }) => isLearner);
   const started = learners.filter(({ name }) => name !== '');
   const votes = members.length - learners.length;

@@ -9,12 +9,12 @@ import { byteOrder, endOfPrefix, SortedMap } from './sorted-map.ts';
 import type { KeyValue, Revision } from './store.ts';
 
 /** The position of a log entry. `sub` is the index of the operation within its revision. */
-export interface Place {
+export interface LogPosition {
   revision: Revision;
   sub: number;
 }
 
-export interface Version extends Place {
+export interface Version extends LogPosition {
   deleted: boolean;
   /** Undefined for tombstones and for superseded versions. */
   kv: KeyValue | undefined;
@@ -83,8 +83,8 @@ export class KeyIndex {
    * Removes the versions that no read at or after `revision` can see, in batches of about `batchSize`. Each
    * yielded batch has left the index and may be deleted from the log. Writes may happen between batches.
    */
-  *compact(revision: Revision, batchSize = 1000): Generator<Place[]> {
-    let forgotten: Place[] = [];
+  *compact(revision: Revision, batchSize = 1000): Generator<LogPosition[]> {
+    let forgotten: LogPosition[] = [];
     for (const history of [...this.#superseded]) {
       forgotten.push(...this.#shorten(history, revision));
       if (forgotten.length < batchSize) continue;
@@ -94,7 +94,7 @@ export class KeyIndex {
     if (forgotten.length > 0) yield forgotten;
   }
 
-  #shorten(history: History, revision: Revision): Place[] {
+  #shorten(history: History, revision: Revision): LogPosition[] {
     const { versions } = history;
     const seen = newestAt(versions, revision);
     const forgotten = versions.splice(0, versions[seen]?.deleted ? seen + 1 : Math.max(0, seen));

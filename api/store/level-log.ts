@@ -10,7 +10,7 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClassicLevel } from 'classic-level';
 import { ApiError } from '../meta/api-error.ts';
-import type { Place } from './key-index.ts';
+import type { LogPosition } from './key-index.ts';
 import {
   compactRevisionKey,
   decodeEntry,
@@ -83,7 +83,7 @@ export class LevelLog implements RevisionLog {
     });
   }
 
-  async read(places: readonly Place[]): Promise<(KeyValue | undefined)[]> {
+  async read(places: readonly LogPosition[]): Promise<(KeyValue | undefined)[]> {
     if (places.length === 0) return [];
     const records = await this.#database.getMany(places.map(logKey));
     return records.map((record, at) => {
@@ -118,7 +118,7 @@ export class LevelLog implements RevisionLog {
    * Deletes compacted entries without syncing. Any that survive a crash are deleted again when the store is
    * opened.
    */
-  forget(places: readonly Place[]): Promise<void> {
+  forget(places: readonly LogPosition[]): Promise<void> {
     const writes = places.map((place): Write => ({ type: 'del', key: logKey(place) }));
     this.#forgotten += places.length;
     return this.#write(writes, { sync: false, reserveBytes: this.#reserveBytes / 4 });

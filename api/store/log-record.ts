@@ -7,7 +7,7 @@
  *
  * All integers are big endian, so that the order of the keys is the order of the revisions.
  */
-import type { Place } from './key-index.ts';
+import type { LogPosition } from './key-index.ts';
 import type { LeaseRecord, LogEntry } from './revision-log.ts';
 import type { KeyValue, Revision } from './store.ts';
 
@@ -19,7 +19,7 @@ const put = 1;
 const tombstone = 2;
 const headerBytes = 1 + 8 + 8 + 8 + 4;
 
-export function logKey({ revision, sub }: Place): Buffer {
+export function logKey({ revision, sub }: LogPosition): Buffer {
   const key = Buffer.allocUnsafe(11);
   key[0] = 0x4c;
   writeU64(key, revision, 1);
@@ -27,7 +27,7 @@ export function logKey({ revision, sub }: Place): Buffer {
   return key;
 }
 
-export function placeOf(key: Buffer): Place {
+export function placeOf(key: Buffer): LogPosition {
   return { revision: readU64(key, 1), sub: key.readUInt16BE(9) };
 }
 
@@ -64,7 +64,7 @@ export function encodeEntry({ event }: LogEntry): Buffer {
 }
 
 /** The value is a view into `record`. */
-export function decodeEntry(place: Place, record: Buffer): LogEntry {
+export function decodeEntry(place: LogPosition, record: Buffer): LogEntry {
   const valueAt = headerBytes + record.readUInt32BE(25);
   const key = record.toString('utf8', headerBytes, valueAt);
   const { revision: modRevision } = place;

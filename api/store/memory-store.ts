@@ -1,7 +1,7 @@
 /** The in-memory store for tests and simulations, with full MVCC semantics. */
 import { systemClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
-import type { Place } from './key-index.ts';
+import type { LogPosition } from './key-index.ts';
 import { type MvccOptions, MvccStore, nothingRecovered } from './mvcc-store.ts';
 import type { LogBatch, LogEntry, RevisionLog } from './revision-log.ts';
 import type { KeyValue, Revision, Store } from './store.ts';
@@ -31,7 +31,7 @@ class MemoryLog implements RevisionLog {
     }
   }
 
-  async read(places: readonly Place[]): Promise<(KeyValue | undefined)[]> {
+  async read(places: readonly LogPosition[]): Promise<(KeyValue | undefined)[]> {
     return places.map(({ revision, sub }) => {
       const event = this.#revisions.get(revision)?.[sub]?.event;
       return event?.type === 'put' ? event.kv : undefined;
@@ -48,7 +48,7 @@ class MemoryLog implements RevisionLog {
 
   async markCompacted(): Promise<void> {}
 
-  async forget(places: readonly Place[]): Promise<void> {
+  async forget(places: readonly LogPosition[]): Promise<void> {
     for (const { revision, sub } of places) {
       const entries = this.#revisions.get(revision);
       const entry = entries?.[sub];

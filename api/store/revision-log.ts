@@ -2,10 +2,10 @@
  * The append-only revision log beneath the MVCC core. `MemoryLog` keeps it in a map, and `LevelLog` on disk.
  * A log only stores and returns entries; all logic is in the core.
  */
-import type { Place } from './key-index.ts';
+import type { LogPosition } from './key-index.ts';
 import type { KeyValue, Revision, StoreEvent } from './store.ts';
 
-export interface LogEntry extends Place {
+export interface LogEntry extends LogPosition {
   event: StoreEvent;
 }
 
@@ -27,7 +27,7 @@ export interface RevisionLog {
    */
   append(batch: LogBatch): Promise<void>;
   /** Returns the values written at these positions, or undefined for those that were compacted. */
-  read(places: readonly Place[]): Promise<(KeyValue | undefined)[]>;
+  read(places: readonly LogPosition[]): Promise<(KeyValue | undefined)[]>;
   /**
    * Returns the entries of whole revisions from `from` up to `to`, in order. May stop early if they are
    * large.
@@ -35,7 +35,7 @@ export interface RevisionLog {
   entries(from: Revision, to: Revision): Promise<LogEntry[]>;
   /** Durably records the compact revision. Called before any entries are deleted. */
   markCompacted(revision: Revision): Promise<void>;
-  forget(places: readonly Place[]): Promise<void>;
+  forget(places: readonly LogPosition[]): Promise<void>;
   /** Called after a compaction, so that the log can release the space of deleted entries. */
   reclaim(upTo: Revision): Promise<void>;
   sizeBytes(): Promise<number>;

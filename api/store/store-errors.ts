@@ -5,7 +5,7 @@ import type { Revision } from './store.ts';
 /** The error for a revision that is compacted or in the future. */
 export class RevisionError extends ApiError {
   readonly #numbers: { revision: Revision; bound: Revision };
-  readonly #words: (revision: Revision, bound: Revision) => string;
+  readonly #formatMessage: (revision: Revision, bound: Revision) => string;
 
   constructor(
     reason: Reason,
@@ -14,7 +14,7 @@ export class RevisionError extends ApiError {
   ) {
     super(reason, words(numbers.revision, numbers.bound));
     this.#numbers = numbers;
-    this.#words = words;
+    this.#formatMessage = words;
   }
 
   /** Returns a copy of the error with `offset` added to its revisions. */
@@ -23,7 +23,7 @@ export class RevisionError extends ApiError {
     return new RevisionError(
       this.reason,
       { revision: revision + offset, bound: bound + offset },
-      this.#words,
+      this.#formatMessage,
     );
   }
 }
@@ -32,7 +32,7 @@ export function expired(revision: Revision, compactRevision: Revision): ApiError
   return new RevisionError(
     'Expired',
     { revision, bound: compactRevision },
-    (asked, oldest) => `revision ${asked} was compacted: the oldest retained is ${oldest}`,
+    (requested, oldest) => `revision ${requested} was compacted: the oldest retained is ${oldest}`,
   );
 }
 
@@ -40,7 +40,7 @@ export function futureRevision(revision: Revision, current: Revision): ApiError 
   return new RevisionError(
     'BadRequest',
     { revision, bound: current },
-    (asked, latest) => `revision ${asked} is in the future: the latest is ${latest}`,
+    (requested, latest) => `revision ${requested} is in the future: the latest is ${latest}`,
   );
 }
 

@@ -8,7 +8,7 @@ import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Draft } from '../../client/client.ts';
 import type { HttpClient } from '../../client/http-client.ts';
 import { collectionPath, withQuery } from '../../client/resource-path.ts';
-import type { Cell } from './cell.ts';
+import type { BenchCluster } from './cell.ts';
 import { requestRate } from './raw-load.ts';
 
 /** The number of tasks per round. */
@@ -34,7 +34,7 @@ export interface Measured {
  * in between.
  */
 export async function rounds(
-  cell: Cell,
+  cell: BenchCluster,
   work: (round: number) => Promise<number>,
   unmeasured = 1,
 ): Promise<{ first: Measured; warm: Measured }> {
@@ -48,7 +48,7 @@ export async function rounds(
 }
 
 /** Runs `work`, which processes `taskCount` tasks, and returns its result and the CPU time per task. */
-export async function metered(cell: Cell, work: () => Promise<number>): Promise<Measured> {
+export async function metered(cell: BenchCluster, work: () => Promise<number>): Promise<Measured> {
   const before = cell.cpuMs();
   const result = await work();
   const cpu = [...cell.cpuMs()].map(
@@ -94,7 +94,11 @@ export function createRawTasks(
  * Creates one round of tasks through these servers and waits for the scheduler to bind them. Returns tasks
  * per second.
  */
-export function createScheduled(cell: Cell, servers: readonly ClusterConfig[], app: string): Promise<number> {
+export function createScheduled(
+  cell: BenchCluster,
+  servers: readonly ClusterConfig[],
+  app: string,
+): Promise<number> {
   return boundRate(cell, app, () => createRawTasks(servers, app, 'default-scheduler'));
 }
 

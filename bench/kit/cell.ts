@@ -21,8 +21,8 @@ import {
   clusterHome,
   createHome,
 } from '../../cluster/local/cluster-home.ts';
-import { partsOf } from '../../cluster/local/parts.ts';
-import type { Part } from '../../cluster/part.ts';
+import { componentsOf } from '../../cluster/local/parts.ts';
+import type { Component } from '../../cluster/part.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { freePorts } from '../../test/kit/free-port.ts';
 import { cpuSeconds, residentBytes } from './process-usage.ts';
@@ -31,7 +31,7 @@ export type StoreName = 'embedded' | 'etcd' | 'memory';
 
 const dist = resolve(import.meta.dirname, '../../dist');
 
-export class Cell {
+export class BenchCluster {
   readonly client: HttpClient;
   readonly #scratch: string;
   readonly #home: ClusterHome;
@@ -46,7 +46,7 @@ export class Cell {
     this.#record = record;
   }
 
-  static async start(store: StoreName): Promise<Cell> {
+  static async start(store: StoreName): Promise<BenchCluster> {
     const scratch = mkdtempSync(join(tmpdir(), 'gantry-bench-'));
     const home = { ...clusterHome('bench', { home: scratch, isRoot: false }) };
     await createHome(home);
@@ -68,7 +68,7 @@ export class Cell {
     };
     await ensureCertificates(home, record);
     const client = connect(await loadClusterConfig([home.kubeconfigFile]));
-    const cell = new Cell(scratch, home, record, client);
+    const cell = new BenchCluster(scratch, home, record, client);
     cell.startPart('apiserver');
     try {
       await ready(client);
@@ -82,12 +82,12 @@ export class Cell {
   /** Starts `apiserver` (with its etcd), `controllers` or `scheduler`. */
   startPart(name: string): void {
     const wanted = name === 'apiserver' ? ['etcd-0', 'apiserver'] : [name];
-    for (const part of partsOf(this.#home, this.#record, { node: process.execPath, dist })) {
+    for (const part of componentsOf(this.#home, this.#record, { node: process.execPath, dist })) {
       if (wanted.includes(part.name)) this.#start(part);
     }
   }
 
-  #start(part: Part): void {
+  #start(part: Component): void {
     this.#children.set(part.name, spawn(part.command, profiled(part), { stdio: 'ignore' }));
   }
 
@@ -101,7 +101,7 @@ export class Cell {
   async addApiServer(): Promise<ClusterConfig> {
     const [apiPort = 0] = await freePorts(1);
     const home = { ...this.#home, logs: mkdtempSync(join(this.#scratch, 'logs-')) };
-    const parts = partsOf(home, { ...this.#record, apiPort }, { node: process.execPath, dist });
+    const parts = componentsOf(home, { ...this.#record, apiPort }, { node: process.execPath, dist });
     const part = parts.find(({ name }) => name === 'apiserver')!;
     this.#start({ ...part, name: `apiserver-${apiPort}` });
     const server = `https://127.0.0.1:${apiPort}`;
@@ -209,7 +209,7 @@ function profiled({ name, command, args }: Program): string[] {
 export async function createNodes(client: Client, count: number): Promise<void> {
   const resources = { cpu: '4', memory: '32Gi', pods: '110' };
   await parallel(count, 32, (index) =>
-    createSurely(client, Node, {
+    createWithRetry(client, Node, {
       metadata: {
         name: `sim-${index}`,
         labels: {
@@ -241,7 +241,7 @@ export async function createNodes(client: Client, count: number): Promise<void> 
  * Creates an object, and retries if the outcome is unknown, for example when etcd times out on a busy
  * machine.
  */
-export async function createSurely<T extends KubeObject>(
+export async function createWithRetry<T extends KubeObject>(
   client: Client,
   resource: Resource<T>,
   draft: Draft<T>,

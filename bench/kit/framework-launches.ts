@@ -13,7 +13,7 @@ import { collectionPath, withQuery } from '../../client/resource-path.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { freePorts } from '../../test/kit/free-port.ts';
 import { linesArrived } from './bound-tasks.ts';
-import { Cell, createNodes, parallel } from './cell.ts';
+import { BenchCluster, createNodes, parallel } from './cell.ts';
 import { onLocalCluster } from './local-cluster.ts';
 import { MesosScheduler } from './mesos-scheduler.ts';
 import { percentile, type Table } from './table.ts';
@@ -89,8 +89,8 @@ interface Round {
 }
 
 /** A method of creating tasks and binding them to nodes. */
-interface Way {
-  cell: Cell;
+interface LaunchMethod {
+  cell: BenchCluster;
   run(round: Round): Promise<void>;
 }
 
@@ -101,7 +101,7 @@ interface Measured {
   cpuMs: number[];
 }
 
-async function metered({ cell, run }: Way, round: Round): Promise<Measured> {
+async function metered({ cell, run }: LaunchMethod, round: Round): Promise<Measured> {
   const count = round.nodes * tasksPerNode;
   const { metadata } = await cell.client.list(Task, { limit: 1 });
   const { resourceVersion } = metadata;
@@ -116,17 +116,17 @@ async function metered({ cell, run }: Way, round: Round): Promise<Measured> {
   return { rate: count / seconds, cpuMs: parts.map((part) => used(part) / count) };
 }
 
-async function startCell(nodes: number): Promise<Cell> {
-  const cell = await Cell.start('embedded');
+async function startCell(nodes: number): Promise<BenchCluster> {
+  const cell = await BenchCluster.start('embedded');
   await createNodes(cell.client, nodes);
   return cell;
 }
 
-class Plans implements Way {
-  readonly cell: Cell;
+class Plans implements LaunchMethod {
+  readonly cell: BenchCluster;
   readonly #scheduler: Client;
 
-  private constructor(cell: Cell, scheduler: Client) {
+  private constructor(cell: BenchCluster, scheduler: Client) {
     this.cell = cell;
     this.#scheduler = scheduler;
   }
@@ -150,12 +150,12 @@ class Plans implements Way {
   };
 }
 
-class Launches implements Way {
-  readonly cell: Cell;
+class Launches implements LaunchMethod {
+  readonly cell: BenchCluster;
   readonly #framework: MesosScheduler;
   readonly #offered: Offer[];
 
-  private constructor(cell: Cell, framework: MesosScheduler, offered: Offer[]) {
+  private constructor(cell: BenchCluster, framework: MesosScheduler, offered: Offer[]) {
     this.cell = cell;
     this.#framework = framework;
     this.#offered = offered;

@@ -9,13 +9,15 @@ import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { kubeconfigOf, writeKubeconfig } from '../../client/access/kubeconfig-file.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
 import { freePorts } from '../../test/kit/free-port.ts';
-import { type Cell, ready } from './cell.ts';
+import { type BenchCluster, ready } from './cell.ts';
 
 export const kubernetesApiServer = 'kube-apiserver';
 export const kubernetesScheduler = 'kube-scheduler';
 
 /** Starts Kubernetes and returns a client and configuration for its API server once that is ready. */
-export async function startKubernetes(cell: Cell): Promise<{ client: HttpClient; config: ClusterConfig }> {
+export async function startKubernetes(
+  cell: BenchCluster,
+): Promise<{ client: HttpClient; config: ClusterConfig }> {
   const [apiPort = 0, schedulerPort = 0] = await freePorts(2);
   const pki = (file: string): string => join(cell.pkiDirectory, file);
   const tokenKey = createPublicKey(await readFile(pki('sa.key')));

@@ -6,7 +6,7 @@ import { execa } from 'execa';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
 import { type ClusterHome, clusterHome } from '../../cluster/local/cluster-home.ts';
-import type { PartsRecord } from '../../cluster/supervisor.ts';
+import type { ComponentsRecord } from '../../cluster/supervisor.ts';
 
 export const gantry = resolve(import.meta.dirname, '../../gantry');
 
@@ -42,6 +42,6 @@ export async function onLocalCluster<T>(
 }
 
 /** Returns the record of the cluster's running component processes. */
-export function partsOf({ partsFile }: ClusterHome): PartsRecord {
+export function partsOf({ partsFile }: ClusterHome): ComponentsRecord {
   return JSON.parse(readFileSync(partsFile, 'utf8'));
 }

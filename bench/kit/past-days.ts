@@ -7,7 +7,7 @@ import { builtinKinds } from '../../api/kinds/registry.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { boundJournal, Journal } from '../../api/server/journal/journal.ts';
 import type { Write } from '../../api/server/journal/journal-entries.ts';
-import { allUnder } from '../../api/server/objects/all-under.ts';
+import { scanPrefix } from '../../api/server/objects/all-under.ts';
 import { CachedObject } from '../../api/server/objects/cached-object.ts';
 import { journalPrefix, versionPrefix } from '../../api/server/objects/keys.ts';
 import { Expiry } from '../../api/server/transactions/expiry.ts';
@@ -16,7 +16,7 @@ import type { Store } from '../../api/store/store.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
 
-export interface PastDays {
+export interface HistoryOptions {
   days: number;
   jobs: number;
   endsPerDay: number;
@@ -30,7 +30,10 @@ const dayMs = 86_400_000;
 const bundleMs = 300_000;
 
 /** Fills the journal with task terminations, spread evenly over `jobs` jobs and the last `days` days. */
-export async function fillJournal(storeUrl: string, { days, jobs, endsPerDay }: PastDays): Promise<void> {
+export async function fillJournal(
+  storeUrl: string,
+  { days, jobs, endsPerDay }: HistoryOptions,
+): Promise<void> {
   await onStore(storeUrl, async (store) => {
     const untilMs = systemClock.now();
     let nowMs = untilMs - days * dayMs;
@@ -71,7 +74,7 @@ function endOfTask(serial: number, job: number, nowMs: number): Write {
   return { kind, current, next: { ...task, status: { ...task.status, phase: 'Succeeded' } } } as Write;
 }
 
-export interface StoredPast {
+export interface StoredHistory {
   journalBytes: number;
   /** The age of the oldest journal entry, in days. */
   journalDays: number;
@@ -79,15 +82,15 @@ export interface StoredPast {
   versionBytes: number;
 }
 
-export function storedPast(storeUrl: string): Promise<StoredPast> {
+export function storedHistory(storeUrl: string): Promise<StoredHistory> {
   return onStore(storeUrl, async (store) => {
     const past = { journalBytes: 0, journalDays: 0, versions: 0, versionBytes: 0 };
-    for await (const { key, value } of allUnder(store, journalPrefix)) {
+    for await (const { key, value } of scanPrefix(store, journalPrefix)) {
       past.journalBytes += value.length;
       const fromMs = Number.parseInt(key.slice(journalPrefix.length), 10);
       past.journalDays = Math.max(past.journalDays, (systemClock.now() - fromMs) / dayMs);
     }
-    for await (const { value } of allUnder(store, versionPrefix)) {
+    for await (const { value } of scanPrefix(store, versionPrefix)) {
       past.versions++;
       past.versionBytes += value.length;
     }

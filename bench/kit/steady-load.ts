@@ -7,7 +7,7 @@ import { get } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { sleep, systemClock } from '../../lib/clock.ts';
 
-export interface Ending {
+export interface RequestResult {
   /** The HTTP status code, or the error code if the request failed. */
   status: number | string;
   tookMs: number;
@@ -15,21 +15,22 @@ export interface Ending {
 
 const [url = ''] = process.argv.slice(2);
 const perSecond = 200;
-const patienceMs = 30_000;
+const timeoutMs = 30_000;
 
-function ask(): Promise<Ending> {
+function ask(): Promise<RequestResult> {
   const startMs = performance.now();
   return new Promise((resolve) => {
-    const end = (status: Ending['status']): void => resolve({ status, tookMs: performance.now() - startMs });
+    const end = (status: RequestResult['status']): void =>
+      resolve({ status, tookMs: performance.now() - startMs });
     const fail = ({ code, message }: NodeJS.ErrnoException): void => end(code ?? message);
-    get(url, { agent: false, signal: AbortSignal.timeout(patienceMs) }, (response) => {
+    get(url, { agent: false, signal: AbortSignal.timeout(timeoutMs) }, (response) => {
       response.on('error', fail).on('end', () => end(response.statusCode ?? 0));
       response.resume();
     }).on('error', fail);
   });
 }
 
-const asked: { atMs: number; ending: Promise<Ending> }[] = [];
+const asked: { atMs: number; ending: Promise<RequestResult> }[] = [];
 let fromMs: number | undefined;
 void text(process.stdin).then((said) => (fromMs = Number(said)));
 console.log((await ask()).status);

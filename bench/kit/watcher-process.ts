@@ -10,7 +10,7 @@ import { systemClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 
-export interface Heard {
+export interface WatcherReport {
   /** The total number of events that all watchers have received. */
   delivered: number;
   /** The number of events that the slowest watcher has received. */
@@ -45,7 +45,7 @@ new Loop({
   logger: silentLogger,
   step: async () => {
     const delivered = counts.reduce((sum, events) => sum + events, 0);
-    const heard: Heard = { delivered, fewest: Math.min(...counts), lateMs };
+    const heard: WatcherReport = { delivered, fewest: Math.min(...counts), lateMs };
     lateMs = [];
     process.send?.(heard);
   },

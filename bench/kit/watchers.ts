@@ -6,18 +6,18 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { join } from 'node:path';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { cpuSeconds } from './process-usage.ts';
-import type { Heard } from './watcher-process.ts';
+import type { WatcherReport } from './watcher-process.ts';
 
-const patienceMs = 15_000;
+const timeoutMs = 15_000;
 
 export class Watchers {
   readonly #process: ChildProcess;
-  #heard: Heard = { delivered: 0, fewest: 0, lateMs: [] };
+  #heard: WatcherReport = { delivered: 0, fewest: 0, lateMs: [] };
   lateMs: number[] = [];
 
   private constructor(process: ChildProcess) {
     this.#process = process;
-    process.on('message', (heard: Heard) => {
+    process.on('message', (heard: WatcherReport) => {
       this.#heard = heard;
       this.lateMs.push(...heard.lateMs);
     });
@@ -51,7 +51,7 @@ export class Watchers {
   /** Resolves when every watcher has received `expected` events, or on timeout. */
   async caughtUp(expected: number): Promise<void> {
     const startMs = performance.now();
-    while (this.fewest < expected && performance.now() - startMs < patienceMs) await sleep(systemClock, 20);
+    while (this.fewest < expected && performance.now() - startMs < timeoutMs) await sleep(systemClock, 20);
   }
 
   close(): void {

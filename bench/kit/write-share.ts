@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Job, Task } from '../../api/kinds/resources.ts';
-import { Cell, createNodes, parallel } from './cell.ts';
+import { BenchCluster, createNodes, parallel } from './cell.ts';
 import type { Table } from './table.ts';
 
 const nodes = 100;
@@ -28,12 +28,12 @@ export async function shareOfWrites(): Promise<Table> {
   };
 }
 
-async function share(work: (cell: Cell) => Promise<void>): Promise<number> {
+async function share(work: (cell: BenchCluster) => Promise<void>): Promise<number> {
   const directory = mkdtempSync(join(tmpdir(), 'gantry-bench-'));
   const { GANTRY_PROFILES } = process.env;
   process.env['GANTRY_PROFILES'] = directory;
   try {
-    const cell = await Cell.start('embedded');
+    const cell = await BenchCluster.start('embedded');
     try {
       await work(cell);
     } finally {
@@ -48,7 +48,7 @@ async function share(work: (cell: Cell) => Promise<void>): Promise<number> {
   }
 }
 
-async function liveAndDie(cell: Cell): Promise<void> {
+async function liveAndDie(cell: BenchCluster): Promise<void> {
   await createNodes(cell.client, nodes);
   const scheduler = await cell.clientOf('scheduler');
   const controllers = await cell.clientOf('controllers');
@@ -73,7 +73,7 @@ async function liveAndDie(cell: Cell): Promise<void> {
   });
 }
 
-async function changeJobs({ client }: Cell): Promise<void> {
+async function changeJobs({ client }: BenchCluster): Promise<void> {
   const template = { spec: { containers: [{ name: 'main', command: ['sleep', 'infinity'] }] } };
   await parallel(jobs, inFlight, async (at) => {
     const key = { namespace: 'default', name: `job-${at}` };
@@ -94,7 +94,7 @@ interface Profile {
 }
 
 /** The names of the API server functions that record history, in journal.ts and versions.ts. */
-const ofThePast = new Set(['note', 'bundleOf', 'versionOperation']);
+const historyFunctions = new Set(['note', 'bundleOf', 'versionOperation']);
 
 /** Returns the share of non-idle CPU time that was spent recording history. */
 function shareIn({ nodes: calls, samples, timeDeltas }: Profile): number {
@@ -103,7 +103,7 @@ function shareIn({ nodes: calls, samples, timeDeltas }: Profile): number {
   const follow = (ids: readonly number[], isPast: boolean): void => {
     for (const id of ids) {
       const { callFrame, children = [] } = callOf.get(id)!;
-      const isOwn = isPast || ofThePast.has(callFrame.functionName);
+      const isOwn = isPast || historyFunctions.has(callFrame.functionName);
       if (isOwn) past.add(id);
       follow(children, isOwn);
     }

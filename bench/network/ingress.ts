@@ -29,7 +29,7 @@ const connections = 64;
 const ingresses = 5_000;
 const changes = 20;
 const writers = 32;
-const patienceMs = 120_000;
+const timeoutMs = 120_000;
 
 const origin = { name: 'origin', port: 8081 };
 const bare = { name: 'bare', port: 8082 };
@@ -196,10 +196,10 @@ listen ${name}
 }
 
 async function until(what: string, probe: () => Promise<boolean>): Promise<void> {
-  const endMs = systemClock.monotonicMs() + patienceMs;
+  const endMs = systemClock.monotonicMs() + timeoutMs;
   while (!(await probe().catch(() => false))) {
     if (systemClock.monotonicMs() > endMs)
-      throw new Error(`timed out after ${patienceMs / 1000} s waiting until ${what}`);
+      throw new Error(`timed out after ${timeoutMs / 1000} s waiting until ${what}`);
     await sleep(systemClock, 10);
   }
 }

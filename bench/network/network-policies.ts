@@ -9,7 +9,7 @@ import type { Namespace, NetworkPolicy, Task } from '../../api/kinds/resources.t
 import { peerAddresses } from '../../controllers/network-policy/decide.ts';
 import { decideTable, type PolicyTable } from '../../nodeagent/network/policies/decide-table.ts';
 import { policyTableName, tableChanges, wholeTable } from '../../nodeagent/network/policies/table-text.ts';
-import { crossingTable } from '../../nodeagent/network/routes/crossing-table.ts';
+import { interNodeTable } from '../../nodeagent/network/routes/crossing-table.ts';
 import { percentile, type Table } from '../kit/table.ts';
 
 const places = 100;
@@ -218,7 +218,7 @@ async function layOut(target: string, from: string): Promise<void> {
   }
   await inside(node, 'sysctl', '-qw', 'net.ipv4.ip_forward=1');
   // Install the rules that every node has, so that the baseline also includes connection tracking.
-  await nft(crossingTable('10.64.0.0/24', [], ['10.64.0.0/16']));
+  await nft(interNodeTable('10.64.0.0/24', [], ['10.64.0.0/16']));
 }
 
 const inside = (namespace: string, ...command: string[]) =>

@@ -6,12 +6,12 @@
 import { once } from 'node:events';
 import { join } from 'node:path';
 import type { Service, Task } from '../../api/kinds/resources.ts';
-import { answeringNodeAnnotation } from '../../api/kinds/services/load-balancer.ts';
+import { announcingNodeAnnotation } from '../../api/kinds/services/load-balancer.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { type SeparateMachine, separateMachines } from '../../test/e2e/separate-machines.ts';
 import { eventually } from '../../test/kit/eventually.ts';
-import type { Ending } from '../kit/steady-load.ts';
+import type { RequestResult } from '../kit/steady-load.ts';
 import type { Table } from '../kit/table.ts';
 
 type Machines = Record<'n1' | 'n2' | 'n3' | 'visitor', SeparateMachine>;
@@ -136,13 +136,16 @@ function answeringNode(machines: Machines): Promise<SeparateMachine> {
       '-l',
       'gantry.dev/gateway',
     );
-    const node = service?.metadata.annotations?.[answeringNodeAnnotation];
+    const node = service?.metadata.annotations?.[announcingNodeAnnotation];
     return Object.values(machines).find(({ name }) => name === node);
   });
 }
 
 /** Starts the load generator. Resolves with a function that stops it and returns the results. */
-async function startLoad(from: SeparateMachine, url: string): Promise<(fromMs: number) => Promise<Ending[]>> {
+async function startLoad(
+  from: SeparateMachine,
+  url: string,
+): Promise<(fromMs: number) => Promise<RequestResult[]>> {
   const running = from.start(
     process.execPath,
     '--import',
@@ -157,7 +160,7 @@ async function startLoad(from: SeparateMachine, url: string): Promise<(fromMs: n
   };
 }
 
-function cellsOf(endings: readonly Ending[]): (string | number)[] {
+function cellsOf(endings: readonly RequestResult[]): (string | number)[] {
   const failed = endings.map(({ status }) => status).filter((status) => status !== 200);
   const how = failed.length === 0 ? '' : ` (${[...new Set(failed)].join(', ')})`;
   return [endings.length, `${failed.length}${how}`, Math.max(...endings.map(({ tookMs }) => tookMs)) / 1000];

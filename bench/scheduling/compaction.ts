@@ -7,7 +7,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { seededRandom } from '../../lib/random.ts';
 import { compact, mayStayPending } from '../../scheduler/sim/compaction.ts';
-import { GpuCell, type GpuNode, type GpuShape } from '../../scheduler/sim/gpu-cell.ts';
+import { GpuCluster, type GpuNode, type GpuShape } from '../../scheduler/sim/gpu-cell.ts';
 import { makePolicy } from '../../scheduler/sim/gpu-policies.ts';
 import { type GpuScheduler, inflate, PolicyScheduler, study } from '../../scheduler/sim/gpu-study.ts';
 import { openbNodes, openbTasks } from '../../scheduler/sim/openb.ts';
@@ -53,7 +53,7 @@ function read(file: string): string {
 }
 
 function tasksOfShare(nodes: readonly GpuNode[], workload: readonly GpuShape[]): GpuShape[] {
-  const { capacity } = new GpuCell(nodes);
+  const { capacity } = new GpuCluster(nodes);
   let asked = 0;
   return inflate(workload, { capacity, ratio: 1.3, random: seededRandom(seed) }).filter(
     ({ gpus, gpuMilli }) => (asked += gpus * gpuMilli) <= share * capacity,

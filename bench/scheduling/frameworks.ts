@@ -5,7 +5,7 @@
 import { parseArgs } from 'node:util';
 import { type Random, seededRandom } from '../../lib/random.ts';
 import { Allocator } from '../../mesos/allocator/allocator.ts';
-import type { OfferedRoom } from '../../mesos/allocator/offered-room.ts';
+import type { OfferedResources } from '../../mesos/allocator/offered-room.ts';
 import { launches, startTimes } from '../kit/framework-launches.ts';
 import { percentile, type Table } from '../kit/table.ts';
 
@@ -103,7 +103,7 @@ function measureRefused(count: number): number[] {
   });
 }
 
-function giveBack({ allocator, random }: Cell, offers: readonly OfferedRoom[], answer: Answer): number {
+function giveBack({ allocator, random }: Cell, offers: readonly OfferedResources[], answer: Answer): number {
   for (const offer of offers) allocator.giveBack(offer, { refuseSeconds: answer(random) });
   return offers.length;
 }

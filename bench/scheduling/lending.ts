@@ -11,7 +11,7 @@ import { VirtualClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { type Random, seededRandom } from '../../lib/random.ts';
 import type { GroupUsage } from '../../nodeagent/cgroup/cgroups.ts';
-import { Lender } from '../../nodeagent/overcommit/lender.ts';
+import { OvercommitManager } from '../../nodeagent/overcommit/lender.ts';
 import { newRecord, type TaskRecord } from '../../nodeagent/task/task-record.ts';
 import { SchedulerCore } from '../../scheduler/scheduler-core.ts';
 import type { Table } from '../kit/table.ts';
@@ -75,8 +75,8 @@ export async function run(args: string[]): Promise<Table[]> {
   const [nodes = 4, days = 5, only] = args.map(Number);
   const rows = [];
   for (const [name, load] of Object.entries(loads).filter((_, at) => only === undefined || at === only)) {
-    const without = await new LendingCell({ nodes, load, lends: false }).live(days);
-    const withIt = await new LendingCell({ nodes, load, lends: true }).live(days);
+    const without = await new OvercommitSimulation({ nodes, load, lends: false }).live(days);
+    const withIt = await new OvercommitSimulation({ nodes, load, lends: true }).live(days);
     rows.push([
       name,
       without.coreHours,
@@ -103,13 +103,13 @@ export async function run(args: string[]): Promise<Table[]> {
   ];
 }
 
-class LendingCell {
+class OvercommitSimulation {
   readonly #random: Random = seededRandom(15);
   readonly #clock = new VirtualClock();
   readonly #core: SchedulerCore;
   readonly #load: Load;
   readonly #lends: boolean;
-  readonly #lenders: Lender[];
+  readonly #lenders: OvercommitManager[];
   readonly #running = new Map<string, Running>();
   /** The running tasks, by node index. */
   readonly #nodes: Set<Running>[];
@@ -254,7 +254,7 @@ class LendingCell {
     } as Node);
   }
 
-  #lenderOf(at: number): Lender {
+  #lenderOf(at: number): OvercommitManager {
     const usageOf = (tasks: readonly Running[]): GroupUsage => ({
       throttledPeriods: 0,
       memoryBytes: 0,
@@ -264,7 +264,7 @@ class LendingCell {
       workingSetBytes: tasks.reduce((sum, one) => sum + one.memoryBytes * one.use, 0),
       cpuNanos: 1 + tasks.reduce((sum, one) => sum + one.done, 0),
     });
-    return new Lender({
+    return new OvercommitManager({
       halfLifeMs: 300_000,
       endsPerDay: 0.01,
       allocatable: { cpuMilli: nodeMilli, memoryBytes: nodeBytes },

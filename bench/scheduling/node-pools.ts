@@ -1,7 +1,7 @@
 /** Measures one autoscaler iteration with 100 node pools, 1,000 full nodes and 10,000 pending tasks. */
 import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
 import type { Node, NodePool } from '../../api/kinds/resources.ts';
-import { CellFork } from '../../scheduler/cluster-autoscaler/cell-fork.ts';
+import { ClusterCopy } from '../../scheduler/cluster-autoscaler/cell-fork.ts';
 import { poolOf } from '../../scheduler/cluster-autoscaler/pool.ts';
 import { PoolScaler } from '../../scheduler/cluster-autoscaler/pool-scaler.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
@@ -20,7 +20,7 @@ export function run(): Table {
 }
 
 function measure(kinds: number): number[] {
-  const fork = new CellFork();
+  const fork = new ClusterCopy();
   const objects = Array.from({ length: poolCount }, (_, at) => nodePool(at));
   const nodes = Array.from({ length: nodeCount }, (_, at) => nodeOf(objects[at % poolCount]!, at));
   for (const [at, node] of nodes.entries()) {

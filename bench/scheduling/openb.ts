@@ -7,7 +7,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { type Random, seededRandom } from '../../lib/random.ts';
 import { parseCsv } from '../../scheduler/sim/csv.ts';
-import { GpuCell, type GpuNode, type GpuShape } from '../../scheduler/sim/gpu-cell.ts';
+import { GpuCluster, type GpuNode, type GpuShape } from '../../scheduler/sim/gpu-cell.ts';
 import { makePolicy, policyNames } from '../../scheduler/sim/gpu-policies.ts';
 import { type GpuStudyResult, inflate, renamed, runGpuStudy, study } from '../../scheduler/sim/gpu-study.ts';
 import { openbNodes, openbTasks } from '../../scheduler/sim/openb.ts';
@@ -51,7 +51,7 @@ interface Run {
 function tableOf(list: string, names: readonly string[]): Table {
   const nodes = openbNodes(read('openb_node_list_gpu_node.csv'), 'nodes');
   const workload = openbTasks(read(`openb_pod_list_${list}.csv`), list);
-  const { capacity } = new GpuCell(nodes);
+  const { capacity } = new GpuCluster(nodes);
   const policies = policyNames.map((name) => ({
     name: name as string,
     play: ({ cell, arrivals, random }: Run): GpuStudyResult =>

@@ -3,7 +3,7 @@
  * and after a small change.
  */
 import type { QueueTerms } from '../../controllers/queue/ledger.ts';
-import { type Applicant, shareOut } from '../../controllers/queue/share-out.ts';
+import { type Applicant, allocateShares } from '../../controllers/queue/share-out.ts';
 import { percentile, type Table } from '../kit/table.ts';
 
 const sizes = [
@@ -43,7 +43,7 @@ function measure({ queues: queueCount, jobs: jobCount }: (typeof sizes)[number])
     return { queue: `q${at % queueCount}`, uid: `j${at}`, priority: isLarge, createdMs: at, ...facts };
   });
   const startMs = performance.now();
-  const first = shareOut({ queues, jobs });
+  const first = allocateShares({ queues, jobs });
   const firstMs = performance.now() - startMs;
   const times: number[] = [];
   for (let turn = 0, { tasks, reserved } = first; turn < decisions; turn++) {
@@ -54,7 +54,7 @@ function measure({ queues: queueCount, jobs: jobCount }: (typeof sizes)[number])
     const ended = jobs.find((job) => job.tasks > 0)!;
     jobs = jobs.map((job) => (job === ended ? { ...job, wanted: 0, tasks: 0, reserved: 0, held: 0 } : job));
     const fromMs = performance.now();
-    ({ tasks, reserved } = shareOut({ queues, jobs }));
+    ({ tasks, reserved } = allocateShares({ queues, jobs }));
     times.push(performance.now() - fromMs);
   }
   const admitted = [...first.tasks.values()].reduce((sum, count) => sum + count, 0);

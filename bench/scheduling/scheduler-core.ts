@@ -11,7 +11,7 @@ import { ClusterState } from '../../scheduler/cluster-state.ts';
 import { DecisionHash } from '../../scheduler/core/cell/decision-hash.ts';
 import { type SchedulingTask, schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { ClassIndex } from '../../scheduler/core/class-index.ts';
-import { givesHope } from '../../scheduler/core/hints.ts';
+import { mayBecomeSchedulable } from '../../scheduler/core/hints.ts';
 import { Profile } from '../../scheduler/core/profile.ts';
 import { scheduleTask } from '../../scheduler/core/schedule.ts';
 import { Decider } from '../../scheduler/decider.ts';
@@ -194,7 +194,8 @@ function measurePreemption(nodes: number): (string | number)[] {
   const queue: SchedulingQueue = new SchedulingQueue({
     clock: new VirtualClock(),
     sort: profile.queueSort,
-    hint: (event, task, refusedBy) => givesHope(profile, state.snapshot, { event, task, refusedBy }),
+    hint: (event, task, refusedBy) =>
+      mayBecomeSchedulable(profile, state.snapshot, { event, task, refusedBy }),
   });
   const decider = new Decider({ profile, state, queue, mayPreempt: () => true });
   for (let index = 0; index < nodes; index++) state.setNode(nodeOf(index, { cpu: '4', memory: '32Gi' }));

@@ -9,7 +9,7 @@ import { Node, Task } from '../../api/kinds/resources.ts';
 import type { WatchEvent } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
-import { Cell, createNodes, createSurely, parallel, type StoreName } from '../kit/cell.ts';
+import { BenchCluster, createNodes, createWithRetry, parallel, type StoreName } from '../kit/cell.ts';
 import type { Table } from '../kit/table.ts';
 
 const sizes = [1000, 5000];
@@ -21,7 +21,7 @@ const warmUpCount = 4000;
 const schedulerName = 'default-scheduler';
 const namespace = 'default';
 /** The timeout per workload. When it expires, only the tasks bound so far are counted. */
-const patienceMs = 120_000;
+const timeoutMs = 120_000;
 
 type TaskEvent = Exclude<WatchEvent<Task>, { type: 'BOOKMARK' }>;
 
@@ -207,7 +207,7 @@ interface Measured {
 }
 
 async function measure(shape: Shape, { nodes, store }: CellShape): Promise<Measured> {
-  const cell = await Cell.start(store);
+  const cell = await BenchCluster.start(store);
   const abort = new AbortController();
   try {
     await createNodes(cell.client, nodes);
@@ -259,7 +259,7 @@ function create(
 ): Promise<number> {
   const requests = { cpu, memory: '500Mi' };
   return parallel(count, inFlight, (index) =>
-    createSurely(client, Task, {
+    createWithRetry(client, Task, {
       metadata: { namespace, name: `${prefix}-${index}`, labels: { ...labels, phase: prefix } },
       spec: {
         schedulerName,
@@ -282,7 +282,7 @@ async function bound(client: Client, prefix: string, count: number): Promise<num
       if (seen.size === count) return;
     }
   })();
-  await Promise.race([watching, sleep(systemClock, patienceMs, patience.signal)]).catch(() => {});
+  await Promise.race([watching, sleep(systemClock, timeoutMs, patience.signal)]).catch(() => {});
   patience.abort();
   return seen.size;
 }

@@ -9,7 +9,7 @@ import { ClassIndex } from '../../scheduler/core/class-index.ts';
 import { profileFor } from '../../scheduler/library/fitness.ts';
 import { type Offer, type TaskRequest, taskScheduler } from '../../scheduler/library/index.ts';
 import { factsOfMachine } from '../../scheduler/library/offered-nodes.ts';
-import { asked } from '../../scheduler/library/task-request.ts';
+import { toSchedulingTask } from '../../scheduler/library/task-request.ts';
 import type { Table } from '../kit/table.ts';
 
 const perCall = 500;
@@ -102,7 +102,7 @@ function coreRate(nodes: number): number {
   for (let call = 0; call < calls; call++) {
     const tasks = Array.from(
       { length: perCall },
-      (_, at): SchedulingTask => asked(nextTask(random, call * perCall + at), at),
+      (_, at): SchedulingTask => toSchedulingTask(nextTask(random, call * perCall + at), at),
     );
     const startMs = performance.now();
     for (const task of tasks) {

@@ -5,7 +5,7 @@
  */
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { createScheduled, rounds } from '../kit/bound-tasks.ts';
-import { Cell, createNodes } from '../kit/cell.ts';
+import { BenchCluster, createNodes } from '../kit/cell.ts';
 import type { Table } from '../kit/table.ts';
 
 const nodeCount = 5000;
@@ -33,7 +33,7 @@ export async function run(): Promise<Table> {
 }
 
 async function measure(serverCount: number): Promise<number[]> {
-  const cell = await Cell.start('etcd');
+  const cell = await BenchCluster.start('etcd');
   try {
     await createNodes(cell.client, nodeCount);
     const others = [];

@@ -18,7 +18,7 @@ import {
   taskOf,
   warmRounds,
 } from '../kit/bound-tasks.ts';
-import { Cell, createNodes, parallel, type StoreName } from '../kit/cell.ts';
+import { BenchCluster, createNodes, parallel, type StoreName } from '../kit/cell.ts';
 import { requestRate } from '../kit/raw-load.ts';
 import { percentile, type Table } from '../kit/table.ts';
 
@@ -96,7 +96,7 @@ function cpuTable(embedded: Figures, etcd: Figures): Table {
 }
 
 async function measure(store: StoreName): Promise<Figures> {
-  const cell = await Cell.start(store);
+  const cell = await BenchCluster.start(store);
   try {
     await createNodes(cell.client, nodeCount);
     const latencies: number[] = [];
@@ -142,7 +142,12 @@ async function measure(store: StoreName): Promise<Figures> {
   }
 }
 
-function createTasks(cell: Cell, prefix: string, count: number, latencies: number[]): Promise<number> {
+function createTasks(
+  cell: BenchCluster,
+  prefix: string,
+  count: number,
+  latencies: number[],
+): Promise<number> {
   return parallel(count, inFlight, async (index) => {
     const startMs = performance.now();
     await cell.client.create(Task, taskOf(prefix, index, 'nobody'));
@@ -150,7 +155,7 @@ function createTasks(cell: Cell, prefix: string, count: number, latencies: numbe
   });
 }
 
-async function bindTasks(cell: Cell): Promise<number> {
+async function bindTasks(cell: BenchCluster): Promise<number> {
   const scheduler = await cell.clientOf('scheduler');
   const bulk = 100;
   return parallel(taskCount / bulk, 4, async (batch) => {
@@ -166,7 +171,7 @@ async function bindTasks(cell: Cell): Promise<number> {
 }
 
 /** Creates a job with one round of tasks and returns the tasks bound per second. */
-function runJob(cell: Cell, name: string): Promise<number> {
+function runJob(cell: BenchCluster, name: string): Promise<number> {
   const template = { metadata: { labels: { app: name } }, spec: { containers } };
   const spec = { type: 'Batch', completions: taskCount, parallelism: taskCount, template } as const;
   return boundRate(cell, name, () =>

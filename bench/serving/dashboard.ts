@@ -50,7 +50,7 @@ export function run(names: string[]): Promise<Table> {
 
 async function measure(
   { client, env, home }: LocalCluster,
-  chosen: [name: string, page: Omit<Wanted, 'address'>][],
+  chosen: [name: string, page: Omit<PageTarget, 'address'>][],
 ): Promise<Table> {
   const apiServerPid = partsOf(home).parts['apiserver']?.pid;
   const program = resolve(import.meta.dirname, '../../dist/cli/main.js');
@@ -144,7 +144,7 @@ async function addressOf({ stdout }: ChildProcess): Promise<string> {
   return /http\S+/.exec(String(text))![0];
 }
 
-interface Wanted {
+interface PageTarget {
   address: string;
   path: string;
   isFilled: string;
@@ -161,12 +161,12 @@ async function blankPage(browser: Browser, address: string): Promise<Page> {
   return page;
 }
 
-async function fill(page: Page, { address, path, isFilled }: Wanted): Promise<void> {
+async function fill(page: Page, { address, path, isFilled }: PageTarget): Promise<void> {
   await page.goto(`${new URL(address).origin}/#/${path}`, { waitUntil: 'commit' });
   await page.waitForFunction(isFilled, undefined, { polling: 'raf' });
 }
 
-async function loadPage(browser: Browser, wanted: Wanted): Promise<{ ms: number; bytes: number }> {
+async function loadPage(browser: Browser, wanted: PageTarget): Promise<{ ms: number; bytes: number }> {
   const page = await blankPage(browser, wanted.address);
   const session = await page.context().newCDPSession(page);
   await session.send('Network.enable');
@@ -189,7 +189,7 @@ interface Watched extends Record<'apiServerPid' | 'serverPid' | 'browserPid', nu
 /** Returns the CPU usage of each process, as a fraction of a core, while the page is open. */
 async function costOfViewer(
   watched: Watched,
-  wanted: Wanted,
+  wanted: PageTarget,
 ): Promise<Record<'server' | 'apiServer' | 'browser', number>> {
   const { client, browser, serverPid, browserPid = 0 } = watched;
   const page = await blankPage(browser, wanted.address);
@@ -219,7 +219,7 @@ async function costOfViewer(
 async function secondsToAnswer(
   pid: number | undefined,
   question: string,
-  { address }: Wanted,
+  { address }: PageTarget,
 ): Promise<number> {
   const headers = {
     authorization: `Bearer ${new URLSearchParams(new URL(address).hash.slice(1)).get('key')}`,

@@ -9,7 +9,7 @@ import { Task } from '../../api/kinds/resources.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import { taskOf } from '../kit/bound-tasks.ts';
-import { Cell } from '../kit/cell.ts';
+import { BenchCluster } from '../kit/cell.ts';
 import type { ObjectServing } from '../kit/object-server.ts';
 import { cpuSeconds } from '../kit/process-usage.ts';
 import { requestRate } from '../kit/raw-load.ts';
@@ -28,7 +28,7 @@ interface Measured {
 }
 
 export async function run(): Promise<Table> {
-  const cell = await Cell.start('memory');
+  const cell = await BenchCluster.start('memory');
   const children: ChildProcess[] = [];
   try {
     const { metadata } = await cell.client.create(Task, taskOf('bench', 0, 'nobody'));

@@ -11,7 +11,7 @@ import type { HttpClient } from '../../client/http-client.ts';
 import { collectionPath } from '../../client/resource-path.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { boundRate, containers, inFlight, metered, taskCount, warmRounds } from '../kit/bound-tasks.ts';
-import { Cell, createNodes } from '../kit/cell.ts';
+import { BenchCluster, createNodes } from '../kit/cell.ts';
 import { kubernetesApiServer, kubernetesScheduler, startKubernetes } from '../kit/kubernetes-programs.ts';
 import { requestRate } from '../kit/raw-load.ts';
 import type { Table } from '../kit/table.ts';
@@ -39,7 +39,7 @@ interface Figures {
 }
 
 export async function run(): Promise<Table[]> {
-  const cell = await Cell.start('etcd');
+  const cell = await BenchCluster.start('etcd');
   try {
     const config = await cell.clusterConfig();
     const kubernetes = await startKubernetes(cell);
@@ -64,7 +64,7 @@ export async function run(): Promise<Table[]> {
 }
 
 /** Returns the median results for each system, after one warm-up round. */
-async function inTurn(cell: Cell, contenders: readonly Contender[]): Promise<Figures[]> {
+async function inTurn(cell: BenchCluster, contenders: readonly Contender[]): Promise<Figures[]> {
   const measured: Figures[][] = contenders.map(() => []);
   for (let round = 0; round <= warmRounds; round++) {
     for (const [at, contender] of contenders.entries()) {
@@ -79,7 +79,11 @@ async function inTurn(cell: Cell, contenders: readonly Contender[]): Promise<Fig
   }));
 }
 
-async function measure(cell: Cell, { client, config, parts }: Contender, app: string): Promise<Figures> {
+async function measure(
+  cell: BenchCluster,
+  { client, config, parts }: Contender,
+  app: string,
+): Promise<Figures> {
   const create = () =>
     requestRate({
       servers: [config],
@@ -128,7 +132,7 @@ function peerTable([ours, theirs]: readonly Figures[], resident: readonly number
 }
 
 /** Compares the create-to-bound rate of a Deployment with that of a Job with the same number of replicas. */
-async function workloads(cell: Cell): Promise<Table> {
+async function workloads(cell: BenchCluster): Promise<Table> {
   cell.startPart('controllers');
   await sleep(systemClock, 3000);
   const rates = { job: [] as number[], deployment: [] as number[] };
@@ -150,7 +154,7 @@ async function workloads(cell: Cell): Promise<Table> {
   };
 }
 
-function ofJob(cell: Cell, name: string): Promise<number> {
+function ofJob(cell: BenchCluster, name: string): Promise<number> {
   const template = { metadata: { labels: { app: name } }, spec: { containers } };
   const spec = { type: 'Service', replicas: taskCount, template } as const;
   return boundRate(cell, name, () =>
@@ -158,7 +162,7 @@ function ofJob(cell: Cell, name: string): Promise<number> {
   );
 }
 
-function ofDeployment(cell: Cell, name: string): Promise<number> {
+function ofDeployment(cell: BenchCluster, name: string): Promise<number> {
   const labels = { app: name };
   const template = { metadata: { labels }, spec: { containers } };
   const spec = { replicas: taskCount, selector: { matchLabels: labels }, template };

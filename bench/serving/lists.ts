@@ -3,7 +3,7 @@
  * with those tasks stored.
  */
 import { Task } from '../../api/kinds/resources.ts';
-import { Cell, createNodes, parallel, type StoreName } from '../kit/cell.ts';
+import { BenchCluster, createNodes, parallel, type StoreName } from '../kit/cell.ts';
 import { paced } from '../kit/pace.ts';
 import { percentile, type Table } from '../kit/table.ts';
 
@@ -42,7 +42,7 @@ export async function run(): Promise<Table> {
 }
 
 async function measure(store: StoreName): Promise<Figures> {
-  const cell = await Cell.start(store);
+  const cell = await BenchCluster.start(store);
   try {
     const figures: Figures = new Map();
     await createNodes(cell.client, nodeCount);
@@ -57,7 +57,7 @@ async function measure(store: StoreName): Promise<Figures> {
   }
 }
 
-function createTask(cell: Cell, name: string): Promise<unknown> {
+function createTask(cell: BenchCluster, name: string): Promise<unknown> {
   const resources = { requests: { cpu: '100m', memory: '500Mi' } };
   return cell.client.create(Task, {
     metadata: { namespace: 'default', name, labels: { app: 'bench' } },
@@ -67,7 +67,7 @@ function createTask(cell: Cell, name: string): Promise<unknown> {
 
 const tasksPath = '/apis/gantry.dev/v1/namespaces/default/tasks';
 
-async function measureLists(cell: Cell, figures: Figures): Promise<void> {
+async function measureLists(cell: BenchCluster, figures: Figures): Promise<void> {
   const table = 'application/json;as=Table;v=v1;g=meta.k8s.io';
   const timed = async (path: string, accept?: string): Promise<{ took: number; bytes: number }> => {
     const startMs = performance.now();
@@ -94,7 +94,7 @@ async function measureLists(cell: Cell, figures: Figures): Promise<void> {
   figures.set('… in pages of 500, parsed, s', (performance.now() - startMs) / 1000);
 }
 
-async function measureCreates(cell: Cell, figures: Figures): Promise<void> {
+async function measureCreates(cell: BenchCluster, figures: Figures): Promise<void> {
   const latencies: number[] = [];
   await paced({ perSecond: 100, seconds, inFlight }, async (index) => {
     const startMs = performance.now();

@@ -10,7 +10,7 @@ import type { Client } from '../../client/client.ts';
 import { readRecord } from '../../cluster/local/cluster-home.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { gantry, onLocalCluster } from '../kit/local-cluster.ts';
-import { fillJournal, storedPast } from '../kit/past-days.ts';
+import { fillJournal, storedHistory } from '../kit/past-days.ts';
 import { percentile, type Table } from '../kit/table.ts';
 import { shareOfWrites } from '../kit/write-share.ts';
 
@@ -39,7 +39,7 @@ function questions(): Promise<Table> {
     await runTasks(client);
     await endOne(client);
     await fillJournal(storeUrl, { days, jobs, endsPerDay });
-    const { journalBytes, journalDays, versions, versionBytes } = await storedPast(storeUrl);
+    const { journalBytes, journalDays, versions, versionBytes } = await storedHistory(storeUrl);
     const asked: [question: string, goalMs: number | '', args: string[]][] = [
       ['gantry version --client (baseline, no API request)', '', ['version', '--client']],
       ['history of a job, 50 versions', 300, ['history', 'job/web-7']],

@@ -4,7 +4,7 @@
  */
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { HttpsTransport } from '../../client/transport/https-transport.ts';
-import { Cell, type StoreName } from '../kit/cell.ts';
+import { BenchCluster, type StoreName } from '../kit/cell.ts';
 import { paced } from '../kit/pace.ts';
 import { percentile, type Table } from '../kit/table.ts';
 import { Watchers } from '../kit/watchers.ts';
@@ -46,7 +46,7 @@ export async function run(): Promise<Table> {
 }
 
 async function measure(store: StoreName): Promise<Figures> {
-  const cell = await Cell.start(store);
+  const cell = await BenchCluster.start(store);
   const watched = (index: number) => ({ namespace: 'default', name: `watched-${index % objectCount}` });
   try {
     for (let index = 0; index < objectCount; index++)
@@ -81,7 +81,7 @@ async function measureRate(
     figures,
     change,
   }: {
-    cell: Cell;
+    cell: BenchCluster;
     watchers: Watchers;
     figures: Figures;
     change: (index: number) => Promise<unknown>;
@@ -109,7 +109,7 @@ async function measureRate(
 }
 
 /** Opens a watch and then stops reading from its connection. */
-async function openOneThatDoesNotRead(cell: Cell): Promise<{ close(): void }> {
+async function openOneThatDoesNotRead(cell: BenchCluster): Promise<{ close(): void }> {
   const transport = new HttpsTransport({ config: await cell.clusterConfig() });
   const path = '/api/v1/namespaces/default/configmaps?watch=true';
   const { chunks } = await transport.stream({ method: 'GET', path, headers: {} });

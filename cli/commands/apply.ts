@@ -6,7 +6,7 @@ import { parseTimeout } from '../../lib/terminal/age.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { applyManifestObjects } from '../../operations/apply/apply-group.ts';
 import { type Applied, type ApplySettings, applyManager } from '../../operations/apply/apply-objects.ts';
-import { type WantedObject, wantedObjects } from '../../operations/apply/manifest-objects.ts';
+import { type DesiredObject, desiredObjects } from '../../operations/apply/manifest-objects.ts';
 import { serverSideManager } from '../../operations/apply/server-side-apply.ts';
 import type { Fetched } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
@@ -15,7 +15,7 @@ import { followJob } from '../jobs/follow-job.ts';
 import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '../manifests/dry-run.ts';
 import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
 import { reportedInWaves } from '../manifests/reported-in-waves.ts';
-import { eachReported, severalReported, type Words } from '../output/failure.ts';
+import { eachReported, severalReported, type PrintResult } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 
 export interface ApplyOptions extends FileOptions, WriteOptions {
@@ -31,12 +31,12 @@ export interface ApplyOptions extends FileOptions, WriteOptions {
 export const apply: CommandFunction<ApplyOptions> = async (context, _args, options) => {
   const manifests = await readManifests(context, options);
   const session = await context.session();
-  const wanted = await wantedObjects(manifests, session, options);
+  const wanted = await desiredObjects(manifests, session, options);
   const dryRun = parseDryRun(options.dryRun);
   const format = parseOutputFormat(options.output);
   const timeoutMs = parseTimeout(options.timeout);
   const applied: Fetched[] = [];
-  const applyGroup = async (group: readonly WantedObject[]): Promise<Words> => {
+  const applyGroup = async (group: readonly DesiredObject[]): Promise<PrintResult> => {
     const results = await applyManifestObjects(
       { client: session.client, clock: context.clock },
       group,
@@ -46,7 +46,7 @@ export const apply: CommandFunction<ApplyOptions> = async (context, _args, optio
       for (const [index, result] of results.entries()) {
         const { resource } = group[index]!;
         applied.push({ resource, object: result.object });
-        if (format.type === 'table') say(context, resource, result, dryRunSuffix(dryRun));
+        if (format.type === 'table') printApplied(context, resource, result, dryRunSuffix(dryRun));
       }
     };
   };
@@ -91,9 +91,9 @@ async function followJobs(
   );
 }
 
-function say(
+function printApplied(
   { io }: CommandContext,
-  resource: WantedObject['resource'],
+  resource: DesiredObject['resource'],
   { verb, object, warning }: Applied,
   suffix: string,
 ): void {

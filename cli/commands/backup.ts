@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { readBackup } from '../../api/meta/backup-file.ts';
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
-import { sealingKeyOf } from '../../api/meta/sealing-key.ts';
+import { encryptionKeyIdOf } from '../../api/meta/sealing-key.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
@@ -57,7 +57,7 @@ async function save({ io, session, signal }: CommandContext, file: string): Prom
     const { entries } = await readBackup(await readFile(draft));
     await rename(draft, file);
     io.out(`${file}: ${entries.length} entries\n`);
-    const keys = new Set(entries.flatMap(({ value }) => sealingKeyOf(value) ?? []));
+    const keys = new Set(entries.flatMap(({ value }) => encryptionKeyIdOf(value) ?? []));
     if (keys.size > 0)
       io.out(
         `Secrets in this backup are encrypted with key ${[...keys].join(', ')}, which is not included; export it with 'gantry key save'\n`,

@@ -1,5 +1,5 @@
 /** `gantry certificate`: the CA of Ingresses and Gateways, and the commands that `cluster/credentials` implements. */
-import { ownAuthority } from '../../api/kinds/certificates/certificate-names.ts';
+import { ingressCaConfigMap } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { DirectoryFlags } from '../../cluster/install/machine-home.ts';
@@ -10,7 +10,7 @@ import { untilInterrupted } from '../until-interrupted.ts';
 
 export const root: CommandFunction<object> = async (context) => {
   const { client } = await context.session();
-  const certificate = (await client.get(ConfigMap, ownAuthority).catch(undefinedIfNotFound))?.data?.[
+  const certificate = (await client.get(ConfigMap, ingressCaConfigMap).catch(undefinedIfNotFound))?.data?.[
     'ca.crt'
   ];
   if (!certificate)

@@ -2,25 +2,29 @@
  * `gantry create -f`: creates objects from manifests, and reports an error for objects that already exist.
  */
 
-import { placedError, type WantedObject, wantedObjects } from '../../operations/apply/manifest-objects.ts';
+import {
+  withManifestPosition,
+  type DesiredObject,
+  desiredObjects,
+} from '../../operations/apply/manifest-objects.ts';
 import type { Fetched } from '../../operations/objects/object-source.ts';
 import { shownName, shownType } from '../../operations/objects/resource-names.ts';
 import type { CommandFunction } from '../command.ts';
 import { dryRunSuffix, parseDryRun, writeParameters } from '../manifests/dry-run.ts';
 import { readManifests } from '../manifests/manifest-files.ts';
 import { reportedInWaves } from '../manifests/reported-in-waves.ts';
-import type { Words } from '../output/failure.ts';
+import type { PrintResult } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 import type { ApplyOptions } from './apply.ts';
 
 export const create: CommandFunction<ApplyOptions> = async (context, _args, options) => {
   const manifests = await readManifests(context, options);
   const { client, ...session } = await context.session();
-  const wanted = await wantedObjects(manifests, { client, ...session }, options);
+  const wanted = await desiredObjects(manifests, { client, ...session }, options);
   const dryRun = parseDryRun(options.dryRun);
   const format = parseOutputFormat(options.output);
   const made: Fetched[] = [];
-  const createOne = async (one: WantedObject): Promise<Words> => {
+  const createOne = async (one: DesiredObject): Promise<PrintResult> => {
     const { resource, object: draft } = one;
     try {
       const object =
@@ -33,10 +37,10 @@ export const create: CommandFunction<ApplyOptions> = async (context, _args, opti
         if (format.type === 'table') context.io.out(`${name} created${dryRunSuffix(dryRun)}\n`);
       };
     } catch (error) {
-      throw placedError(error, one);
+      throw withManifestPosition(error, one);
     }
   };
-  const placeOf = ({ resource, object }: WantedObject) => ({ resource, key: object.metadata });
+  const placeOf = ({ resource, object }: DesiredObject) => ({ resource, key: object.metadata });
   const code = await reportedInWaves(context, wanted, { placeOf, act: createOne });
   if (format.type !== 'table' && made.length > 0)
     await printObjects(context.io, made, { format, single: made.length === 1 });

@@ -6,7 +6,7 @@ import type { KubeObject } from '../../api/meta/object-meta.ts';
 import { parseTimeout } from '../../lib/terminal/age.ts';
 import { withProgress } from '../../lib/terminal/progress.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { wantedObjects } from '../../operations/apply/manifest-objects.ts';
+import { desiredObjects } from '../../operations/apply/manifest-objects.ts';
 import { type DeleteRequest, deleteObject } from '../../operations/objects/delete.ts';
 import { type Located, selectedObjects } from '../../operations/objects/object-source.ts';
 import { waitForObject } from '../../operations/objects/object-wait.ts';
@@ -15,8 +15,8 @@ import { parseTargets } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import { dryRunSuffix, parseDryRun } from '../manifests/dry-run.ts';
 import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
-import { atOnce, reportedInWaves } from '../manifests/reported-in-waves.ts';
-import { severalReported, type Words } from '../output/failure.ts';
+import { maxConcurrentWrites, reportedInWaves } from '../manifests/reported-in-waves.ts';
+import { severalReported, type PrintResult } from '../output/failure.ts';
 import { parseOutputFormat } from '../output/output-format.ts';
 import type { GlobalOptions, Session } from '../session.ts';
 
@@ -64,8 +64,8 @@ export const deleteObjects: CommandFunction<DeleteOptions> = async (context, arg
       severalReported(
         context,
         gone,
-        (one) => waitUntilGone(context, session, { ...one, options, left }),
-        atOnce,
+        (one) => waitUntilDeleted(context, session, { ...one, options, left }),
+        maxConcurrentWrites,
       ),
   );
   return Math.max(code, waited);
@@ -98,7 +98,7 @@ async function fromManifests(
   session: Session,
   options: DeleteOptions & GlobalOptions,
 ): Promise<Located[]> {
-  const wanted = await wantedObjects(await readManifests(context, options), session, options);
+  const wanted = await desiredObjects(await readManifests(context, options), session, options);
   // Delete in reverse order, because later objects may depend on an earlier Namespace or
   // CustomResourceDefinition.
   return wanted.map(({ resource, object }) => ({ resource, key: object.metadata })).reverse();
@@ -114,7 +114,7 @@ function countedNames([first = '', ...others]: readonly string[]): string {
   return others.length === 0 ? first : `${first} and ${others.length} more`;
 }
 
-interface Leaving {
+interface PendingDeletion {
   doomed: Located;
   uid: string;
   options: DeleteOptions;
@@ -125,11 +125,11 @@ interface Leaving {
 /**
  * Waits until the object is deleted. An object with the same name but a different uid counts as a new object.
  */
-async function waitUntilGone(
+async function waitUntilDeleted(
   { clock, signal }: CommandContext,
   { client }: Session,
-  { doomed, uid, options, left }: Leaving,
-): Promise<Words> {
+  { doomed, uid, options, left }: PendingDeletion,
+): Promise<PrintResult> {
   const name = shownName(doomed.resource, doomed.key.name);
   const isGone = (object: KubeObject | undefined): boolean =>
     object === undefined || object.metadata.uid !== uid;

@@ -6,7 +6,7 @@ import { lineDiff } from '../../lib/terminal/line-diff.ts';
 import { printable } from '../../lib/terminal/output.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { applyManager, applyTogether } from '../../operations/apply/apply-objects.ts';
-import { placedError, wantedObjects } from '../../operations/apply/manifest-objects.ts';
+import { withManifestPosition, desiredObjects } from '../../operations/apply/manifest-objects.ts';
 import { journalOf } from '../../operations/history/journal.ts';
 import type { ApiResource } from '../../operations/objects/discovery.ts';
 import { type Change, changeLine, changesBetween } from '../../operations/objects/object-changes.ts';
@@ -14,7 +14,7 @@ import { fetchObjects } from '../../operations/objects/object-source.ts';
 import { shownName } from '../../operations/objects/resource-names.ts';
 import { parseTargets, type Target } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { parseMoment } from '../history/moment.ts';
+import { parsePastTime } from '../history/moment.ts';
 import { pastRevision } from '../history/past-revision.ts';
 import { writeParameters } from '../manifests/dry-run.ts';
 import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
@@ -62,7 +62,7 @@ async function diffManifests(
   session: Session,
   options: FileOptions & GlobalOptions,
 ): Promise<boolean> {
-  const wanted = await wantedObjects(await readManifests(context, options), session, options);
+  const wanted = await desiredObjects(await readManifests(context, options), session, options);
   const parameters = writeParameters({ dryRun: 'server' }, applyManager);
   const newNamespaces = new Set<string>();
   let differs = false;
@@ -72,12 +72,12 @@ async function diffManifests(
     const pretend = resource.verbs.length === 0 || newNamespaces.has(object.metadata.namespace ?? '');
     const settings = { parameters, pretend };
     const [applied] = await applyTogether(session.client, [one], settings).catch((error: unknown) => {
-      throw placedError(error, one);
+      throw withManifestPosition(error, one);
     });
     if (!applied) continue;
     const { before, object: after } = applied;
     if (!before && resource.kind === Namespace.kind) newNamespaces.add(after.metadata.name);
-    differs = tell(context, session, { resource, before, after }) || differs;
+    differs = printDifferences(context, session, { resource, before, after }) || differs;
   }
   return differs;
 }
@@ -102,12 +102,12 @@ async function diffPast(
     for (const { resource, keys } of await changedObjects(context, session, { from, to, allNamespaces }))
       for (const compared of await objectsAt(session, { resource, names: [], allNamespaces, moments }))
         if (keys.has(keyOf((compared.after ?? compared.before)!)))
-          differs = tell(context, session, compared) || differs;
+          differs = printDifferences(context, session, compared) || differs;
     return differs;
   }
   for (const target of await parseTargets(args, session.discovery))
     for (const compared of await objectsAt(session, { ...target, allNamespaces, moments }))
-      differs = tell(context, session, compared) || differs;
+      differs = printDifferences(context, session, compared) || differs;
   return differs;
 }
 
@@ -126,8 +126,8 @@ async function changedObjects(
     );
   const nowMs = clock.now();
   const query = {
-    from: parseMoment(from, '--from', nowMs),
-    ...(to === undefined || /^\d+$/.test(to) ? {} : { to: parseMoment(to, '--to', nowMs) }),
+    from: parsePastTime(from, '--from', nowMs),
+    ...(to === undefined || /^\d+$/.test(to) ? {} : { to: parsePastTime(to, '--to', nowMs) }),
     ...(allNamespaces ? {} : { namespace: session.namespace }),
   };
   const changed = new Map<string, Set<string>>();
@@ -147,7 +147,7 @@ async function changedObjects(
   return found.flat();
 }
 
-interface TwoMoments extends Target {
+interface RevisionRangeQuery extends Target {
   allNamespaces: boolean;
   /** The two revisions to compare. Undefined means the current state. */
   moments: (string | undefined)[];
@@ -159,7 +159,7 @@ interface TwoMoments extends Target {
  */
 async function objectsAt(
   session: Session,
-  { resource, names, allNamespaces, moments }: TwoMoments,
+  { resource, names, allNamespaces, moments }: RevisionRangeQuery,
 ): Promise<Compared[]> {
   const scope = resource.namespaced && !allNamespaces ? { namespace: session.namespace } : {};
   const [before, after] = await Promise.all(
@@ -185,7 +185,11 @@ interface Compared {
 }
 
 /** Prints the differences between two versions of an object, and returns whether there are any. */
-function tell({ io }: CommandContext, session: Session, { resource, before, after }: Compared): boolean {
+function printDifferences(
+  { io }: CommandContext,
+  session: Session,
+  { resource, before, after }: Compared,
+): boolean {
   const { name, namespace = session.namespace } = (after ?? before)!.metadata;
   const where = namespace === session.namespace ? '' : ` in namespace ${namespace}`;
   const shown = `${shownName(resource, name)}${where}`;

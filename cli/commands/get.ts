@@ -96,7 +96,7 @@ async function getTables(call: GetCall & { wide: boolean }): Promise<number> {
     if (index > 0) context.io.out('\n');
     printTable(call, table, targets.length > 1 ? `${shownType(target.resource)}/` : '');
   }
-  if (tables.length === 0 && failures.length === 0) await sayNothingFound(call);
+  if (tables.length === 0 && failures.length === 0) await printNoResourcesFound(call);
   return reported(failures, call);
 }
 
@@ -162,13 +162,13 @@ function reported(failures: readonly unknown[], { context, options }: GetCall): 
   return told.length === 0 ? exitCodes.ok : exitCodes.failed;
 }
 
-async function sayNothingFound({ context, session, targets, options }: GetCall): Promise<void> {
+async function printNoResourcesFound({ context, session, targets, options }: GetCall): Promise<void> {
   if (options.ignoreNotFound) return;
   const namespaced = targets.some(({ resource }) => resource.namespaced);
   const where = namespaced && !options.allNamespaces ? ` in namespace ${session.namespace}` : '';
   context.io.err(`No resources found${where}.\n`);
   for (const { resource } of targets) {
-    const meant = await namesakeWithObjects(resource, session, options);
+    const meant = await batchResourceWithObjects(resource, session, options);
     if (meant) context.io.err(`Kubernetes ${meant} exist; list them with: gantry get ${meant}\n`);
   }
 }
@@ -177,7 +177,7 @@ async function sayNothingFound({ context, session, targets, options }: GetCall):
  * Both gantry.dev and batch have jobs and cronjobs. Returns the qualified name of the batch resource if it
  * has objects, so that the user can be pointed to it.
  */
-async function namesakeWithObjects(
+async function batchResourceWithObjects(
   { kind, group }: Target['resource'],
   { client, discovery, namespace }: Session,
   { allNamespaces }: GetOptions,

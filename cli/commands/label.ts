@@ -58,8 +58,8 @@ async function changeOne(
       `${word} already has the value ${JSON.stringify(there[word])}; use --overwrite to replace it`,
     );
   }
-  const news = Object.entries(changes).some(([word, value]) => (there[word] ?? null) !== value);
-  if (!news) return false;
+  const hasChanges = Object.entries(changes).some(([word, value]) => (there[word] ?? null) !== value);
+  if (!hasChanges) return false;
   const body = { metadata: { resourceVersion: live.metadata.resourceVersion, [map]: changes } };
   await client.patch(resource, key, { type: 'merge', body }, { fieldManager: 'gantry' });
   return true;

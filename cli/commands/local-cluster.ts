@@ -1,6 +1,6 @@
 /** `gantry up`, `down`, `status` and `store move`. */
 
-import { clusterNameWords, defaultClusterName } from '../../cluster/cluster-names.ts';
+import { clusterNameFlag, defaultClusterName } from '../../cluster/cluster-names.ts';
 import { down as downCluster, status as showStatus, up as upCluster } from '../../cluster/local/commands.ts';
 import type { DownOptions } from '../../cluster/local/down.ts';
 import type { UpOptions } from '../../cluster/local/up-options.ts';
@@ -17,7 +17,7 @@ export const up: CommandFunction<Omit<UpOptions, 'name'>> = async (context, _arg
     );
   // Report unreadable manifests before starting anything.
   if (filename.length > 0) await readManifests(context, options);
-  const again = clusterNameWords(name);
+  const again = clusterNameFlag(name);
   const hint = `run 'gantry up${again}' to continue, or 'gantry down${again}' to remove what was started`;
   return untilInterrupted(upCluster(options, context), context, hint);
 };

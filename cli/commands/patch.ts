@@ -60,7 +60,7 @@ export const patch: CommandFunction<PatchOptions> = async (context, args, option
 async function withListsReplaced(
   client: Client,
   { resource, key }: Located,
-  { asked, ...patch }: WantedPatch,
+  { asked, ...patch }: RequestedPatch,
   parameters: Parameters<Client['patch']>[3],
 ): Promise<AnyObject | undefined> {
   if (asked || patch.type !== 'strategic') return undefined;
@@ -76,7 +76,7 @@ async function withListsReplaced(
 async function patched(
   client: Client,
   { resource, key }: Located,
-  { asked, ...patch }: WantedPatch,
+  { asked, ...patch }: RequestedPatch,
   parameters: Parameters<Client['patch']>[3],
 ): Promise<AnyObject> {
   try {
@@ -87,12 +87,12 @@ async function patched(
   }
 }
 
-type WantedPatch = Patch & {
+type RequestedPatch = Patch & {
   /** Whether the user specified --type. */
   asked: boolean;
 };
 
-async function readPatch({ patch: text, patchFile, type }: PatchOptions): Promise<WantedPatch> {
+async function readPatch({ patch: text, patchFile, type }: PatchOptions): Promise<RequestedPatch> {
   if ((text === undefined) === (patchFile === undefined))
     throw new UsageError(`specify the patch with either -p '{"spec":…}' or --patch-file`);
   const source = text ?? (await (await import('node:fs/promises')).readFile(patchFile ?? '', 'utf8'));

@@ -21,7 +21,7 @@ import {
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { readCredentialsRecord, writeCredentialsRecord } from '../../client/access/credentials-record.ts';
 import { readKubeconfig } from '../../client/access/kubeconfig.ts';
-import { material } from '../../client/access/kubeconfig-user.ts';
+import { readPem } from '../../client/access/kubeconfig-user.ts';
 import type { Client } from '../../client/client.ts';
 import { sleep } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -142,7 +142,7 @@ async function certificateOfKubeconfig(file: string): Promise<string> {
       `${file} has the certificates of several users (${owners.map(({ name }) => name).join(', ')}); extract one with 'kubectl config view --minify --flatten --context NAME'`,
     );
   const { user = {} } = owners[0] ?? {};
-  const pem = material(user['client-certificate-data'], user['client-certificate']);
+  const pem = readPem(user['client-certificate-data'], user['client-certificate']);
   if (pem !== undefined) return pem;
   throw new UsageError(
     `${file} has no client certificate; to revoke a token, see docs/security/credentials.md`,

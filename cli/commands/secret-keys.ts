@@ -11,7 +11,7 @@ import type { CommandFunction } from '../command.ts';
 
 const path = '/secret-keys';
 
-interface KeysAnswer {
+interface KeysResponse {
   keys: { id: string; made: string; secrets: number; versions: number }[];
   /** The number of Secrets that are not encrypted. */
   plain: number;
@@ -22,7 +22,7 @@ interface KeysAnswer {
 
 export const listKeys: CommandFunction = async (context) => {
   const { client } = await context.session();
-  const { keys, plain, unreadable, problem } = (await client.raw(path)) as KeysAnswer;
+  const { keys, plain, unreadable, problem } = (await client.raw(path)) as KeysResponse;
   const nowMs = context.clock.now();
   const rows = keys.map(({ id, made, secrets, versions }, at) => [
     id,
@@ -54,20 +54,20 @@ export const saveKeys: CommandFunction = async (context, [file = '']) => {
   const chunks: Buffer[] = [];
   for await (const chunk of client.stream(`${path}/content`, context.signal)) chunks.push(chunk);
   // Never overwrite a file: it may be readable by other users, or hold the keys of another cluster.
-  await writeFile(file, Buffer.concat(chunks), { mode: 0o600, flag: 'wx' }).catch(unusable);
+  await writeFile(file, Buffer.concat(chunks), { mode: 0o600, flag: 'wx' }).catch(throwKeyFileError);
   context.io.out(`keys saved to ${file}; anyone with this file and a backup can read all Secrets\n`);
   return 0;
 };
 
 export const addKeys: CommandFunction = async (context, [file = '']) => {
   const { client } = await context.session();
-  const body = await readFile(file).catch(unusable);
+  const body = await readFile(file).catch(throwKeyFileError);
   const call = { method: 'POST', body, contentType: 'text/plain' };
   const { added } = (await client.raw(`${path}/content`, call)) as { added: string[] };
   context.io.out(`Secrets encrypted with ${added.join(', ')} can now be read\n`);
   return 0;
 };
 
-function unusable(error: unknown): never {
+function throwKeyFileError(error: unknown): never {
   throw new UsageError(`cannot use the key file: ${messageOf(error)}`);
 }

@@ -35,14 +35,14 @@ export const tree: CommandFunction = async (context, args) => {
 };
 
 /** An object with its Status and Why columns from `gantry get`. */
-interface Shown {
+interface TreeNode {
   name: string;
   metadata: ObjectMeta;
   status: string;
   why: string;
 }
 
-async function shownObjects(session: Session, query: Query): Promise<Shown[]> {
+async function shownObjects(session: Session, query: Query): Promise<TreeNode[]> {
   const { columns, rows } = await fetchTable(session, query);
   const cell = ({ cells }: TableRow, name: string): string =>
     String(cells[columns.findIndex((column) => column.name === name)] ?? '');
@@ -54,7 +54,7 @@ async function shownObjects(session: Session, query: Query): Promise<Shown[]> {
 }
 
 /** Dependent objects, keyed by the uid of their owner. */
-type Owned = Map<string, Shown[]>;
+type Owned = Map<string, TreeNode[]>;
 
 /** Returns all objects that have owners, in one namespace or in all namespaces. */
 async function ownedObjects(session: Session, namespace: string | undefined): Promise<Owned> {
@@ -65,7 +65,7 @@ async function ownedObjects(session: Session, namespace: string | undefined): Pr
   const resources = (await session.discovery.all()).filter(isAsked);
   const lists = await Promise.all(
     resources.map((resource) =>
-      shownObjects(session, { resource, ...scope }).catch((error: unknown): Shown[] => {
+      shownObjects(session, { resource, ...scope }).catch((error: unknown): TreeNode[] => {
         if (hasReason(error, 'Forbidden', 'NotFound', 'MethodNotAllowed')) return [];
         throw error;
       }),
@@ -84,7 +84,7 @@ async function ownedObjects(session: Session, namespace: string | undefined): Pr
   return owned;
 }
 
-interface Place {
+interface TreePosition {
   owned: Owned;
   /**
    * The tree-drawing prefixes for this object's line (`before`) and for the lines of its dependents
@@ -95,8 +95,8 @@ interface Place {
 }
 
 function* branches(
-  { name, metadata, status, why }: Shown,
-  { owned, before, beforeOwned }: Place,
+  { name, metadata, status, why }: TreeNode,
+  { owned, before, beforeOwned }: TreePosition,
   nowMs: number,
 ): Generator<string[]> {
   yield [`${before}${name}`, status, age(metadata.creationTimestamp, nowMs), why];

@@ -4,22 +4,25 @@ import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { metadataEntries } from './generic.ts';
 import { taskEntries } from './job.ts';
-import { type Entry, line, moment } from './outline.ts';
+import { type Entry, line, timestampWithAge } from './outline.ts';
 import { amounts } from './task.ts';
 
-interface Belongings {
+interface FrameworkObjects {
   tasks: readonly Task[];
   offers: readonly Offer[];
   nowMs: number;
 }
 
-export function describeFramework(framework: Framework, { tasks, offers, nowMs }: Belongings): Entry[] {
+export function describeFramework(framework: Framework, { tasks, offers, nowMs }: FrameworkObjects): Entry[] {
   const { spec, status } = framework;
   const open = tasks.filter((task) => !isTerminal(task.status.phase)).length;
   return [
     ...metadataEntries(framework, nowMs),
     ...line('Scheduler', schedulerText(framework)),
-    ...line('Since', moment(status.connected ? status.reregisteredTime : status.disconnectedTime, nowMs)),
+    ...line(
+      'Since',
+      timestampWithAge(status.connected ? status.reregisteredTime : status.disconnectedTime, nowMs),
+    ),
     ...line('Web UI', spec.webUrl),
     ...line('Principal', spec.principal),
     ...line('User', spec.user),

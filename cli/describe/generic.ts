@@ -4,7 +4,7 @@
  */
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import { secretSizes } from '../../operations/objects/secret-sizes.ts';
-import { type Entry, line, moment, optionalSection, pairs } from './outline.ts';
+import { type Entry, line, timestampWithAge, optionalSection, pairs } from './outline.ts';
 
 /** Returns the metadata lines that start every description. */
 export function metadataEntries({ kind, metadata }: KubeObject, nowMs: number): Entry[] {
@@ -15,8 +15,8 @@ export function metadataEntries({ kind, metadata }: KubeObject, nowMs: number): 
     ...(['Job', 'Task', 'Node'].includes(kind) ? [] : line('Kind', kind)),
     ...pairs('Labels', metadata.labels),
     ...pairs('Annotations', withoutLastApplied(metadata.annotations)),
-    ...line('Created', moment(metadata.creationTimestamp, nowMs)),
-    ...line('Deleting since', moment(metadata.deletionTimestamp, nowMs)),
+    ...line('Created', timestampWithAge(metadata.creationTimestamp, nowMs)),
+    ...line('Deleting since', timestampWithAge(metadata.deletionTimestamp, nowMs)),
     ...line('Finalizers', metadata.deletionTimestamp ? metadata.finalizers?.join(', ') : undefined),
     ...line('Controlled by', owner && `${owner.kind}/${owner.name}`),
   ];

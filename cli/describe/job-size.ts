@@ -1,8 +1,8 @@
 /** The section of `gantry describe job` that shows the recommended resource requests for the job's tasks. */
 
-import { sizingOf } from '../../api/kinds/autoscaling/sized-tasks.ts';
+import { sizingPolicy } from '../../api/kinds/autoscaling/sized-tasks.ts';
 import type { Job } from '../../api/kinds/jobs/job.ts';
-import { type Entry, line, moment, optionalSection } from './outline.ts';
+import { type Entry, line, timestampWithAge, optionalSection } from './outline.ts';
 import { amounts } from './task.ts';
 
 export function sizeEntries(job: Job, nowMs: number): Entry[] {
@@ -20,9 +20,9 @@ export function sizeEntries(job: Job, nowMs: number): Entry[] {
   );
   const { since, enoughSince, scaledBy } = recommendation;
   return optionalSection('Vertical autoscaling', [
-    ...line('Mode', sizingOf(job)?.mode ?? 'Recommend'),
-    ...line('Observed since', moment(since, nowMs)),
-    ...line('Enough data', moment(enoughSince, nowMs) ?? 'not yet'),
+    ...line('Mode', sizingPolicy(job)?.mode ?? 'Recommend'),
+    ...line('Observed since', timestampWithAge(since, nowMs)),
+    ...line('Enough data', timestampWithAge(enoughSince, nowMs) ?? 'not yet'),
     ...line('Not resized', scaledBy && `${scaledBy.join(' and ')}: used for horizontal autoscaling`),
     ...optionalSection('Containers', containers),
   ]);

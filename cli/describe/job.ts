@@ -1,7 +1,7 @@
 /** Describes a Job: its desired state, progress, template and tasks. */
 
 import type { Job } from '../../api/kinds/jobs/job.ts';
-import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { age } from '../../lib/terminal/age.ts';
@@ -11,7 +11,7 @@ import { conditionEntries } from './conditions.ts';
 import { metadataEntries, valueEntries } from './generic.ts';
 import { sizeEntries } from './job-size.ts';
 import { notificationEntries } from './notifications.ts';
-import { type Entry, line, moment, section } from './outline.ts';
+import { type Entry, line, timestampWithAge, section } from './outline.ts';
 import { amounts } from './task.ts';
 
 /** The maximum number of tasks listed. The rest are shown as a count. */
@@ -41,7 +41,7 @@ function serviceEntries(job: Job, nowMs: number): Entry[] {
   return [
     ...line(
       spec.type === 'PerNode' ? 'Nodes' : 'Replicas',
-      `${wantedTasks(job)} desired, ${replicas} current, ${readyReplicas} ready, ${updatedReplicas} up to date${unknown > 0 ? `, ${unknown} unknown` : ''}`,
+      `${desiredTaskCount(job)} desired, ${replicas} current, ${readyReplicas} ready, ${updatedReplicas} up to date${unknown > 0 ? `, ${unknown} unknown` : ''}`,
     ),
     ...(spec.scale ? [{ key: 'Scale', value: scaleLines(job, nowMs) }] : []),
     ...line('Update', `${spec.update.maxUnavailable} max unavailable, ${spec.update.maxSurge} max surge`),
@@ -61,8 +61,8 @@ function batchEntries({ spec, status }: Job, nowMs: number): Entry[] {
       'Deadline',
       spec.activeDeadlineSeconds === undefined ? undefined : `${spec.activeDeadlineSeconds}s`,
     ),
-    ...line('Started', moment(status.startTime, nowMs)),
-    ...line('Ended', moment(status.completionTime, nowMs)),
+    ...line('Started', timestampWithAge(status.startTime, nowMs)),
+    ...line('Ended', timestampWithAge(status.completionTime, nowMs)),
   ];
 }
 

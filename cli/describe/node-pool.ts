@@ -1,5 +1,5 @@
 /** Describes a NodePool: its current and desired size, and the phase of each of its machines. */
-import { wantedNodes } from '../../api/kinds/autoscaling/pool-size.ts';
+import { desiredNodeCount } from '../../api/kinds/autoscaling/pool-size.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { conditionEntries } from './conditions.ts';
@@ -12,7 +12,7 @@ export function describeNodePool(pool: NodePool, nowMs: number): Entry[] {
   const { labels, taints, cpu, memory, resources } = spec.template;
   return [
     ...metadataEntries(pool, nowMs),
-    ...line('Nodes', `${status.nodes} of ${wantedNodes(pool)} desired, ${status.ready} ready`),
+    ...line('Nodes', `${status.nodes} of ${desiredNodeCount(pool)} desired, ${status.ready} ready`),
     ...line('Allowed', `${spec.min} to ${spec.max}, ${spec.warm} of them warm`),
     ...line('Reason', status.reason),
     ...line('Node resources', amounts({ cpu, memory, ...resources })),

@@ -1,8 +1,8 @@
 /** Describes a Node: its system information, its capacity, and the resources allocated to each task. */
 
 import type { Node } from '../../api/kinds/nodes/node.ts';
-import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
-import { expectedUseOf, roomOf } from '../../api/kinds/scheduling/reclaimed-resources.ts';
+import { sumAllocatedResources } from '../../api/kinds/reservations/taken-room.ts';
+import { expectedNodeUsage, schedulableCapacity } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
@@ -43,10 +43,10 @@ function holdsResources({ status }: Task): boolean {
 }
 
 function allocatedEntries({ status }: Node, tasks: readonly Task[]): Entry[] {
-  const requested = takenRoom(tasks);
+  const requested = sumAllocatedResources(tasks);
   const limited = limitsOf(tasks);
-  const allocatable = { ...resourceAmounts(status.allocatable), ...roomOf(status) };
-  const expected: ResourceAmounts = status.reclaimable ? expectedUseOf(requested, status) : {};
+  const allocatable = { ...resourceAmounts(status.allocatable), ...schedulableCapacity(status) };
+  const expected: ResourceAmounts = status.reclaimable ? expectedNodeUsage(requested, status) : {};
   const names = Object.keys(allocatable).filter((name) => name !== 'pods');
   const rows = names.map((name) => [
     name,

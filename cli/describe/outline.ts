@@ -32,7 +32,7 @@ export function pairs(key: string, map: Readonly<Record<string, string>> = {}): 
 }
 
 /** Formats a timestamp with its age: `2024-01-01T00:00:00Z (5m ago)`. */
-export function moment(timestamp: string | undefined | null, nowMs: number): string | undefined {
+export function timestampWithAge(timestamp: string | undefined | null, nowMs: number): string | undefined {
   if (!timestamp) return undefined;
   return `${timestamp} (${humanDuration(nowMs - Date.parse(timestamp))} ago)`;
 }
@@ -43,13 +43,13 @@ export function formatOutline(entries: readonly Entry[], depth = 0): string {
   return entries.map((entry) => formatEntry(entry, { indent, width, depth })).join('');
 }
 
-interface Place {
+interface EntryLayout {
   indent: string;
   width: number;
   depth: number;
 }
 
-function formatEntry(entry: Entry, { indent, width, depth }: Place): string {
+function formatEntry(entry: Entry, { indent, width, depth }: EntryLayout): string {
   if ('entries' in entry) return `${indent}${entry.key}:\n${formatOutline(entry.entries, depth + 1)}`;
   if ('rows' in entry) return `${indent}${entry.key}:\n${formatRows(entry.rows, depth + 1)}`;
   const values = (typeof entry.value === 'string' ? [entry.value] : entry.value).flatMap((value) =>

@@ -1,17 +1,17 @@
 /** Describes a Probe: its check, its results, and the remaining error budget of its objective. */
 import {
-  answersIn,
+  countChecks,
   availabilityIn,
   budgetLeft,
   dayMs,
   hourMs,
   percent,
 } from '../../api/kinds/probes/availability.ts';
-import { stateOf } from '../../api/kinds/probes/probe-state.ts';
+import { currentProbeState } from '../../api/kinds/probes/probe-state.ts';
 import type { Probe } from '../../api/kinds/resources.ts';
 import { metadataEntries, valueEntries } from './generic.ts';
 import { notificationEntries } from './notifications.ts';
-import { type Entry, line, moment, section } from './outline.ts';
+import { type Entry, line, timestampWithAge, section } from './outline.ts';
 
 const windows = [
   ['1h', hourMs],
@@ -25,14 +25,14 @@ export function describeProbe(probe: Probe, nowMs: number): Entry[] {
   const { history = {}, latencyMilliseconds: latency } = status;
   const left = budgetLeft(history, spec, nowMs);
   const rows = windows.map(([name, windowMs]) => {
-    const { good, bad } = answersIn(history, windowMs, nowMs);
+    const { good, bad } = countChecks(history, windowMs, nowMs);
     return [name, percent(availabilityIn(history, windowMs, nowMs)) ?? '', String(good), String(bad)];
   });
   return [
     ...metadataEntries(probe, nowMs),
     ...section('Check', valueEntries(asked)),
-    ...line('State', stateOf(probe, nowMs)),
-    ...line('Since', moment(status.since, nowMs)),
+    ...line('State', currentProbeState(probe, nowMs)),
+    ...line('Since', timestampWithAge(status.since, nowMs)),
     ...line('As of', asOf(probe, nowMs)),
     ...line('Why', status.message),
     ...line('Latency', latency === undefined ? undefined : `${latency}ms`),
@@ -52,7 +52,7 @@ export function describeProbe(probe: Probe, nowMs: number): Entry[] {
  * Formats the time of the last recorded probe. Later probes may have run, but they did not change the state.
  */
 function asOf({ spec, status }: Probe, nowMs: number): string | undefined {
-  const written = moment(status.lastProbeTime, nowMs);
+  const written = timestampWithAge(status.lastProbeTime, nowMs);
   return (
     written &&
     `${written}; probed every ${spec.periodSeconds}s, recorded once a minute or when the state changes`

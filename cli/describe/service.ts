@@ -3,7 +3,7 @@
 import type { EndpointSlice, Service } from '../../api/kinds/resources.ts';
 import type { Endpoint } from '../../api/kinds/services/endpoint-slice.ts';
 import { externalAddresses } from '../../api/kinds/services/external-addresses.ts';
-import { answeringNodeAnnotation } from '../../api/kinds/services/load-balancer.ts';
+import { announcingNodeAnnotation } from '../../api/kinds/services/load-balancer.ts';
 import { metadataEntries } from './generic.ts';
 import { type Entry, line, pairs } from './outline.ts';
 
@@ -28,7 +28,7 @@ function outsideText(service: Service): string | undefined {
   const others = externalAddresses(service);
   if (spec.type !== 'LoadBalancer') return others.length > 0 ? others.join(', ') : undefined;
   const ingress = status.loadBalancer?.ingress ?? [];
-  const node = metadata.annotations?.[answeringNodeAnnotation];
+  const node = metadata.annotations?.[announcingNodeAnnotation];
   const addresses = ingress.map(({ ip, hostname }) => ip ?? hostname).join(', ');
   const balanced = addresses === '' ? 'none yet' : `${addresses}${node ? `, announced by ${node}` : ''}`;
   return [balanced, ...others].join(', ');

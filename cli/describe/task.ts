@@ -3,7 +3,7 @@ import type { ContainerState, ContainerStatus, Pending, Task } from '../../api/k
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { conditionEntries } from './conditions.ts';
 import { metadataEntries } from './generic.ts';
-import { type Entry, line, moment, optionalSection, section } from './outline.ts';
+import { type Entry, line, timestampWithAge, optionalSection, section } from './outline.ts';
 
 export function describeTask(task: Task, nowMs: number): Entry[] {
   const { spec, status } = task;
@@ -15,8 +15,8 @@ export function describeTask(task: Task, nowMs: number): Entry[] {
     ...line('Priority', priorityText(task)),
     ...line('Node', spec.nodeName ?? '<none>'),
     ...line('Address', status.hostIP),
-    ...line('Started', moment(status.startTime, nowMs)),
-    ...line('Ended', moment(status.finishTime, nowMs)),
+    ...line('Started', timestampWithAge(status.startTime, nowMs)),
+    ...line('Ended', timestampWithAge(status.finishTime, nowMs)),
     ...line('Phase', status.phase),
     ...line('Reason', status.reason),
     ...line('Message', status.message),
@@ -42,7 +42,7 @@ function pendingEntries(pending: Pending | undefined, nowMs: number): Entry[] {
   return section('Pending', [
     ...line('Why', message),
     ...line('Reason', reason),
-    ...line('Since', moment(since, nowMs)),
+    ...line('Since', timestampWithAge(since, nowMs)),
     ...(nodes
       ? section(
           `Nodes (${nodes.total})`,
@@ -102,7 +102,10 @@ function containerLines(container: Container, status: ContainerStatus | undefine
 
 function stateEntries(key: string, state: ContainerState | undefined, nowMs: number): Entry[] {
   if (state?.running)
-    return line(key, `Running since ${moment(state.running.startedAt, nowMs) ?? 'an unknown time'}`);
+    return line(
+      key,
+      `Running since ${timestampWithAge(state.running.startedAt, nowMs) ?? 'an unknown time'}`,
+    );
   if (state?.waiting) return line(key, worded('Waiting', state.waiting));
   if (!state?.terminated) return key === 'State' ? line(key, 'Waiting') : [];
   const { exitCode, signal, startedAt, finishedAt } = state.terminated;
@@ -110,8 +113,8 @@ function stateEntries(key: string, state: ContainerState | undefined, nowMs: num
     ...line(key, worded('Terminated', state.terminated)),
     ...optionalSection(`${key}, details`, [
       ...line('Exit code', signal ? `${exitCode} (signal ${signal})` : exitCode),
-      ...line('Started', moment(startedAt, nowMs)),
-      ...line('Finished', moment(finishedAt, nowMs)),
+      ...line('Started', timestampWithAge(startedAt, nowMs)),
+      ...line('Finished', timestampWithAge(finishedAt, nowMs)),
     ]),
   ];
 }

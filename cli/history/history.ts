@@ -62,7 +62,7 @@ function changeRow(
   if (object.metadata.deletionTimestamp && before && !before.metadata.deletionTimestamp)
     return [at, '', ago, by, 'deletion started'];
   const change = changeText(before, edit ? asMade(object, edit) : object);
-  return [at, versionOf(object), ago, by, [change, ...(next ? endOf(object) : [])].join(', ')];
+  return [at, versionOf(object), ago, by, [change, ...(next ? outcomeNotes(object) : [])].join(', ')];
 }
 
 /**
@@ -86,7 +86,7 @@ function versionOf({ metadata: { generation } }: AnyObject): string {
 }
 
 /** Returns a note on how the rollout of this version ended, based on its last conditions. */
-function endOf(object: AnyObject): string[] {
+function outcomeNotes(object: AnyObject): string[] {
   const { generation } = object.metadata;
   const { conditions = [], observedGeneration } = (object['status'] ?? {}) as {
     conditions?: Condition[];

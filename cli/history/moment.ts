@@ -11,7 +11,7 @@ const weekdays = ['sunday', 'monday', 'tuesday', 'wednesday', 'thursday', 'frida
  * Parses a time into milliseconds since the Unix epoch. A time of day without a date means its most recent
  * occurrence. Throws UsageError if the text is invalid.
  */
-export function parseMoment(text: string, flag: string, nowMs: number): number {
+export function parsePastTime(text: string, flag: string, nowMs: number): number {
   const ms = /^\d+$/.test(text) ? undefined : durationMs(text);
   if (ms !== undefined) return nowMs - ms;
   if (text === 'now') return nowMs;

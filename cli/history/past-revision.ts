@@ -7,7 +7,7 @@ import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { parseMoment } from './moment.ts';
+import { parsePastTime } from './moment.ts';
 
 /** An upper bound on how long any store retains old revisions. */
 const longestMs = 3_600_000;
@@ -24,7 +24,7 @@ export async function pastRevision(
 ): Promise<string> {
   if (/^\d+$/.test(text)) return text;
   const { client, clock } = context;
-  const wantedMs = parseMoment(text, flag, clock.now());
+  const wantedMs = parsePastTime(text, flag, clock.now());
   if (wantedMs > clock.now()) throw new UsageError(`${flag}: ${text} is in the future`);
   if (clock.now() - wantedMs > longestMs) return `@${Math.trunc(wantedMs)}`;
   const { metadata } = await client.list(Lease, { limit: 1 }).catch((error: unknown) => {

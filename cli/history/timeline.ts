@@ -10,7 +10,7 @@ import { UsageError } from '../../lib/usage-error.ts';
 import { queryTimeline, type TimelineQuery } from '../../operations/history/timeline.ts';
 import type { CommandFunction } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
-import { parseMoment } from './moment.ts';
+import { parsePastTime } from './moment.ts';
 
 export interface TimelineOptions {
   from: string;
@@ -24,8 +24,8 @@ export const timeline: CommandFunction<TimelineOptions> = async (context, args, 
   const { io, clock, signal } = context;
   const session = await context.session();
   const nowMs = clock.now();
-  const from = parseMoment(options.from, '--from', nowMs);
-  const to = options.to === undefined ? nowMs : parseMoment(options.to, '--to', nowMs);
+  const from = parsePastTime(options.from, '--from', nowMs);
+  const to = options.to === undefined ? nowMs : parsePastTime(options.to, '--to', nowMs);
   if (from > to) throw new UsageError('--from is later than --to');
   const limit = Number(options.limit);
   if (!Number.isInteger(limit) || limit < 1) throw new UsageError('--limit: expected a positive integer');

@@ -7,7 +7,7 @@ import type { JournalEntry } from '../../api/kinds/history/journal-entry.ts';
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { names } from '../../api/kinds/names.ts';
 import { Task } from '../../api/kinds/resources.ts';
-import { accountOf } from '../../api/kinds/tasks/task-account.ts';
+import { accountedResources } from '../../api/kinds/tasks/task-account.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { dayText } from '../../lib/terminal/local-time.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
@@ -15,7 +15,7 @@ import { UsageError } from '../../lib/usage-error.ts';
 import { journalOf } from '../../operations/history/journal.ts';
 import type { CommandFunction } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
-import { parseMoment } from './moment.ts';
+import { parsePastTime } from './moment.ts';
 
 export interface UsageOptions {
   by: string;
@@ -30,7 +30,7 @@ export interface UsageOptions {
  * The interval during which a task ran on its node (Unix milliseconds), and its resources (milli-CPU and
  * bytes).
  */
-interface Stay extends Pick<JournalEntry, 'namespace' | 'job' | 'queue'> {
+interface TaskRun extends Pick<JournalEntry, 'namespace' | 'job' | 'queue'> {
   startMs: number;
   endMs: number;
   reserved: Amounts;
@@ -48,7 +48,7 @@ interface Sum {
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 
-const groups: Readonly<Record<string, (stay: Stay) => string>> = {
+const groups: Readonly<Record<string, (stay: TaskRun) => string>> = {
   namespace: ({ namespace = '' }) => namespace,
   queue: ({ queue = '<none>' }) => queue,
   job: ({ job = '<none>' }) => job,
@@ -62,19 +62,19 @@ export const usage: CommandFunction<UsageOptions> = async (context, _args, optio
   if (output !== undefined && output !== 'csv') throw new UsageError('-o: expected csv');
   const nowMs = clock.now();
   const session = await context.session();
-  const fromMs = options.month ? startOfMonth(nowMs) : parseMoment(options.from, '--from', nowMs);
-  const toMs = options.to === undefined ? nowMs : parseMoment(options.to, '--to', nowMs);
+  const fromMs = options.month ? startOfMonth(nowMs) : parsePastTime(options.from, '--from', nowMs);
+  const toMs = options.to === undefined ? nowMs : parsePastTime(options.to, '--to', nowMs);
   const scope = options.allNamespaces ? {} : { namespace: session.namespace };
-  const stays: Stay[] = [];
+  const stays: TaskRun[] = [];
   // Read the journal up to now, because a task that finished after the range may have run during it.
   for await (const entry of journalOf(
     session.client,
     { from: fromMs, kind: names.Task.kind, ...scope },
     signal,
   ))
-    stays.push(...stayOfEnded(entry));
+    stays.push(...finishedTaskRun(entry));
   const { items } = await session.client.list(Task, scope);
-  stays.push(...items.flatMap((task) => stayOfRunning(task, nowMs)));
+  stays.push(...items.flatMap((task) => runningTaskRun(task, nowMs)));
   const sums = new Map<string, Sum>();
   for (const stay of stays)
     for (const [group, part] of partsOf(stay, { by, fromMs, toMs })) add(sums, group, part);
@@ -94,7 +94,16 @@ function startOfMonth(nowMs: number): number {
   return new Date(date.getFullYear(), date.getMonth(), 1).getTime();
 }
 
-function stayOfEnded({ time, what, startTime, reserved, used, namespace, job, queue }: JournalEntry): Stay[] {
+function finishedTaskRun({
+  time,
+  what,
+  startTime,
+  reserved,
+  used,
+  namespace,
+  job,
+  queue,
+}: JournalEntry): TaskRun[] {
   if (what !== 'Ended' || startTime === undefined || !reserved) return [];
   const whose = { ...(namespace ? { namespace } : {}), ...(job ? { job } : {}), ...(queue ? { queue } : {}) };
   return [
@@ -108,7 +117,7 @@ function stayOfEnded({ time, what, startTime, reserved, used, namespace, job, qu
   ];
 }
 
-function stayOfRunning(task: Task, nowMs: number): Stay[] {
+function runningTaskRun(task: Task, nowMs: number): TaskRun[] {
   const { metadata, spec, status } = task;
   if (status.startTime === undefined || isTerminal(status.phase)) return [];
   const queue = metadata.labels?.[queueLabel];
@@ -117,7 +126,7 @@ function stayOfRunning(task: Task, nowMs: number): Stay[] {
       ...(metadata.namespace === undefined ? {} : { namespace: metadata.namespace }),
       ...(spec.job === undefined ? {} : { job: spec.job }),
       ...(queue === undefined ? {} : { queue }),
-      ...accountOf(task),
+      ...accountedResources(task),
       startMs: Date.parse(status.startTime),
       endMs: nowMs,
     },
@@ -129,9 +138,9 @@ function stayOfRunning(task: Task, nowMs: number): Stay[] {
  * one interval per day.
  */
 function* partsOf(
-  stay: Stay,
+  stay: TaskRun,
   { by, fromMs, toMs }: { by: string; fromMs: number; toMs: number },
-): Generator<[string, Stay]> {
+): Generator<[string, TaskRun]> {
   const startMs = Math.max(stay.startMs, fromMs);
   const endMs = Math.min(stay.endMs, toMs);
   if (endMs <= startMs) return;
@@ -145,7 +154,7 @@ function* partsOf(
   }
 }
 
-function add(sums: Map<string, Sum>, group: string, { startMs, endMs, reserved, used }: Stay): void {
+function add(sums: Map<string, Sum>, group: string, { startMs, endMs, reserved, used }: TaskRun): void {
   const sum = sums.get(group) ?? { tasks: 0, reserved: { cpu: 0, memory: 0 }, used: { cpu: 0, memory: 0 } };
   const hours = (endMs - startMs) / hourMs;
   sum.tasks++;

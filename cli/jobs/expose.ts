@@ -62,7 +62,7 @@ async function exposeOne(
   if (known) await client.update(Ingress, { ...known, metadata, spec }, { fieldManager });
   else await client.create(Ingress, { metadata, spec } as never, { fieldManager });
   done.push(`ingress/${name} ${known ? 'changed' : 'created'}`);
-  return isOwn ? [...done, await whoSigns(name, client)] : done;
+  return isOwn ? [...done, await certificateIssuerHint(name, client)] : done;
 }
 
 /**
@@ -77,7 +77,7 @@ async function isSecret(key: ObjectKey, client: Client): Promise<boolean> {
   return found !== undefined;
 }
 
-async function whoSigns(ingress: string, client: Client): Promise<string> {
+async function certificateIssuerHint(ingress: string, client: Client): Promise<string> {
   const progress = `run "gantry describe ingress ${ingress}" to see the status of its certificate`;
   try {
     const { data = {} } = await client.get(ConfigMap, acmeRecord);

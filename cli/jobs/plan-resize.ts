@@ -2,7 +2,7 @@
  * `gantry plan resize`: lists the jobs that request more or less than they need, and the capacity that
  * resizing them would free.
  */
-import { sizingOf } from '../../api/kinds/autoscaling/sized-tasks.ts';
+import { sizingPolicy } from '../../api/kinds/autoscaling/sized-tasks.ts';
 import { Job, Node } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import {
@@ -19,9 +19,9 @@ import { checkName } from '../../operations/objects/target.ts';
 import type { CommandContext } from '../command.ts';
 import type { Session } from '../session.ts';
 import {
-  type Gain,
+  type ResizeGain,
   isMeasured,
-  isWorking,
+  hasActiveTasks,
   resizeGains,
   scaledBy,
   totalOf,
@@ -41,7 +41,7 @@ export async function planResize(context: CommandContext, options: PlanResizeOpt
   const cell: ResourceAmounts = {};
   for (const { status } of nodes) addAmounts(cell, resourceAmounts(status.allocatable));
   const gains = resizeGains(jobs, cell);
-  const unmeasured = jobs.filter((job) => isWorking(job) && !isMeasured(job));
+  const unmeasured = jobs.filter((job) => hasActiveTasks(job) && !isMeasured(job));
   const nowMs = context.clock.now();
   const text = options.json
     ? `${JSON.stringify(asJson(gains, { cell, unmeasured }), null, 2)}\n`
@@ -75,7 +75,7 @@ async function chosenJobs(session: Session, { names, allNamespaces }: PlanResize
 }
 
 function tableOf(
-  gains: readonly Gain[],
+  gains: readonly ResizeGain[],
   { allNamespaces, nowMs }: PlanResizeOptions & { nowMs: number },
 ): string {
   if (gains.length === 0) return '';
@@ -91,7 +91,7 @@ function tableOf(
       change('cpu'),
       change('memory'),
       freedText(frees),
-      sizingOf(job)?.mode ?? 'Recommend',
+      sizingPolicy(job)?.mode ?? 'Recommend',
       `${age(since, nowMs)}${enoughSince ? '' : ', too short'}`,
     ];
   });
@@ -99,18 +99,18 @@ function tableOf(
 }
 
 interface Findings {
-  gains: readonly Gain[];
+  gains: readonly ResizeGain[];
   cell: ResourceAmounts;
   jobs: readonly Job[];
   unmeasured: readonly Job[];
 }
 
 function summaryOf({ gains, cell, jobs, unmeasured }: Findings): string {
-  const fitting = jobs.filter((job) => isWorking(job) && isMeasured(job)).length - gains.length;
+  const fitting = jobs.filter((job) => hasActiveTasks(job) && isMeasured(job)).length - gains.length;
   const lines = [
     ...(gains.length > 0 ? [`\nIn total, resizing ${totalText(totalOf(gains), cell)}.`] : []),
     ...jobs
-      .filter((job) => isWorking(job) && scaledBy(job).length > 0)
+      .filter((job) => hasActiveTasks(job) && scaledBy(job).length > 0)
       .map(
         (job) =>
           `${workloadName(job)} keeps its ${scaledBy(job).join(' and ')} requests, which its horizontal autoscaling is based on.`,
@@ -148,7 +148,7 @@ function amountText(resource: string, amount = 0): string {
   return formatAmount(resource, amount);
 }
 
-function asJson(gains: readonly Gain[], { cell, unmeasured }: Pick<Findings, 'cell' | 'unmeasured'>) {
+function asJson(gains: readonly ResizeGain[], { cell, unmeasured }: Pick<Findings, 'cell' | 'unmeasured'>) {
   const { cpu = 0, memory = 0 } = cell;
   return {
     jobs: gains.map(({ job, name, tasks, requests, target, frees, share }) => ({
@@ -160,7 +160,7 @@ function asJson(gains: readonly Gain[], { cell, unmeasured }: Pick<Findings, 'ce
       target: resourceList(target),
       frees: signed(frees),
       share,
-      mode: sizingOf(job)?.mode ?? 'Recommend',
+      mode: sizingPolicy(job)?.mode ?? 'Recommend',
       scaledBy: scaledBy(job),
       since: job.status.recommendation?.since,
       enoughSince: job.status.recommendation?.enoughSince,

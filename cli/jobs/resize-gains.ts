@@ -10,7 +10,7 @@ import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import { addAmounts, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
 
-export interface Gain {
+export interface ResizeGain {
   job: Job;
   /** The name that users know the workload by, such as `deployment/web`. */
   name: string;
@@ -34,7 +34,7 @@ const leastChange = 0.1;
  * Returns the possible savings per job, largest first. Omits jobs that are correctly sized or have no
  * recommendation yet.
  */
-export function resizeGains(jobs: readonly Job[], cell: ResourceAmounts): Gain[] {
+export function resizeGains(jobs: readonly Job[], cell: ResourceAmounts): ResizeGain[] {
   return jobs
     .filter(isMeasured)
     .map((job) => gainOf(job, cell))
@@ -54,7 +54,7 @@ export const isMeasured = ({ status }: Job): boolean => status.recommendation !=
 export const scaledBy = ({ status }: Job): readonly string[] => status.recommendation?.scaledBy ?? [];
 
 /** Returns whether the job is unfinished and has at least one task. */
-export const isWorking = (job: Job): boolean => !isFinished(job) && (job.status.replicas ?? 0) > 0;
+export const hasActiveTasks = (job: Job): boolean => !isFinished(job) && (job.status.replicas ?? 0) > 0;
 
 /**
  * Returns TYPE/NAME of the Kubernetes workload or CronJob that owns the job, or of the job itself if it has
@@ -65,13 +65,13 @@ export function workloadName(job: Job): string {
   return owner ? `${owner.kind.toLowerCase()}/${owner.name}` : `job/${job.metadata.name}`;
 }
 
-export function totalOf(gains: readonly Gain[]): ResourceAmounts {
+export function totalOf(gains: readonly ResizeGain[]): ResourceAmounts {
   const total: ResourceAmounts = { cpu: 0, memory: 0 };
   for (const { frees } of gains) addAmounts(total, frees);
   return total;
 }
 
-function gainOf(job: Job, cell: ResourceAmounts): Gain {
+function gainOf(job: Job, cell: ResourceAmounts): ResizeGain {
   const spec = sizedSpec(job, job.spec.template.spec);
   const targets = new Map(job.status.recommendation?.containers.map(({ name, target }) => [name, target]));
   const needed = withSizes(spec, ({ name }) => {

@@ -17,11 +17,11 @@ import { shownName } from '../../operations/objects/resource-names.ts';
 import type { CommandFunction } from '../command.ts';
 import { history, undo } from '../history/history.ts';
 import { eachReported } from '../output/failure.ts';
-import { rollingNamed } from './rollout.ts';
+import { rolloutTargets } from './rollout.ts';
 
 export const rolloutHistory: CommandFunction<{ revision?: string }> = async (context, args, options) => {
   const session = await context.session();
-  const objects = await rollingNamed(args, session);
+  const objects = await rolloutTargets(args, session);
   if (objects.some(isJob)) {
     if (options.revision !== undefined) throw new UsageError('--revision is not supported for jobs');
     return history(context, args, options as never);
@@ -46,7 +46,7 @@ export const rolloutHistory: CommandFunction<{ revision?: string }> = async (con
 
 export const rolloutUndo: CommandFunction<{ toRevision?: string }> = async (context, args, options) => {
   const session = await context.session();
-  const objects = await rollingNamed(args, session);
+  const objects = await rolloutTargets(args, session);
   if (objects.every(isJob)) return undo(context, args, options);
   if (objects.some(isJob))
     throw new UsageError('jobs and other workloads must be rolled back in separate commands');

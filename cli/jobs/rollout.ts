@@ -31,7 +31,7 @@ export const rolloutStatus: CommandFunction<RolloutStatusOptions> = async (conte
   const timeoutMs = parseTimeout(timeout);
   const session = await context.session();
   const { client } = session;
-  return eachReported(context, await rollingNamed(args, session), async (located) => {
+  return eachReported(context, await rolloutTargets(args, session), async (located) => {
     const { resource, key } = located;
     if (isJob(located)) return followJob(context, client, { key, timeoutMs });
     const read = () => client.get(resource as Resource<Workload>, key);
@@ -48,7 +48,7 @@ export const rolloutStatus: CommandFunction<RolloutStatusOptions> = async (conte
 export const rolloutRestart: CommandFunction = async (context, args) => {
   const session = await context.session();
   const nowMs = context.clock.now();
-  return eachReported(context, await rollingNamed(args, session), async ({ resource, key }) => {
+  return eachReported(context, await rolloutTargets(args, session), async ({ resource, key }) => {
     await restartWorkload(session.client, { resource, key }, nowMs);
     context.io.out(`${shownName(resource, key.name)} restarted\n`);
   });
@@ -59,7 +59,7 @@ export const rolloutResume: CommandFunction = (context, args) => setPaused(conte
 
 async function setPaused(context: CommandContext, args: string[], paused: boolean): Promise<number> {
   const session = await context.session();
-  const located = await rollingNamed(args, session);
+  const located = await rolloutTargets(args, session);
   const other = located.find(({ resource }) => resource.kind !== Deployment.kind);
   if (other) {
     const hint = isJob(other)
@@ -94,7 +94,7 @@ async function jobsNamed(args: readonly string[], session: Session): Promise<Obj
  * Resolves the arguments to Jobs and Kubernetes workloads that support rolling updates. Throws UsageError for
  * any other kind.
  */
-export async function rollingNamed(args: readonly string[], session: Session): Promise<Located[]> {
+export async function rolloutTargets(args: readonly string[], session: Session): Promise<Located[]> {
   const objects = await namedObjects(args, session);
   const other = objects.find((located) => !hasRollout(located));
   if (other)

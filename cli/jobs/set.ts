@@ -73,10 +73,10 @@ function withVariables(
     if (value === undefined) return [variable];
     return value === null ? [] : [{ name: variable.name, value }];
   });
-  const news = Object.entries(changes).flatMap(([name, value]) =>
+  const addedVariables = Object.entries(changes).flatMap(([name, value]) =>
     value === null || env.some((variable) => variable.name === name) ? [] : [{ name, value }],
   );
-  return [...kept, ...news];
+  return [...kept, ...addedVariables];
 }
 
 export const setResources: CommandFunction<SetOptions & { limits?: string; requests?: string }> = (

@@ -11,7 +11,7 @@ import { logInWith, type Provider, providersOf, renewTokens } from '../../client
 import { isHttpsUrl } from '../../lib/https-url.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
-import { endOf, TokenCache } from './token-cache.ts';
+import { tokenExpiryMs, TokenCache } from './token-cache.ts';
 
 export interface ProviderOptions {
   issuerUrl?: string;
@@ -101,7 +101,7 @@ export const credential: CommandFunction<ProviderOptions> = async ({ io, clock, 
       throw new ApiError('Unauthorized', `${(error as Error).message}; run 'gantry login'`, {}, error);
     });
   });
-  const status = { token: tokens.idToken, expirationTimestamp: timestamp(endOf(tokens)) };
+  const status = { token: tokens.idToken, expirationTimestamp: timestamp(tokenExpiryMs(tokens)) };
   io.out(
     `${JSON.stringify({ apiVersion: 'client.authentication.k8s.io/v1', kind: 'ExecCredential', status })}\n`,
   );

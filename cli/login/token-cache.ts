@@ -12,7 +12,7 @@ import type { Provider, Tokens } from '../../client/access/provider-login.ts';
 import { replaceFile } from '../../client/access/shared-file.ts';
 
 /** A token that expires within this time is treated as expired. */
-const leastMs = 30_000;
+const expiryMarginMs = 30_000;
 
 export class TokenCache {
   readonly #file: string;
@@ -43,11 +43,11 @@ export class TokenCache {
    */
   async current(nowMs: number, renew: (old: Tokens | undefined) => Promise<Tokens>): Promise<Tokens> {
     const known = await this.read();
-    if (known && endOf(known) - nowMs > leastMs) return known;
+    if (known && tokenExpiryMs(known) - nowMs > expiryMarginMs) return known;
     await mkdir(dirname(this.#file), { recursive: true, mode: 0o700 });
     return withFileLock(this.#file, async () => {
       const old = await this.read();
-      if (old && endOf(old) - nowMs > leastMs) return old;
+      if (old && tokenExpiryMs(old) - nowMs > expiryMarginMs) return old;
       const renewed = await renew(old);
       await this.write(renewed);
       return renewed;
@@ -59,7 +59,7 @@ export class TokenCache {
  * Returns the ID token's expiry in Unix milliseconds. The signature is not checked here; the API server
  * verifies it.
  */
-export function endOf({ idToken }: Tokens): number {
+export function tokenExpiryMs({ idToken }: Tokens): number {
   const [, payload = ''] = idToken.split('.');
   return Number((JSON.parse(Buffer.from(payload, 'base64url').toString()) as { exp?: number }).exp) * 1000;
 }

@@ -1,9 +1,9 @@
 /** Writes many objects concurrently, and reports the results in the order of the manifests. */
 import { type Placed, wavesOf } from '../../operations/apply/waves.ts';
-import { exitCodes, severalReported, type Words } from '../output/failure.ts';
+import { exitCodes, severalReported, type PrintResult } from '../output/failure.ts';
 
 /** The maximum number of concurrent writes. */
-export const atOnce = 16;
+export const maxConcurrentWrites = 16;
 
 /**
  * Splits the items into waves that must be written in order, runs each wave concurrently, and returns the
@@ -12,10 +12,10 @@ export const atOnce = 16;
 export async function reportedInWaves<T>(
   context: Parameters<typeof severalReported>[0],
   items: readonly T[],
-  { placeOf, act }: { placeOf: (item: T) => Placed; act: (item: T) => Promise<Words> },
+  { placeOf, act }: { placeOf: (item: T) => Placed; act: (item: T) => Promise<PrintResult> },
 ): Promise<number> {
   let code: number = exitCodes.ok;
   for (const wave of wavesOf(items, placeOf))
-    code = Math.max(code, await severalReported(context, wave, act, atOnce));
+    code = Math.max(code, await severalReported(context, wave, act, maxConcurrentWrites));
   return code;
 }

@@ -95,7 +95,10 @@ export const pullImages: CommandFunction<NodeOptions> = async (context, args, op
 export const pruneImages: CommandFunction<NodeOptions> = async (context, _args, options) => {
   let freedBytes = 0;
   for (const { nodes } of await imageStores(context, options)) {
-    const answer = (await ask(await context.session(), nodes, { method: 'POST', path: '/images/prune' })) as {
+    const answer = (await requestJson(await context.session(), nodes, {
+      method: 'POST',
+      path: '/images/prune',
+    })) as {
       removed: ImageItem[];
       freedBytes: number;
     };
@@ -148,11 +151,11 @@ async function imageStores(
   const chosen =
     wanted.length > 0
       ? nodes.filter(({ metadata }) => wanted.includes(metadata.name))
-      : answeringNodes(nodes, context);
+      : readyAgentNodes(nodes, context);
   if (chosen.length === 0) throw new ApiError('NotFound', 'the cluster has no nodes with images');
   const stores = new Map<string, ImageStore>();
   for (const node of chosen) {
-    const answer = await ask(session, [node], { method: 'GET', path: '/images' });
+    const answer = await requestJson(session, [node], { method: 'GET', path: '/images' });
     const { store, items } = answer as { store: string; items: ImageItem[] };
     const known = stores.get(store);
     stores.set(
@@ -167,7 +170,7 @@ async function imageStores(
  * Returns the Ready nodes that run an agent (simulated nodes do not), and warns about nodes that are not
  * ready.
  */
-function answeringNodes(nodes: readonly Node[], { io }: CommandContext): Node[] {
+function readyAgentNodes(nodes: readonly Node[], { io }: CommandContext): Node[] {
   const real = nodes.filter(({ status }) => status.daemonEndpoints !== undefined);
   const isReady = ({ status }: Node): boolean => isConditionTrue(status.conditions, 'Ready');
   const lost = real.filter((node) => !isReady(node));
@@ -183,7 +186,7 @@ function merged(items: ImageItem[], others: ImageItem[]): ImageItem[] {
   });
 }
 
-async function ask(
+async function requestJson(
   { requestNode }: Session,
   [node]: Node[],
   request: Parameters<Session['requestNode']>[1],

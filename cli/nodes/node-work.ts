@@ -36,7 +36,9 @@ export async function workOnNodes<T>(
   const one = async (nodes: readonly Node[]): Promise<void> => {
     const who = nodeNames(nodes);
     try {
-      const answer = await askNode<T>(context, { node: nodes[0]!, request }, (how) => progress.set(who, how));
+      const answer = await requestWithProgress<T>(context, { node: nodes[0]!, request }, (how) =>
+        progress.set(who, how),
+      );
       onDone(answer, nodes);
     } finally {
       progress.delete(who);
@@ -64,17 +66,17 @@ export function nodeNames(nodes: readonly Node[]): string {
  * Sends the request and reads the JSON lines of the response: progress updates, then the result. Older agents
  * send only the result.
  */
-async function askNode<T>(
+async function requestWithProgress<T>(
   context: CommandContext,
   { node, request }: { node: Node; request: () => NodeRequest },
   onProgress: (progress: string) => void,
 ): Promise<T> {
   const { requestNode } = await context.session();
   for await (const line of lines(await requestNode(node, request()))) {
-    const said = JSON.parse(line) as { progress?: string; error?: Status };
-    if (said.error) throw ApiError.fromStatus(said.error, said.error.code);
-    if (said.progress === undefined) return said as T;
-    onProgress(said.progress);
+    const responseLine = JSON.parse(line) as { progress?: string; error?: Status };
+    if (responseLine.error) throw ApiError.fromStatus(responseLine.error, responseLine.error.code);
+    if (responseLine.progress === undefined) return responseLine as T;
+    onProgress(responseLine.progress);
   }
   throw new ApiError(
     'ServiceUnavailable',

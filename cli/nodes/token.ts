@@ -5,7 +5,7 @@
 import {
   bootstrapSecretName,
   bootstrapSecretType,
-  hasEnded,
+  isTokenExpired,
   type StoredToken,
   serversGroup,
   storedToken,
@@ -89,5 +89,5 @@ function purposeOf({ groups }: StoredToken): string {
 
 function leftOf(token: StoredToken, nowMs: number): string {
   if (token.expiresMs === undefined) return '<never>';
-  return hasEnded(token, nowMs) ? '<expired>' : humanDuration(token.expiresMs - nowMs);
+  return isTokenExpired(token, nowMs) ? '<expired>' : humanDuration(token.expiresMs - nowMs);
 }

@@ -53,7 +53,7 @@ export function eachReported<T>(
   items: Iterable<T>,
   act: (item: T) => Promise<void>,
 ): Promise<number> {
-  const actAlone = async (item: T): Promise<Words> => {
+  const actAlone = async (item: T): Promise<PrintResult> => {
     await act(item);
     return () => {};
   };
@@ -66,7 +66,7 @@ interface ReportContext {
 }
 
 /** Prints the result of a completed action. It is called later, so that output appears in item order. */
-export type Words = () => void;
+export type PrintResult = () => void;
 
 /**
  * Like `eachReported`, but runs up to `atOnce` items concurrently. Results are still printed in item order.
@@ -74,16 +74,16 @@ export type Words = () => void;
 export async function severalReported<T>(
   { io, signal }: ReportContext,
   items: Iterable<T>,
-  act: (item: T) => Promise<Words>,
+  act: (item: T) => Promise<PrintResult>,
   atOnce: number,
 ): Promise<number> {
   let code: number = exitCodes.ok;
-  const failed = (error: unknown): Words => {
+  const failed = (error: unknown): PrintResult => {
     return () => {
       code = reportFailure(error, io);
     };
   };
-  const underway: Promise<Words>[] = [];
+  const underway: Promise<PrintResult>[] = [];
   for (const item of items) {
     if (signal.aborted) {
       code = exitCodes.interrupted;

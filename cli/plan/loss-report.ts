@@ -1,13 +1,13 @@
 /** The output of `gantry plan drain` and `gantry plan lose`. */
 import type { LossPlan } from '../../operations/plan/loss-plan.ts';
-import { plannedAsData, planTable, troubles } from './planned-tasks.ts';
+import { plannedAsData, planTable, problemCounts } from './planned-tasks.ts';
 
 export function lossPlanText({ nodes, tasks, unowned, held, gaps }: LossPlan): string {
   const placed = tasks.filter(({ node }) => node !== undefined).length;
   const removed = nodes.length === 1 ? `node ${nodes[0]}` : `${nodes.length} nodes`;
   const summary = [
     `without ${removed}: ${placed} of ${tasks.length} tasks would be rescheduled`,
-    ...troubles(tasks),
+    ...problemCounts(tasks),
   ];
   const notes = [
     ...held,

@@ -1,7 +1,7 @@
 /** The output of `gantry plan -f`. */
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { ManifestPlan, PlacementPlan } from '../../operations/plan/manifest-plan.ts';
-import { plannedAsData, planTable, troubles } from './planned-tasks.ts';
+import { plannedAsData, planTable, problemCounts } from './planned-tasks.ts';
 
 export function manifestPlanText(plan: ManifestPlan): string {
   if (plan.placementPlanned) return placementText(plan);
@@ -19,7 +19,7 @@ function placementText({ tasks: planned, kept, queued, ended }: PlacementPlan): 
   const placed = planned.filter(({ node }) => node !== undefined).length;
   const summary = [
     planned.length === 0 ? 'no new tasks' : `${placed} of ${planned.length} new tasks would be placed`,
-    ...troubles(planned),
+    ...problemCounts(planned),
     ...(queued > 0 ? [`${queued} would wait in their queue`] : []),
     ...(kept > 0 ? [`${kept} unchanged`] : []),
     ...(ended > 0 ? [`${ended} would be terminated`] : []),

@@ -6,7 +6,7 @@
 
 import type { Output } from '../../lib/terminal/output.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { wantedObjects } from '../../operations/apply/manifest-objects.ts';
+import { desiredObjects } from '../../operations/apply/manifest-objects.ts';
 import { type LossOptions, planLoss } from '../../operations/plan/loss-plan.ts';
 import { type PlannedTask, planManifest } from '../../operations/plan/manifest-plan.ts';
 import type { CommandFunction } from '../command.ts';
@@ -44,7 +44,7 @@ export const plan: CommandFunction<PlanOptions> = async (context, args, options)
   }
   const manifests = await readManifests(context, options);
   const session = await context.session();
-  const wanted = await wantedObjects(manifests, session, options);
+  const wanted = await desiredObjects(manifests, session, options);
   const { client } = session;
   const result = await planManifest({ client, clock, wanted, profile, onWarning: printWarnings(io) });
   io.out(json ? jsonText(manifestPlanData(result)) : manifestPlanText(result));

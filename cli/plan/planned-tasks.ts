@@ -44,7 +44,7 @@ export function plannedAsData(planned: readonly PlannedTask[]): object[] {
  * Returns the problems to mention in a plan's summary, such as "2 would stay pending" or "1 would be
  * preempted".
  */
-export function troubles(planned: readonly PlannedTask[]): string[] {
+export function problemCounts(planned: readonly PlannedTask[]): string[] {
   const pending = planned.filter(({ node }) => node === undefined).length;
   const displaced = planned.reduce(
     (sum, one) => sum + (one.node === undefined ? 0 : one.displaces.length),

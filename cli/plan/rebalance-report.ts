@@ -2,7 +2,7 @@
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import type {
-  HeldBack,
+  SkippedJob,
   MoveOutcome,
   RebalancePlan,
   RebalanceRequest,
@@ -51,7 +51,7 @@ function summary(count: number, { objectives, atMost }: Goals, someStay: boolean
   return `${count} ${count === 1 ? 'move' : 'moves'} (${aims})${more}`;
 }
 
-function heldText(held: readonly HeldBack[]): string {
+function heldText(held: readonly SkippedJob[]): string {
   const lines = held
     .slice(0, namedAtMost)
     .map(

@@ -41,7 +41,7 @@ export const rebalance: CommandFunction<RebalanceOptions> = async (context, args
     throw new UsageError('-o: only json is supported, and it requires --dry-run');
   const timeoutMs = parseDuration(timeout, '--timeout');
   if (dryRun) return printRebalancePlan(context, { ...options, json: output === 'json' });
-  const wanted = movesWanted(options);
+  const wanted = parseRebalanceFlags(options);
   const { client } = await context.session();
   const { clock, signal, io } = context;
   return rebalanceAndReport({ client, clock, signal, timeoutMs, profile, ...wanted }, io);
@@ -68,7 +68,7 @@ export async function printRebalancePlan(
   { session, io }: CommandContext,
   { json, profile, ...flags }: RebalanceFlags & { json: boolean; profile?: string },
 ): Promise<number> {
-  const wanted = movesWanted(flags);
+  const wanted = parseRebalanceFlags(flags);
   const { client } = await session();
   const plan = await planRebalance({ client, profile, onWarning: printWarnings(io), ...wanted });
   io.out(json ? jsonText(rebalancePlanData(plan)) : rebalancePlanText(plan, wanted));
@@ -76,7 +76,11 @@ export async function printRebalancePlan(
 }
 
 /** Parses the rebalance flags. Throws UsageError if they are invalid. */
-function movesWanted({ moves = usualMoves, for: aims = usualAims, allowGaps = false }: RebalanceFlags): {
+function parseRebalanceFlags({
+  moves = usualMoves,
+  for: aims = usualAims,
+  allowGaps = false,
+}: RebalanceFlags): {
   atMost: number;
   objectives: ObjectiveName[];
   allowGaps: boolean;

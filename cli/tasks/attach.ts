@@ -12,7 +12,7 @@ import type { CommandFunction } from '../command.ts';
 import { exitCodes, failureText } from '../output/failure.ts';
 import type { Session } from '../session.ts';
 import { detachable } from './detach-keys.ts';
-import { handOver, readOutput, sendInput } from './task-exec.ts';
+import { enterRawMode, readOutput, sendInput } from './task-exec.ts';
 
 export interface AttachOptions {
   container?: string;
@@ -21,7 +21,7 @@ export interface AttachOptions {
 }
 
 /** The streams that a container supports. They are fixed by its spec when it is created. */
-interface Ways {
+interface ContainerStreams {
   container: string;
   stdin: boolean;
   tty: boolean;
@@ -31,7 +31,7 @@ export const attach: CommandFunction<AttachOptions> = async (context, [word = ''
   const { terminal, io } = context;
   const session = await context.session();
   const task = await taskNamed(word, session);
-  const own = await waysInto(session, task, options.container);
+  const own = await containerStreams(session, task, options.container);
   if (options.stdin && !own.stdin)
     io.err(
       `container ${own.container} does not accept input (its spec does not set stdin: true); ignoring --stdin\n`,
@@ -42,7 +42,7 @@ export const attach: CommandFunction<AttachOptions> = async (context, [word = ''
   const tty = options.tty === true && own.tty && terminal.isInteractive;
   const stream = await openAttach(session, task, { ...own, stdin, tty });
   if (tty) io.err("If you don't see a prompt, press Enter. Press Ctrl-P Ctrl-Q to detach.\n");
-  const restore = tty ? handOver(terminal, stream) : () => {};
+  const restore = tty ? enterRawMode(terminal, stream) : () => {};
   let detached = false;
   const detach = (): void => {
     detached = true;
@@ -64,11 +64,11 @@ export const attach: CommandFunction<AttachOptions> = async (context, [word = ''
   }
 };
 
-async function waysInto(
+async function containerStreams(
   { client, namespace }: Session,
   name: string,
   container: string | undefined,
-): Promise<Ways> {
+): Promise<ContainerStreams> {
   const task = await client.get(Task, { namespace, name });
   const [source] = logSources(task, { all: false, ...(container === undefined ? {} : { container }) });
   const all = [...task.spec.containers, ...(task.spec.initContainers ?? [])];
@@ -79,7 +79,7 @@ async function waysInto(
 function openAttach(
   { openStream, namespace }: Session,
   task: string,
-  { container, stdin, tty }: Ways,
+  { container, stdin, tty }: ContainerStreams,
 ): Promise<ChannelSocket> {
   const query = attachQuery({ stdin, tty, stdout: true, stderr: !tty });
   query.set('container', container);

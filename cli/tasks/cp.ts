@@ -32,7 +32,7 @@ interface Copy {
 }
 
 export const copy: CommandFunction<CopyOptions> = async (context, args, { container }) => {
-  const places = args.map(parsePlace);
+  const places = args.map(parseCopyLocation);
   const [from, to] = places;
   if (!from || !to || places.length > 2 || (from.task === undefined) === (to.task === undefined))
     throw new UsageError('specify a source and a destination; exactly one of them must be TASK:PATH');
@@ -48,7 +48,7 @@ export const copy: CommandFunction<CopyOptions> = async (context, args, { contai
  * Parses a `cp` argument: a local path, or TASK:PATH such as `web-0-0:/etc/hosts`. A local path that contains
  * a colon needs a prefix such as `./`. Throws UsageError if PATH is empty or invalid.
  */
-function parsePlace(text: string): { task?: string; path: string } {
+function parseCopyLocation(text: string): { task?: string; path: string } {
   const [, task, path] = /^((?:[a-z]+\/)?[a-z0-9][a-z0-9.-]*):(.*)$/s.exec(text) ?? [];
   if (task === undefined) return { path: text };
   if (!path || path.includes('\0'))

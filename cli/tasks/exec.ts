@@ -5,7 +5,7 @@ import { taskNamed } from '../../operations/objects/task-name.ts';
 import { openExec } from '../../operations/tasks/open-exec.ts';
 import type { CommandFunction } from '../command.ts';
 import { exitCodes, failureText } from '../output/failure.ts';
-import { handOver, readOutput, sendInput } from './task-exec.ts';
+import { enterRawMode, readOutput, sendInput } from './task-exec.ts';
 
 export interface ExecOptions {
   container?: string;
@@ -22,7 +22,7 @@ export const exec: CommandFunction<ExecOptions> = async (context, [word = '', ..
   const session = await context.session();
   const target = { task: await taskNamed(word, session), container: options.container };
   const stream = await openExec(session, target, { command, stdin, tty, stdout: true, stderr: !tty });
-  const restore = tty ? handOver(terminal, stream) : () => {};
+  const restore = tty ? enterRawMode(terminal, stream) : () => {};
   try {
     // Not awaited, because reading the terminal may never finish. It is abandoned when the stream closes.
     if (stdin)

@@ -9,7 +9,7 @@ import {
   type LogQuery,
   type LogSource,
   logLines,
-  wasPassedOver,
+  willNeverStart,
   whenStarted,
 } from '../../operations/watch/task-logs.ts';
 import type { CommandContext } from '../command.ts';
@@ -33,7 +33,7 @@ export async function showLog(view: LogView, source: LogSource): Promise<number>
   const { context, session, query, printer, oneOfMany } = view;
   try {
     const waits = !hasStarted(source);
-    if (oneOfMany && (wasPassedOver(source) || (waits && !query.follow))) return exitCodes.ok;
+    if (oneOfMany && (willNeverStart(source) || (waits && !query.follow))) return exitCodes.ok;
     const started = waits && query.follow ? await announceAndWait(view, source) : source;
     for await (const line of logLines(session, started, query, context.signal)) printer.print(started, line);
     return exitCodes.ok;

@@ -64,11 +64,11 @@ async function showNamed(call: LogCall, name: string): Promise<number> {
   try {
     task = await session.client.get(Task, { namespace: session.namespace, name });
   } catch (error) {
-    const gone = hasReason(error, 'NotFound') ? (await goneTasks(call, { name }, [])).at(-1) : undefined;
+    const gone = hasReason(error, 'NotFound') ? (await deletedTasks(call, { name }, [])).at(-1) : undefined;
     if (!gone) throw error;
     if (gone.spec.containers.length === 0)
       throw new ApiError('NotFound', `task ${name} terminated before it started and has no logs`);
-    return showGone(call, gone, new LinePrinter(context.io, options.prefix ?? false));
+    return showDeletedTask(call, gone, new LinePrinter(context.io, options.prefix ?? false));
   }
   return showTask(call, task);
 }
@@ -143,7 +143,7 @@ async function jobScope(name: string, { client, namespace }: Session, isPast = f
 }
 
 /** Returns the deleted tasks that finished after --since or --since-time, or none if neither flag is set. */
-async function goneTasks(
+async function deletedTasks(
   { context, session, query }: LogCall,
   wanted: Parameters<typeof endedTasks>[1],
   present: readonly Task[],
@@ -159,7 +159,7 @@ async function goneTasks(
  * Prints the logs of a deleted task. Its node may have removed the logs or been deleted itself; such a
  * failure does not stop the other logs.
  */
-async function showGone(call: LogCall, task: Task, printer: LinePrinter): Promise<number> {
+async function showDeletedTask(call: LogCall, task: Task, printer: LinePrinter): Promise<number> {
   let code: number = exitCodes.ok;
   for (const source of logSources(task, { all: true }))
     code = Math.max(code, await showLog({ ...call, printer, oneOfMany: true }, { ...source, isGone: true }));
@@ -188,12 +188,13 @@ async function showTasks(call: LogCall, scope: TaskSet): Promise<number> {
   const { labelSelector } = scope;
   const { items } = await session.client.list(Task, { namespace: session.namespace, labelSelector });
   const { job } = scope;
-  let gone = job === undefined ? [] : await goneTasks(call, { job }, items);
+  let gone = job === undefined ? [] : await deletedTasks(call, { job }, items);
   // A bare name that matches no job may be the name of a deleted task.
-  if (job !== undefined && items.length + gone.length === 0) gone = await goneTasks(call, { name: job }, []);
+  if (job !== undefined && items.length + gone.length === 0)
+    gone = await deletedTasks(call, { name: job }, []);
   if (items.length + gone.length === 0) throw new ApiError('NotFound', 'no tasks found to show logs for');
   let code: number = exitCodes.ok;
-  for (const task of gone) code = Math.max(code, await showGone(call, task, printer));
+  for (const task of gone) code = Math.max(code, await showDeletedTask(call, task, printer));
   for (const task of items.sort(byName)) code = Math.max(code, await showAll(call, task, printer));
   return code;
 }

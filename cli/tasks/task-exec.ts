@@ -35,7 +35,7 @@ export async function sendInput(stream: ChannelSocket, input: AsyncIterable<Buff
  * Puts the terminal in raw mode and forwards size changes to the task. Returns a function that restores the
  * terminal.
  */
-export function handOver(terminal: Terminal, stream: ChannelSocket): () => void {
+export function enterRawMode(terminal: Terminal, stream: ChannelSocket): () => void {
   const tellSize = (): void => void stream.sendFrame(encodeSize(terminal.size()));
   const stopTelling = terminal.onResize(tellSize);
   terminal.setRaw(true);

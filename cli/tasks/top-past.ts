@@ -2,14 +2,14 @@
  * `gantry top nodes|tasks|jobs --from 6h`: shows resource usage over a time range, from the API server's
  * metrics history.
  */
-import type { MeasuredSeries, MeasuredThing, Measurements } from '../../api/kinds/history/measurements.ts';
+import type { MeasuredSeries, MeasurementScope, Measurements } from '../../api/kinds/history/measurements.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { withQuery } from '../../client/resource-path.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { checkName } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
-import { parseMoment } from '../history/moment.ts';
+import { parsePastTime } from '../history/moment.ts';
 import { exitCodes } from '../output/failure.ts';
 
 export interface TopOptions {
@@ -31,7 +31,7 @@ const steps = 24;
 
 export async function topPast(
   context: CommandContext,
-  { of, name }: { of: MeasuredThing; name: string | undefined },
+  { of, name }: { of: MeasurementScope; name: string | undefined },
   options: TopOptions & { from: string },
 ): Promise<number> {
   if (options.selector || options.containers)
@@ -42,8 +42,8 @@ export async function topPast(
   if (by !== undefined && by !== 'cpu' && by !== 'memory')
     throw new UsageError(`--sort-by: expected cpu or memory, got ${JSON.stringify(by)}`);
   const nowMs = context.clock.now();
-  const from = parseMoment(options.from, '--from', nowMs);
-  const to = options.to === undefined ? nowMs : parseMoment(options.to, '--to', nowMs);
+  const from = parsePastTime(options.from, '--from', nowMs);
+  const to = options.to === undefined ? nowMs : parsePastTime(options.to, '--to', nowMs);
   if (from > to) throw new UsageError('--from is later than --to');
   if (name !== undefined) checkName(name);
   const { client, namespace } = await context.session();

@@ -4,9 +4,9 @@
  */
 
 import { simulatedLabel } from '../../api/kinds/nodes/node-labels.ts';
-import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
+import { sumAllocatedResources } from '../../api/kinds/reservations/taken-room.ts';
 import { Node, Task } from '../../api/kinds/resources.ts';
-import { expectedUseOf, lentNames } from '../../api/kinds/scheduling/reclaimed-resources.ts';
+import { expectedNodeUsage, reclaimedResourceNames } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { diskBandwidth, networkBandwidth } from '../../api/kinds/tasks/bandwidth.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -103,10 +103,10 @@ async function tasksByNode(
  * usage, and the reclaimed resources allocated to other tasks.
  */
 function reserveCells(status: Node['status'], tasks: readonly Task[]): string[] {
-  const taken = takenRoom(tasks);
-  const { cpu, memory } = lentNames;
+  const taken = sumAllocatedResources(tasks);
+  const { cpu, memory } = reclaimedResourceNames;
   const lent = { cpu: taken[cpu] ?? 0, memory: taken[memory] ?? 0 };
-  return [taken, expectedUseOf(taken, status), lent].map((amounts) =>
+  return [taken, expectedNodeUsage(taken, status), lent].map((amounts) =>
     ['cpu', 'memory'].map((resource) => amountText(resource, amounts)).join(','),
   );
 }

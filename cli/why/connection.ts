@@ -1,5 +1,5 @@
 /** `gantry why connection CLIENT SERVER [PORT]`: whether network policies allow a connection, and which rule decides. */
-import type { Party, SideVerdict } from '../../api/kinds/networking/policies/connection.ts';
+import type { ConnectionEndpoint, SideVerdict } from '../../api/kinds/networking/policies/connection.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { type ConnectionExplanation, explainConnection } from '../../operations/why/connection-why.ts';
 import { jsonText } from '../output/report.ts';
@@ -19,14 +19,14 @@ export async function whyConnection(
   return ports.map((verdict) => verdictText(verdict, from, to)).join('');
 }
 
-function nameOf({ task, address }: Party): string {
+function nameOf({ task, address }: ConnectionEndpoint): string {
   return task ? `${task.metadata.namespace}/${task.metadata.name}` : address;
 }
 
 function verdictText(
   { allowed, sides, protocol, port }: ConnectionExplanation['ports'][number],
-  from: Party,
-  to: Party,
+  from: ConnectionEndpoint,
+  to: ConnectionEndpoint,
 ): string {
   const head = `${nameOf(from)} to ${nameOf(to)}, port ${port}/${protocol}: ${allowed ? 'allowed' : 'refused'}`;
   return [
@@ -36,7 +36,7 @@ function verdictText(
   ].join('\n');
 }
 
-function reasonOf(side: SideVerdict, from: Party, to: Party): string {
+function reasonOf(side: SideVerdict, from: ConnectionEndpoint, to: ConnectionEndpoint): string {
   const [own, other] = side.direction === 'Egress' ? [from, to] : [to, from];
   const name = own.task?.metadata.name ?? own.address;
   if (!side.allowed)

@@ -11,11 +11,11 @@ import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { Client } from '../client.ts';
 import { type IdentityFiles, replaceIdentity } from './identity-files.ts';
-import { requestCertificate, type WantedCertificate } from './requested-certificate.ts';
+import { requestCertificate, type CertificateSpec } from './requested-certificate.ts';
 
 export interface Renewal {
   files: IdentityFiles;
-  wanted: WantedCertificate;
+  wanted: CertificateSpec;
   /** A client that is authenticated as the holder of the certificate. */
   client: Pick<Client, 'create' | 'get'>;
   clock: Clock;

@@ -3,7 +3,7 @@
  * configuration (from kubeconfig files or a task's service account) and turns it into a connection
  * (`connector.ts`).
  */
-import type { LoginProgram } from './login-program.ts';
+import type { ExecPlugin } from './login-program.ts';
 
 export interface ClusterConfig {
   /** The URL of the API server: `https://host:port[/prefix]`. */
@@ -44,7 +44,7 @@ export interface ClusterConfig {
   username?: string;
   password?: string;
   /** An exec credential plugin that provides a token or client certificate on demand. */
-  login?: LoginProgram;
+  login?: ExecPlugin;
   /**
    * The user to impersonate. Requests get that user's permissions, if the API server allows the
    * impersonation.

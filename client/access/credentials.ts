@@ -42,7 +42,7 @@ export class Credentials {
   /** The monotonic time at which the cached credential expires. */
   #untilMs = 0;
   /** The refresh in progress, shared by concurrent callers. */
-  #asked: Promise<Credential> | undefined;
+  #refreshing: Promise<Credential> | undefined;
 
   constructor(config: Identity, clock: Clock) {
     this.#config = config;
@@ -55,10 +55,10 @@ export class Credentials {
    */
   async current(): Promise<Credential> {
     if (this.#known && this.#clock.monotonicMs() < this.#untilMs) return this.#known;
-    this.#asked ??= this.#ask().finally(() => {
-      this.#asked = undefined;
+    this.#refreshing ??= this.#refresh().finally(() => {
+      this.#refreshing = undefined;
     });
-    return this.#asked;
+    return this.#refreshing;
   }
 
   /**
@@ -70,7 +70,7 @@ export class Credentials {
     if (login || certificateFiles || tokenFile) this.#untilMs = 0;
   }
 
-  async #ask(): Promise<Credential> {
+  async #refresh(): Promise<Credential> {
     const { login, tokenFile, certificateFiles, impersonate, username, password = '' } = this.#config;
     const given: Login = login ? await logIn(login) : {};
     const token = given.token ?? (tokenFile ? await this.#tokenIn(tokenFile) : this.#config.token);

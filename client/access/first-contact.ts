@@ -4,15 +4,15 @@
  */
 
 import { isIPv6 } from 'node:net';
-import { authorityIn, clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-info.ts';
+import { caFromClusterInfo, clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-info.ts';
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
-import { type JoinToken, vouchedFor } from '../../api/meta/certificates/join-token.ts';
+import { type JoinToken, certificatesPinnedBy } from '../../api/meta/certificates/join-token.ts';
 import { connect } from '../http-client.ts';
 import type { ClusterConfig } from './cluster-config.ts';
 
-const usualPort = 6443;
+const defaultPort = 6443;
 
 /**
  * Converts an address (`10.0.0.10`, `api.example.com:7443`, `fd00::1` or a full URL) to an https URL with a
@@ -28,7 +28,7 @@ export function serverUrlOf(text: string): string {
     );
   const path = pathname === '/' ? '' : (pathname ?? '');
   // The URL parser drops port 443, and a full URL without a port means 443.
-  const given = port || (text.includes('://') || text.endsWith(':443') ? '443' : String(usualPort));
+  const given = port || (text.includes('://') || text.endsWith(':443') ? '443' : String(defaultPort));
   return `https://${hostname}:${given}${path}`;
 }
 
@@ -37,10 +37,10 @@ export function serverUrlOf(text: string): string {
  * server's CA does not match the token, ServiceUnavailable if the server is unreachable, and Unauthorized if
  * the token is no longer valid.
  */
-export async function firstContact(server: string, token: JoinToken): Promise<ClusterConfig> {
+export async function discoverCluster(server: string, token: JoinToken): Promise<ClusterConfig> {
   const place = { server: serverUrlOf(server), namespace: defaultNamespace };
-  const claimed = await authorityAt({ ...place, insecureSkipTlsVerify: true });
-  const ca = vouchedFor(token, claimed);
+  const claimed = await fetchClusterCa({ ...place, insecureSkipTlsVerify: true });
+  const ca = certificatesPinnedBy(token, claimed);
   if (ca === undefined)
     throw new ApiError(
       'Forbidden',
@@ -48,15 +48,15 @@ export async function firstContact(server: string, token: JoinToken): Promise<Cl
     );
   // Fetch the CA bundle again over a verified connection: a man in the middle could have appended a CA to the
   // first response.
-  return { ...place, ca: await authorityAt({ ...place, ca }), token: `${token.id}.${token.secret}` };
+  return { ...place, ca: await fetchClusterCa({ ...place, ca }), token: `${token.id}.${token.secret}` };
 }
 
 /** Returns the PEM-encoded CA certificates that the server publishes. */
-export async function authorityAt(config: ClusterConfig): Promise<string> {
+export async function fetchClusterCa(config: ClusterConfig): Promise<string> {
   const client = connect(config);
   try {
     const key = { namespace: publicNamespace, name: clusterInfo };
-    return authorityIn((await client.get(ConfigMap, key)).data);
+    return caFromClusterInfo((await client.get(ConfigMap, key)).data);
   } catch (error) {
     if (error instanceof ApiError && !hasReason(error, 'NotFound', 'Unauthorized', 'Forbidden')) throw error;
     throw new ApiError(

@@ -2,14 +2,18 @@
  * Creates the tokens that machines use to join a cluster. The caller needs permission to approve the
  * certificates that a token gives access to.
  */
-import { bootstrapSecretOf, serversGroup, type TokenTerms } from '../../api/kinds/access/bootstrap-secret.ts';
-import { authorityIn, clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-info.ts';
+import {
+  bootstrapSecretOf,
+  serversGroup,
+  type BootstrapTokenOptions,
+} from '../../api/kinds/access/bootstrap-secret.ts';
+import { caFromClusterInfo, clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-info.ts';
 import { ConfigMap, Secret } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { createBootstrapToken, joinTokenOf } from '../../api/meta/certificates/join-token.ts';
 import type { Client } from '../client.ts';
 
-export interface JoinTerms extends Omit<TokenTerms, 'groups'> {
+export interface JoinTokenOptions extends Omit<BootstrapTokenOptions, 'groups'> {
   /** Whether machines that join with the token also become control plane servers. */
   isForServers?: boolean;
   /** The cluster's PEM-encoded CA certificate. Defaults to the CA that the cluster publishes. */
@@ -22,19 +26,19 @@ export interface JoinTerms extends Omit<TokenTerms, 'groups'> {
  */
 export async function createJoinToken(
   client: Pick<Client, 'create' | 'get'>,
-  { isForServers = false, authority, ...terms }: JoinTerms = {},
+  { isForServers = false, authority, ...terms }: JoinTokenOptions = {},
 ): Promise<string> {
-  const known = authority ?? (await toldAuthority(client));
+  const known = authority ?? (await publishedCa(client));
   const token = createBootstrapToken();
   const groups = isForServers ? [serversGroup] : [];
   await client.create(Secret, bootstrapSecretOf(token, { ...terms, groups }));
   return joinTokenOf(token, known);
 }
 
-async function toldAuthority(client: Pick<Client, 'get'>): Promise<string> {
+async function publishedCa(client: Pick<Client, 'get'>): Promise<string> {
   try {
     const { data } = await client.get(ConfigMap, { namespace: publicNamespace, name: clusterInfo });
-    return authorityIn(data);
+    return caFromClusterInfo(data);
   } catch (error) {
     if (error instanceof ApiError && !hasReason(error, 'NotFound')) throw error;
     throw new ApiError(

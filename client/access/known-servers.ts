@@ -24,12 +24,12 @@ export class KnownServers {
    * The server URLs that the cluster reports. The configured URL may instead be a DNS name or a load balancer
    * in front of them.
    */
-  #told: readonly string[];
+  #reported: readonly string[];
   #current: string;
 
   constructor(config: ClusterConfig) {
     this.#config = config;
-    this.#told = config.servers ?? [];
+    this.#reported = config.servers ?? [];
     this.#current = config.server;
   }
 
@@ -47,7 +47,7 @@ export class KnownServers {
 
   /** The known server URLs, formatted as the value of `serversHeader`. */
   get text(): string {
-    return this.#told.join(' ');
+    return this.#reported.join(' ');
   }
 
   /** Updates the server list, and the kubeconfig, from the value of `serversHeader` in a response. */
@@ -55,8 +55,8 @@ export class KnownServers {
     if (typeof text !== 'string' || text === this.text) return;
     const told = text.split(' ').filter(isHttpsUrl);
     if (told.length === 0) return;
-    const before = this.#told;
-    this.#told = told;
+    const before = this.#reported;
+    this.#reported = told;
     const { serversFile } = this.#config;
     if (!serversFile) return;
     const { rememberServers } = await import('./kubeconfig-servers.ts');
@@ -64,6 +64,6 @@ export class KnownServers {
   }
 
   #all(): string[] {
-    return [...new Set([this.#config.server, ...this.#told])];
+    return [...new Set([this.#config.server, ...this.#reported])];
   }
 }

@@ -40,7 +40,7 @@ export function kubeconfigOf(name: string, config: ClusterConfig): Kubeconfig {
   };
   const user: KubeconfigUser = {
     ...(config.clientCertificate ? { 'client-certificate-data': base64(config.clientCertificate) } : {}),
-    ...(config.clientKey ? { 'client-key-data': base64(widelyRead(config.clientKey)) } : {}),
+    ...(config.clientKey ? { 'client-key-data': base64(toSec1(config.clientKey)) } : {}),
     ...(config.token ? { token: config.token } : {}),
   };
   return {
@@ -221,7 +221,7 @@ function previousOf(document: Document, yaml: Yaml, name: string): string {
  * Converts an elliptic-curve key to SEC 1, the only EC key format that Java clients read. Other keys are
  * unchanged.
  */
-function widelyRead(keyPem: string): string {
+function toSec1(keyPem: string): string {
   if (!keyPem.includes('-----BEGIN PRIVATE KEY-----')) return keyPem;
   const key = createPrivateKey(keyPem);
   return key.asymmetricKeyType === 'ec' ? key.export({ type: 'sec1', format: 'pem' }).toString() : keyPem;

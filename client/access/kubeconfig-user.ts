@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { ClusterConfig, Impersonation } from './cluster-config.ts';
 import type { KubeconfigCluster, KubeconfigExec, KubeconfigUser } from './kubeconfig-fields.ts';
-import { type LoginProgram, loginVersions } from './login-program.ts';
+import { type ExecPlugin, loginVersions } from './login-program.ts';
 
 /** The cluster information that can be passed to an exec credential plugin. */
 export type KnownCluster = KubeconfigCluster & Pick<ClusterConfig, 'ca'>;
@@ -21,8 +21,8 @@ export function identityOf(
   if (user['auth-provider'] !== undefined)
     throw refuse('auth-provider is not supported; use exec, a client certificate or a token');
   const { 'client-certificate': certificate, 'client-key': key } = user;
-  const clientCertificate = material(user['client-certificate-data'], certificate);
-  const clientKey = material(user['client-key-data'], key);
+  const clientCertificate = readPem(user['client-certificate-data'], certificate);
+  const clientKey = readPem(user['client-key-data'], key);
   if ((clientCertificate === undefined) !== (clientKey === undefined))
     throw refuse('a client certificate and its key must be specified together');
   const { token, tokenFile, username, password, exec } = user;
@@ -45,7 +45,7 @@ export function identityOf(
 
 /** Returns the TLS and proxy settings of a kubeconfig cluster entry. */
 export function trustOf(cluster: KubeconfigCluster): Partial<ClusterConfig> {
-  const ca = material(cluster['certificate-authority-data'], cluster['certificate-authority']);
+  const ca = readPem(cluster['certificate-authority-data'], cluster['certificate-authority']);
   const caFile = cluster['certificate-authority-data'] ? undefined : cluster['certificate-authority'];
   return {
     ...(ca === undefined ? {} : { ca }),
@@ -77,7 +77,7 @@ function loginProgramOf(
   { apiVersion = '', command, args, env, interactiveMode = 'IfAvailable', ...exec }: KubeconfigExec,
   cluster: KnownCluster,
   refuse: Refuse,
-): LoginProgram {
+): ExecPlugin {
   if (!command) throw refuse('exec.command is missing');
   if (!loginVersions.includes(apiVersion))
     throw refuse(
@@ -92,15 +92,15 @@ function loginProgramOf(
     env: Object.fromEntries((env ?? []).map(({ name, value }) => [name, value])),
     interactive: interactiveMode,
     ...(exec.installHint ? { installHint: exec.installHint } : {}),
-    ...(exec.provideClusterInfo ? { cluster: toldCluster(cluster) } : {}),
+    ...(exec.provideClusterInfo ? { cluster: execClusterInfo(cluster) } : {}),
   };
 }
 
-function isInteractivity(word: string): word is LoginProgram['interactive'] {
+function isInteractivity(word: string): word is ExecPlugin['interactive'] {
   return ['Never', 'IfAvailable', 'Always'].includes(word);
 }
 
-function toldCluster({ ca, extensions, ...cluster }: KnownCluster): Record<string, unknown> {
+function execClusterInfo({ ca, extensions, ...cluster }: KnownCluster): Record<string, unknown> {
   const fields = [
     'server',
     'tls-server-name',
@@ -119,7 +119,7 @@ function toldCluster({ ca, extensions, ...cluster }: KnownCluster): Record<strin
 /**
  * Returns PEM text from the base64 `data` or from the file at `path`. `data` takes precedence, as in kubectl.
  */
-export function material(data: string | undefined, path: string | undefined): string | undefined {
+export function readPem(data: string | undefined, path: string | undefined): string | undefined {
   if (data) return Buffer.from(data, 'base64').toString();
   return path ? readReferenced(path) : undefined;
 }

@@ -8,7 +8,7 @@ import { messageOf } from '../../lib/errors.ts';
 
 export const loginVersions = ['client.authentication.k8s.io/v1', 'client.authentication.k8s.io/v1beta1'];
 
-export interface LoginProgram {
+export interface ExecPlugin {
   /** The ExecCredential API version; one of `loginVersions`. */
   apiVersion: string;
   command: string;
@@ -36,7 +36,7 @@ export interface Login {
  * Runs the plugin and returns its credential. Throws ApiError Unauthorized if the plugin is missing, fails or
  * prints invalid output.
  */
-export async function logIn(program: LoginProgram): Promise<Login> {
+export async function logIn(program: ExecPlugin): Promise<Login> {
   const { apiVersion, command, args, env, cluster } = program;
   const isTerminal = isatty(0);
   if (program.interactive === 'Always' && !isTerminal)
@@ -61,7 +61,7 @@ export async function logIn(program: LoginProgram): Promise<Login> {
   return loginOf(program, stdout);
 }
 
-function loginOf(program: LoginProgram, text: string): Login {
+function loginOf(program: ExecPlugin, text: string): Login {
   const { apiVersion, kind, status } = parsed(program, text);
   if (kind !== 'ExecCredential' || apiVersion !== program.apiVersion)
     throw failed(
@@ -92,7 +92,7 @@ interface ExecCredential {
   >;
 }
 
-function parsed(program: LoginProgram, text: string): ExecCredential {
+function parsed(program: ExecPlugin, text: string): ExecCredential {
   try {
     return (JSON.parse(text) as ExecCredential | null) ?? {};
   } catch (error) {
@@ -101,6 +101,6 @@ function parsed(program: LoginProgram, text: string): ExecCredential {
   }
 }
 
-function failed({ command }: LoginProgram, why: string): ApiError {
+function failed({ command }: ExecPlugin, why: string): ApiError {
   return new ApiError('Unauthorized', `exec credential plugin ${command}: ${why.trim()}`);
 }

@@ -23,7 +23,7 @@ const certificate = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE----
  * Returns the bundled CAs of Node.js and the system's CAs, PEM-encoded. `SSL_CERT_FILE` and `SSL_CERT_DIR`
  * locate the system's CAs, as in OpenSSL.
  */
-export function machineCertificates(env: Environment = process.env): string[] {
+export function systemCaCertificates(env: Environment = process.env): string[] {
   const own = [env['SSL_CERT_FILE'] || usualFiles.find(isFile), env['NODE_EXTRA_CA_CERTS']];
   const directories = env['SSL_CERT_DIR']?.split(':') ?? [];
   const files = [...own, ...directories.flatMap(filesIn)].flatMap((file) => file || []);

@@ -36,7 +36,7 @@ export interface LoginOptions {
 
 /** The OAuth scopes to request, if the provider supports them. */
 const scopes = ['openid', 'email', 'profile', 'groups', 'offline_access'];
-const patienceMs = 10 * 60_000;
+const loginTimeoutMs = 10 * 60_000;
 
 /** Returns the OpenID Connect providers that the cluster trusts. Requires no authentication. */
 export async function providersOf(client: Client): Promise<Provider[]> {
@@ -46,22 +46,22 @@ export async function providersOf(client: Client): Promise<Provider[]> {
 /** The values that the caller of `beginLogin` must store until the provider redirects the user back. */
 export type LoginSecrets = Record<'verifier' | 'state' | 'nonce', string>;
 
-export interface BegunLogin extends LoginSecrets {
+export interface PendingLogin extends LoginSecrets {
   /** The URL of the provider's login page. */
   address: string;
 }
 
 /** Runs an interactive login. Throws ApiError Unauthorized if the provider rejects it or it times out. */
 export async function logInWith(provider: Provider, options: LoginOptions): Promise<Tokens> {
-  return explained(provider, async () => {
+  return withLoginError(provider, async () => {
     const log = options.device ? logInByCode : logInByBrowser;
     return tokensOf(await log(await configurationOf(provider), options));
   });
 }
 
 /** Starts a browser login that redirects to `redirectUri`. Throws ApiError Unauthorized on failure. */
-export function beginLogin(provider: Provider, redirectUri: string): Promise<BegunLogin> {
-  return explained(provider, async () => begin(await configurationOf(provider), redirectUri));
+export function beginLogin(provider: Provider, redirectUri: string): Promise<PendingLogin> {
+  return withLoginError(provider, async () => begin(await configurationOf(provider), redirectUri));
 }
 
 /**
@@ -69,7 +69,7 @@ export function beginLogin(provider: Provider, redirectUri: string): Promise<Beg
  * failure.
  */
 export function finishLogin(provider: Provider, begun: LoginSecrets, answer: URL): Promise<Tokens> {
-  return explained(provider, async () =>
+  return withLoginError(provider, async () =>
     tokensOf(await finish(await configurationOf(provider), begun, answer)),
   );
 }
@@ -79,7 +79,7 @@ export function finishLogin(provider: Provider, begun: LoginSecrets, answer: URL
  * token.
  */
 export function renewTokens(provider: Provider, refreshToken: string): Promise<Tokens> {
-  return explained(provider, async () => {
+  return withLoginError(provider, async () => {
     const [library, config] = await configurationOf(provider);
     return { refreshToken, ...tokensOf(await library.refreshTokenGrant(config, refreshToken)) };
   });
@@ -98,7 +98,7 @@ function scopeOf(config: Configuration): string {
   return scopes.filter((each) => known.includes(each)).join(' ');
 }
 
-async function begin([library, config]: Discovered, redirectUri: string): Promise<BegunLogin> {
+async function begin([library, config]: Discovered, redirectUri: string): Promise<PendingLogin> {
   const [verifier, state, nonce] = [
     library.randomPKCECodeVerifier(),
     library.randomState(),
@@ -134,7 +134,7 @@ function finish(
 type Flow = (provider: Discovered, options: LoginOptions) => Promise<TokenEndpointResponse>;
 
 const logInByBrowser: Flow = async (provider, { signal, tell }) => {
-  const loopback = await listenForAnswer(signal);
+  const loopback = await listenForRedirect(signal);
   try {
     const begun = await begin(provider, loopback.address);
     tell(`To log in, open this URL in a browser on this machine:\n\n  ${begun.address}\n\n`);
@@ -163,14 +163,14 @@ interface Loopback {
 }
 
 /** Listens for the provider's redirect on a free loopback port (RFC 8252). */
-async function listenForAnswer(signal: AbortSignal): Promise<Loopback> {
+async function listenForRedirect(signal: AbortSignal): Promise<Loopback> {
   const server = createServer();
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject);
     server.listen(0, '127.0.0.1', resolve);
   });
   const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}/callback`;
-  const ended = AbortSignal.any([signal, AbortSignal.timeout(patienceMs)]);
+  const ended = AbortSignal.any([signal, AbortSignal.timeout(loginTimeoutMs)]);
   const answer = new Promise<URL>((resolve, reject) => {
     ended.addEventListener('abort', () =>
       reject(new ApiError('Unauthorized', 'the login timed out or was canceled')),
@@ -192,7 +192,7 @@ function tokensOf({ id_token: idToken, refresh_token: refreshToken }: TokenEndpo
   return { idToken, ...(refreshToken ? { refreshToken } : {}) };
 }
 
-async function explained<T>({ url }: Provider, act: () => Promise<T>): Promise<T> {
+async function withLoginError<T>({ url }: Provider, act: () => Promise<T>): Promise<T> {
   try {
     return await act();
   } catch (error) {

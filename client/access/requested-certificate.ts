@@ -14,7 +14,7 @@ import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
 import type { Client } from '../client.ts';
 
-export interface WantedCertificate {
+export interface CertificateSpec {
   /** The signer name, such as `kubernetes.io/kube-apiserver-client-kubelet`. */
   signer: string;
   commonName: string;
@@ -39,14 +39,14 @@ export function nodeCertificates(name: string, address: string) {
       usages: ['digital signature', 'server auth'],
       hosts: [name, address],
     },
-  } satisfies Record<string, WantedCertificate>;
+  } satisfies Record<string, CertificateSpec>;
 }
 
 /**
  * Returns the specification of the intermediate CA with which the named server signs certificates for the
  * cluster or for etcd (`store`).
  */
-export function serverAuthority(name: string, of: 'cluster' | 'store' = 'cluster'): WantedCertificate {
+export function serverCaSpec(name: string, of: 'cluster' | 'store' = 'cluster'): CertificateSpec {
   const usages = ['cert sign'];
   return of === 'cluster'
     ? { signer: gantrySigners.authority, commonName: `gantry-ca-${name}`, usages }
@@ -82,7 +82,7 @@ const longestPauseMs = 1_000;
  */
 export async function requestCertificate(
   client: Pick<Client, 'create' | 'get'>,
-  wanted: WantedCertificate,
+  wanted: CertificateSpec,
   { onAsked, timeoutMs = 60_000, clock = systemClock, signal }: RequestOptions = {},
 ): Promise<IssuedCertificate> {
   const { keyPem, requestPem } = await createRequest(wanted);
@@ -106,16 +106,16 @@ export async function requestCertificate(
   const untilMs = clock.monotonicMs() + timeoutMs;
   for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, longestPauseMs)) {
     const asked = await client.get(CertificateSigningRequest, { name: metadata.name }, { signal });
-    const certPem = answerOf(asked);
+    const certPem = issuedCertificateOf(asked);
     if (certPem !== undefined) return { certPem, keyPem };
-    if (clock.monotonicMs() >= untilMs || signal?.aborted) throw unanswered(asked, timeoutMs);
+    if (clock.monotonicMs() >= untilMs || signal?.aborted) throw timeoutError(asked, timeoutMs);
     await sleep(clock, pauseMs, signal);
   }
 }
 
 /** Generates a private key and a PKCS #10 certificate request signed with it. */
 export async function createRequest(
-  wanted: WantedCertificate,
+  wanted: CertificateSpec,
 ): Promise<{ keyPem: string; requestPem: string }> {
   const { commonName, organizations = [], hosts = [] } = wanted;
   const x509 = await loadX509();
@@ -137,7 +137,7 @@ export async function createRequest(
  * Returns the issued certificate, or undefined while the request is pending. Throws if the request was denied
  * or failed.
  */
-function answerOf({ spec, status }: SigningRequest): string | undefined {
+function issuedCertificateOf({ spec, status }: SigningRequest): string | undefined {
   const refusal = ['Denied', 'Failed'].find((type) => isConditionTrue(status.conditions, type));
   if (refusal !== undefined) {
     const { message = 'no reason was given' } = conditionOf(status.conditions, refusal) ?? {};
@@ -146,7 +146,7 @@ function answerOf({ spec, status }: SigningRequest): string | undefined {
   return status.certificate ? Buffer.from(status.certificate, 'base64').toString() : undefined;
 }
 
-function unanswered({ metadata: { name }, status }: SigningRequest, timeoutMs: number): ApiError {
+function timeoutError({ metadata: { name }, status }: SigningRequest, timeoutMs: number): ApiError {
   const doubt = conditionOf(status.conditions, 'Undecided')?.message;
   const what = isConditionTrue(status.conditions, 'Approved')
     ? 'is approved but not signed; check that the controllers are running and have the CA files'

@@ -103,7 +103,7 @@ export class FrameworkSession {
 
   #register(connection: MasterConnection, id: string): void {
     const isKnown = this.#calls.registered(connection, id);
-    this.#tell('registered', { id });
+    this.#dispatch('registered', { id });
     if (isKnown) this.#calls.askForTasks();
   }
 
@@ -131,7 +131,7 @@ export class FrameworkSession {
       case 'RESCIND': {
         const offerId = event.rescind.offer_id.value;
         this.#calls.rescinded(offerId);
-        this.#tell('rescinded', { offerId });
+        this.#dispatch('rescinded', { offerId });
         return;
       }
       case 'UPDATE':
@@ -140,13 +140,13 @@ export class FrameworkSession {
       case 'MESSAGE': {
         const { agent_id, executor_id, data } = event.message;
         const bytes = Buffer.from(data, 'base64');
-        this.#tell('message', { node: agent_id.value, executor: executor_id.value, data: bytes });
+        this.#dispatch('message', { node: agent_id.value, executor: executor_id.value, data: bytes });
         return;
       }
       case 'FAILURE': {
         const { agent_id, executor_id } = event.failure;
         const executor = executor_id ? { executor: executor_id.value } : {};
-        this.#tell('lost', { node: agent_id?.value ?? '', ...executor });
+        this.#dispatch('lost', { node: agent_id?.value ?? '', ...executor });
         return;
       }
       case 'ERROR':
@@ -169,7 +169,7 @@ export class FrameworkSession {
   #update(status: TaskStatus): void {
     const update = taskUpdateOf(status);
     const { agent_id, task_id, uuid } = status;
-    this.#inTurn(async () => {
+    this.#enqueue(async () => {
       this.#calls.heardOf(status, update.hasEnded);
       await this.#handlers.status?.(update, this.#calls);
       if (uuid !== undefined && agent_id)
@@ -177,18 +177,18 @@ export class FrameworkSession {
     });
   }
 
-  #tell<Name extends 'registered' | 'rescinded' | 'message' | 'lost'>(
+  #dispatch<Name extends 'registered' | 'rescinded' | 'message' | 'lost'>(
     name: Name,
     event: Parameters<NonNullable<FrameworkHandlers[Name]>>[0],
   ): void {
     const handler = this.#handlers[name] as
       | ((told: typeof event, actions: FrameworkCalls) => Promise<void> | void)
       | undefined;
-    if (handler) this.#inTurn(async () => handler(event, this.#calls));
+    if (handler) this.#enqueue(async () => handler(event, this.#calls));
   }
 
   /** Queues a handler call, so that handlers receive events in order, one at a time. */
-  #inTurn(act: () => Promise<void>): void {
+  #enqueue(act: () => Promise<void>): void {
     this.#events = this.#events.then(act).catch((error: unknown) => this.#report(error));
   }
 

@@ -41,14 +41,14 @@ export class MasterConnection {
    * heartbeats. Errors such as BadRequest are not retryable.
    */
   async *subscribe(call: SchedulerCall, signal: AbortSignal): AsyncGenerator<SchedulerEvent> {
-    const answer = await this.#leaderAnswer(call, signal);
-    this.#streamId = String(answer.headers['mesos-stream-id'] ?? '');
+    const reply = await this.#leaderResponse(call, signal);
+    this.#streamId = String(reply.headers['mesos-stream-id'] ?? '');
     const records = new RecordReader();
     const give = (): void =>
-      void answer.destroy(new ApiError('Timeout', 'the Mesos master stopped sending heartbeats'));
+      void reply.destroy(new ApiError('Timeout', 'the Mesos master stopped sending heartbeats'));
     let watchdog = new Watchdog(this.#access.clock, deadlineMs, give);
     try {
-      for await (const chunk of answer) {
+      for await (const chunk of reply) {
         watchdog.touch();
         for (const record of records.read(chunk as Buffer)) {
           const event = JSON.parse(record.toString()) as SchedulerEvent;
@@ -64,24 +64,24 @@ export class MasterConnection {
       if (!signal.aborted) throw new ApiError('ServiceUnavailable', messageOf(error), {}, error);
     } finally {
       watchdog.cancel();
-      answer.destroy();
+      reply.destroy();
     }
   }
 
   /** Sends a call, and resolves when the master has accepted it. */
   async call(call: SchedulerCall): Promise<void> {
-    const answer = await this.#send(call, { headers: { 'mesos-stream-id': this.#streamId } });
-    const text = await textOf(answer);
-    if ((answer.statusCode ?? 0) >= 300) throw refusal(answer, text);
+    const reply = await this.#send(call, { headers: { 'mesos-stream-id': this.#streamId } });
+    const text = await readBody(reply);
+    if ((reply.statusCode ?? 0) >= 300) throw responseError(reply, text);
   }
 
-  async #leaderAnswer(call: SchedulerCall, signal: AbortSignal): Promise<IncomingMessage> {
+  async #leaderResponse(call: SchedulerCall, signal: AbortSignal): Promise<IncomingMessage> {
     for (let redirects = 0; redirects <= maxRedirects; redirects++) {
-      const answer = await this.#send(call, { signal });
-      if (answer.statusCode === 200) return answer;
-      const text = await textOf(answer);
-      const { location } = answer.headers;
-      if (answer.statusCode !== 307 || !location) throw refusal(answer, text);
+      const reply = await this.#send(call, { signal });
+      if (reply.statusCode === 200) return reply;
+      const text = await readBody(reply);
+      const { location } = reply.headers;
+      if (reply.statusCode !== 307 || !location) throw responseError(reply, text);
       this.#url = new URL(location, this.#url).origin;
     }
     throw new ApiError(
@@ -118,9 +118,9 @@ export class MasterConnection {
       const abort = (): void => void outgoing.destroy();
       signal?.addEventListener('abort', abort, { once: true });
       outgoing.once('close', () => signal?.removeEventListener('abort', abort));
-      outgoing.once('response', (answer) => {
+      outgoing.once('response', (reply) => {
         limit.cancel();
-        resolve(answer);
+        resolve(reply);
       });
       outgoing.on('error', (error) => {
         limit.cancel();
@@ -132,12 +132,12 @@ export class MasterConnection {
   }
 }
 
-async function textOf(answer: IncomingMessage): Promise<string> {
+async function readBody(reply: IncomingMessage): Promise<string> {
   const chunks: Buffer[] = [];
-  for await (const chunk of answer) chunks.push(chunk as Buffer);
+  for await (const chunk of reply) chunks.push(chunk as Buffer);
   return Buffer.concat(chunks).toString().trim();
 }
 
-function refusal({ statusCode = 0 }: IncomingMessage, message: string): ApiError {
+function responseError({ statusCode = 0 }: IncomingMessage, message: string): ApiError {
   return ApiError.fromStatus(message ? { message } : {}, statusCode);
 }

@@ -37,7 +37,7 @@ export interface FrameworkOffer extends Offer {
 }
 
 export function offerOf(mesos: MesosOffer): FrameworkOffer {
-  const { cpu, ...others } = amountsOf((mesos.resources ?? []).filter(isFreeForAll));
+  const { cpu, ...others } = amountsOf((mesos.resources ?? []).filter(isUnreserved));
   return {
     id: mesos.id.value,
     node: mesos.agent_id.value,
@@ -51,7 +51,7 @@ export function offerOf(mesos: MesosOffer): FrameworkOffer {
 /**
  * Returns whether a resource is unreserved. To use a reserved resource, a task must specify the reservation.
  */
-function isFreeForAll({ role = '*', reservations = [] }: Resource): boolean {
+function isUnreserved({ role = '*', reservations = [] }: Resource): boolean {
   return role === '*' && reservations.length === 0;
 }
 

@@ -57,15 +57,15 @@ function typeOf(name: MessageName): Type {
 /** Translates the compact definitions to .proto source and parses that with the protobuf library. */
 function readDefinitions(text: string): Namespace {
   const lines = text.trim().split(/\n+(?! )/);
-  const source = ['syntax = "proto2";', ...lines.map(inProtobufsWords)].join('\n');
+  const source = ['syntax = "proto2";', ...lines.map(toProtoSource)].join('\n');
   return parse(source, { keepCase: true }).root.resolveAll();
 }
 
-function inProtobufsWords(line: string): string {
+function toProtoSource(line: string): string {
   const [, name = '', kind, text = ''] = /^([\w.]+)( =|:)\s*(.*)$/s.exec(line) ?? [];
   const items = text.split(/,\s+/).filter((item) => item !== '');
   const isMessage = kind === ':';
-  return `${isMessage ? 'message' : 'enum'} ${plainName(name)} { ${items.map(isMessage ? field : word).join(' ')} }`;
+  return `${isMessage ? 'message' : 'enum'} ${plainName(name)} { ${items.map(isMessage ? field : enumValue).join(' ')} }`;
 }
 
 function field(text: string): string {
@@ -76,7 +76,7 @@ function field(text: string): string {
   return `${rule} ${plainName(type)} ${name} = ${number};`;
 }
 
-function word(text: string): string {
+function enumValue(text: string): string {
   const [number, name] = text.split(' ');
   return `${name} = ${number};`;
 }

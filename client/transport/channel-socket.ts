@@ -90,9 +90,9 @@ export class ChannelSocket {
   close(how: keyof typeof closeCode = 'normal', why = ''): void {
     this.#socket.close(closeCode[how], Buffer.from(why).subarray(0, 120).toString());
     this.#socket.resume();
-    const patience = this.#clock.after(closeTimeoutMs, () => this.#socket.terminate());
-    this.#gone.signal.addEventListener('abort', () => patience.cancel());
-    if (this.#gone.signal.aborted) patience.cancel();
+    const closeTimer = this.#clock.after(closeTimeoutMs, () => this.#socket.terminate());
+    this.#gone.signal.addEventListener('abort', () => closeTimer.cancel());
+    if (this.#gone.signal.aborted) closeTimer.cancel();
   }
 
   /** Sends a frame that is already encoded. */

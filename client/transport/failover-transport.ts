@@ -11,7 +11,7 @@ import { serversHeader } from '../../api/kinds/services/servers-header.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
 import { type KnownServers, knownServers } from '../access/known-servers.ts';
-import { AnswerLost } from './https-exchange.ts';
+import { ResponseLost } from './https-exchange.ts';
 import { ProbeTimeout } from './probe-timeout.ts';
 import { ServerLink, type ServerLinkOptions } from './server-link.ts';
 import type {
@@ -43,11 +43,11 @@ export class FailoverTransport implements Transport {
   }
 
   request(request: TransportRequest): Promise<TransportAnswer> {
-    return this.#anywhere(request, (link, sent) => link.request(sent));
+    return this.#withFailover(request, (link, sent) => link.request(sent));
   }
 
   stream(request: TransportRequest): Promise<TransportStream> {
-    return this.#anywhere(
+    return this.#withFailover(
       request,
       (link, sent) => link.stream(sent),
       async (answer) => {
@@ -62,7 +62,7 @@ export class FailoverTransport implements Transport {
     for (const link of this.#links.values()) link.close();
   }
 
-  async #anywhere<A extends TransportHead>(
+  async #withFailover<A extends TransportHead>(
     request: TransportRequest,
     send: (link: ServerLink, request: TransportRequest) => Promise<A>,
     buffered: (answer: A) => Promise<A> = async (answer) => answer,
@@ -84,14 +84,14 @@ export class FailoverTransport implements Transport {
         }
         refusal = await buffered(answer);
       } catch (error) {
-        const isGone = hasReason(error, 'ServiceUnavailable') || error instanceof AnswerLost;
+        const isGone = hasReason(error, 'ServiceUnavailable') || error instanceof ResponseLost;
         if (isGone) this.#servers.leave(server);
-        if (!isGone || (error instanceof AnswerLost && !mayRepeat)) throw error;
+        if (!isGone || (error instanceof ResponseLost && !mayRepeat)) throw error;
         failures.push(error as ApiError);
       }
     }
     // A server that says why it cannot serve is more informative than those that are down, unless a write may have reached one.
-    const mayHaveWritten = !isRead && failures.some((failure) => failure instanceof AnswerLost);
+    const mayHaveWritten = !isRead && failures.some((failure) => failure instanceof ResponseLost);
     if (refusal && !mayHaveWritten) return refusal;
     throw failureOf(failures);
   }
@@ -112,7 +112,7 @@ export class FailoverTransport implements Transport {
 
 /** Combines the errors from all servers that were tried into one error. */
 function failureOf(failures: readonly ApiError[]): ApiError {
-  const lost = failures.find((failure) => failure instanceof AnswerLost);
+  const lost = failures.find((failure) => failure instanceof ResponseLost);
   const message = failures.map((failure) => failure.message).join('; ');
   return new ApiError(lost ? 'Timeout' : 'ServiceUnavailable', message, {}, failures[0]);
 }

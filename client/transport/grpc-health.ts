@@ -12,9 +12,9 @@ export type ServingStatus = (typeof statusNames)[number];
 const method = '/grpc.health.v1.Health/Check';
 const serviceField = 0x0a;
 const statusField = 0x08;
-const maxAnswerBytes = 1024;
+const maxResponseBytes = 1024;
 
-export interface HealthQuestion {
+export interface HealthCheckTarget {
   /** The server's address as `host:port`. */
   address: string;
   /** The service to check. An empty string checks the server as a whole. */
@@ -23,12 +23,12 @@ export interface HealthQuestion {
 
 /** Returns the serving status. Rejects if the check fails or `signal` aborts. */
 export async function checkGrpcHealth(
-  { address, service }: HealthQuestion,
+  { address, service }: HealthCheckTarget,
   signal: AbortSignal,
 ): Promise<ServingStatus> {
   const { Client, credentials, status } = await import('@grpc/grpc-js');
   const client = new Client(address, credentials.createInsecure(), {
-    'grpc.max_receive_message_length': maxAnswerBytes,
+    'grpc.max_receive_message_length': maxResponseBytes,
     'grpc.primary_user_agent': 'gantry-probe',
     // Use a fresh connection for each probe.
     'grpc.use_local_subchannel_pool': 1,

@@ -13,10 +13,10 @@ import { messageOf } from '../../lib/errors.ts';
 export class DeadConnection extends ApiError {}
 
 /** The request was sent but its response was lost, so it may have taken effect. */
-export class AnswerLost extends ApiError {}
+export class ResponseLost extends ApiError {}
 
 /** The abort reason for requests to a server that failed its liveness probe. */
-export class ServerSilent extends Error {}
+export class ServerUnresponsive extends Error {}
 
 export interface ExchangeOptions {
   body?: string | Buffer | undefined;
@@ -91,7 +91,7 @@ export class HttpsExchange {
       return new DeadConnection('ServiceUnavailable', message, {}, error);
     }
     if (reads || !this.#sent) return new ApiError('ServiceUnavailable', message, {}, error);
-    return new AnswerLost(
+    return new ResponseLost(
       'Timeout',
       `the connection to ${host} was lost before the response arrived (${code}); the request may have taken effect`,
       {},
@@ -110,9 +110,9 @@ export class HttpsExchange {
 
   readonly #onAbort = (): void => {
     const reason: unknown = this.#signal?.reason;
-    if (!(reason instanceof ServerSilent)) this.#giveUp('the request was canceled');
+    if (!(reason instanceof ServerUnresponsive)) this.#giveUp('the request was canceled');
     else if (this.#reads || !this.#sent) this.#end(new ApiError('ServiceUnavailable', reason.message));
-    else this.#end(new AnswerLost('Timeout', `${reason.message}; the request may have taken effect`));
+    else this.#end(new ResponseLost('Timeout', `${reason.message}; the request may have taken effect`));
   };
 
   #giveUp(why: string): void {

@@ -7,14 +7,14 @@
  * is in this PID namespace (no container is), and does not connect on behalf of tenants.
  */
 import { readdir, readFile, readlink } from 'node:fs/promises';
-import { type Ends, holds, type PeerSocket, peerSocket } from './socket-owner.ts';
+import { type ConnectionEndpoints, holds, type PeerSocket, peerSocket } from './socket-owner.ts';
 
 /** Components that open connections for users: port forwarding, proxies, probes, webhooks. */
 const relays = /(^|\/)(nodeagent|controllers|api\/server)\/main\.[jt]s$/;
 const mostRecentCallers = 8;
 
 export class LocalCallers {
-  readonly #decided = new WeakMap<Ends, Promise<string | undefined>>();
+  readonly #decided = new WeakMap<ConnectionEndpoints, Promise<string | undefined>>();
   /**
    * The PIDs of recent callers, searched first to avoid scanning all processes for a client that reconnects
    * for every request.
@@ -25,13 +25,13 @@ export class LocalCallers {
    * Returns the reason to reject the caller, or undefined if the caller is the machine's operator. The result
    * is cached per connection.
    */
-  refusalOf(connection: Ends): Promise<string | undefined> {
+  refusalOf(connection: ConnectionEndpoints): Promise<string | undefined> {
     const decision = this.#decided.get(connection) ?? this.#decide(connection);
     this.#decided.set(connection, decision);
     return decision;
   }
 
-  async #decide(connection: Ends): Promise<string | undefined> {
+  async #decide(connection: ConnectionEndpoints): Promise<string | undefined> {
     // Tasks run only on Linux, and only Linux has /proc.
     if (process.platform !== 'linux')
       return connection.remoteAddress === connection.localAddress

@@ -27,7 +27,7 @@ export interface NodeRequest {
 }
 
 /** The fields of a Node that are needed to connect to its agent. */
-export type AgentPlace = Pick<Node, 'metadata'> & {
+export type AgentEndpoint = Pick<Node, 'metadata'> & {
   status: Pick<Node['status'], 'addresses' | 'daemonEndpoints'>;
 };
 
@@ -39,7 +39,7 @@ const maxErrorBytes = 64 * 1024;
  */
 export async function requestNode(
   config: ClusterConfig,
-  node: AgentPlace,
+  node: AgentEndpoint,
   { method, path, body, length, signal }: NodeRequest,
 ): Promise<IncomingMessage> {
   const url = new URL(path, agentAddress(node));
@@ -59,7 +59,7 @@ export async function requestNode(
     else request.end();
     const answer = await answered;
     if (answer.statusCode === 200) return answer;
-    throw await refusal(answer);
+    throw await responseError(answer);
   } catch (error) {
     if (error instanceof ApiError) throw error;
     const problem = messageOf(error);
@@ -87,7 +87,7 @@ async function connectionTo(config: ClusterConfig): Promise<Omit<ConnectOptions,
   return { agent, secureContext, rejectUnauthorized: true };
 }
 
-function agentAddress({ metadata, status }: AgentPlace): string {
+function agentAddress({ metadata, status }: AgentEndpoint): string {
   const address = status.addresses?.find(({ type }) => type === 'InternalIP')?.address;
   const port = status.daemonEndpoints?.kubeletEndpoint?.Port;
   if (address !== undefined && port !== undefined)
@@ -95,7 +95,7 @@ function agentAddress({ metadata, status }: AgentPlace): string {
   throw new ApiError('ServiceUnavailable', `node ${metadata.name} has not reported its address yet`);
 }
 
-async function refusal(answer: IncomingMessage): Promise<ApiError> {
+async function responseError(answer: IncomingMessage): Promise<ApiError> {
   const { statusCode = 500 } = answer;
   const text = (await readBody(answer, maxErrorBytes)).toString();
   try {

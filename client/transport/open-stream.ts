@@ -47,7 +47,7 @@ function opened(socket: WebSocket): Promise<void> {
       reject(new ApiError('ServiceUnavailable', `cannot open the stream: ${error.message}`, {}, error)),
     );
     socket.once('unexpected-response', (_request: unknown, response: IncomingMessage) => {
-      refusal(response)
+      responseError(response)
         .then(reject, reject)
         .finally(() => socket.terminate());
     });
@@ -58,7 +58,7 @@ function opened(socket: WebSocket): Promise<void> {
   });
 }
 
-async function refusal(response: IncomingMessage): Promise<ApiError> {
+async function responseError(response: IncomingMessage): Promise<ApiError> {
   let text = '';
   for await (const chunk of response) {
     text += String(chunk);

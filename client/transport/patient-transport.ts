@@ -20,7 +20,7 @@ const maxRetries = 10;
 /** The longest Retry-After to wait for. With a longer one, the 429 response is returned to the caller. */
 const longestWaitMs = 30_000;
 
-export class PatientTransport implements Transport {
+export class RetryAfterTransport implements Transport {
   readonly #inner: Transport;
   readonly #clock: Clock;
   readonly #random: Random;
@@ -32,11 +32,11 @@ export class PatientTransport implements Transport {
   }
 
   request(request: TransportRequest): Promise<TransportAnswer> {
-    return this.#patiently(request, () => this.#inner.request(request));
+    return this.#withRetries(request, () => this.#inner.request(request));
   }
 
   stream(request: TransportRequest): Promise<TransportStream> {
-    return this.#patiently(
+    return this.#withRetries(
       request,
       () => this.#inner.stream(request),
       // Drain the response to free its connection for the next attempt.
@@ -50,7 +50,7 @@ export class PatientTransport implements Transport {
     this.#inner.close();
   }
 
-  async #patiently<A extends TransportHead>(
+  async #withRetries<A extends TransportHead>(
     { signal }: TransportRequest,
     send: () => Promise<A>,
     discard?: (answer: A) => Promise<void>,

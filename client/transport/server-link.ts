@@ -4,10 +4,10 @@
  * until their timeout, and watches forever.
  */
 
-import { Pulse } from '../../api/meta/streams/pulse.ts';
+import { LivenessMonitor } from '../../api/meta/streams/pulse.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { LinkedAbort } from '../../lib/linked-abort.ts';
-import { ServerSilent } from './https-exchange.ts';
+import { ServerUnresponsive } from './https-exchange.ts';
 import { HttpsTransport, type HttpsTransportOptions } from './https-transport.ts';
 import type { ProbeTimeout } from './probe-timeout.ts';
 import type { Transport, TransportAnswer, TransportRequest, TransportStream } from './transport.ts';
@@ -32,10 +32,10 @@ export interface ServerLinkOptions extends HttpsTransportOptions {
 export class ServerLink {
   readonly #transport: Transport;
   /** A separate connection for liveness probes, because all other connections may be busy. */
-  readonly #asking: Transport;
+  readonly #probeTransport: Transport;
   readonly #clock: Clock;
   readonly #probeTimeout: ProbeTimeout;
-  readonly #pulse: Pulse;
+  readonly #pulse: LivenessMonitor;
   readonly #exchanges = new Set<LinkedAbort>();
   /** The number of requests that are waiting for a response. The other exchanges are established streams. */
   #waiting = 0;
@@ -45,16 +45,16 @@ export class ServerLink {
     this.#clock = clock;
     this.#probeTimeout = probeTimeout;
     this.#transport = openTransport(options);
-    this.#asking = openTransport({ ...options, maxConnections: 1 });
-    this.#pulse = new Pulse({
+    this.#probeTransport = openTransport({ ...options, maxConnections: 1 });
+    this.#pulse = new LivenessMonitor({
       clock,
       ask: (signal) =>
-        this.#timed(this.#asking.request({ method: 'GET', path: '/livez', headers: {}, signal })),
+        this.#timed(this.#probeTransport.request({ method: 'GET', path: '/livez', headers: {}, signal })),
       timeoutMs: () => probeTimeout.nextMs(),
       quietMs: () => (this.#waiting > 0 ? quietMs : quietStreamMs),
       onSilent: () => {
         probeTimeout.missed();
-        const silent = new ServerSilent(`${new URL(options.server).host} is not responding`);
+        const silent = new ServerUnresponsive(`${new URL(options.server).host} is not responding`);
         for (const exchange of this.#exchanges) exchange.abort(silent);
         options.onSilent();
       },
@@ -83,7 +83,7 @@ export class ServerLink {
 
   close(): void {
     this.#transport.close();
-    this.#asking.close();
+    this.#probeTransport.close();
   }
 
   async *#follow(chunks: AsyncIterable<Buffer>, exchange: LinkedAbort): AsyncGenerator<Buffer> {

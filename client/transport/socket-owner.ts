@@ -6,7 +6,7 @@ import { readdir, readFile, readlink } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { familyOf, rangeOfAddress } from '../../lib/ip-address.ts';
 
-export type Ends = Pick<Socket, 'remoteAddress' | 'remotePort' | 'localAddress' | 'localPort'>;
+export type ConnectionEndpoints = Pick<Socket, 'remoteAddress' | 'remotePort' | 'localAddress' | 'localPort'>;
 
 export interface PeerSocket {
   /** The ID of the user that opened the socket. */
@@ -26,7 +26,7 @@ const tableReads = 3;
  * Looks up the peer's socket. Returns undefined if it is closed, in another network namespace or on another
  * machine.
  */
-export async function peerSocket(ends: Ends): Promise<PeerSocket | undefined> {
+export async function peerSocket(ends: ConnectionEndpoints): Promise<PeerSocket | undefined> {
   const theirs = endText(ends.remoteAddress, ends.remotePort);
   const ours = endText(ends.localAddress, ends.localPort);
   const prefix = ours.length > mappedPrefix.length ? '' : mappedPrefix;
@@ -40,7 +40,7 @@ export async function peerSocket(ends: Ends): Promise<PeerSocket | undefined> {
 }
 
 /** Returns whether any of the processes has the peer's end of the connection open. */
-export async function isHeldBy(pids: readonly number[], ends: Ends): Promise<boolean> {
+export async function isHeldBy(pids: readonly number[], ends: ConnectionEndpoints): Promise<boolean> {
   const socket = await peerSocket(ends);
   return socket !== undefined && (await Promise.all(pids.map((pid) => holds(pid, socket)))).includes(true);
 }

@@ -52,7 +52,7 @@ const pollMs = 250;
  * expensive.
  */
 const pollMsPerMachine = 2;
-const tellAfterMs = 15_000;
+const progressIntervalMs = 15_000;
 const mostNamed = 10;
 
 /**
@@ -135,7 +135,7 @@ export async function awaitReports(
   const { client, clock, output, timeoutMs } = context;
   const step = stepOf(rotation);
   const startMs = clock.monotonicMs();
-  let toldMs = startMs;
+  let lastProgressMs = startMs;
   for (;;) {
     const [data, machines] = await Promise.all([readCredentialsRecord(client), machinesOf(context)]);
     const current = entryIn<Rotation<string>>(data, names.key);
@@ -157,9 +157,9 @@ export async function awaitReports(
         'Timeout',
         `${describe(behind)} did not complete the phase ${rotation.phase} within ${timeoutMs / 1000} s. Check that each runs this version of Gantry, and read its logs. Run the command again to continue, with --skip NAME to leave a machine out`,
       );
-    if (nowMs - toldMs >= tellAfterMs) {
+    if (nowMs - lastProgressMs >= progressIntervalMs) {
       output.err(`waiting for ${describe(behind)}\n`);
-      toldMs = nowMs;
+      lastProgressMs = nowMs;
     }
     await sleep(clock, pollMs + pollMsPerMachine * machines.length);
   }

@@ -21,7 +21,7 @@ import { isTrustedBy } from '../../api/meta/certificates/trust.ts';
 import { issueCertificate, type KeyPair } from '../../api/server/access/pki.ts';
 import { readCredentialsRecord, writeCredentialsRecord } from '../../client/access/credentials-record.ts';
 import { replaceIdentity } from '../../client/access/identity-files.ts';
-import { createRequest, serverAuthority } from '../../client/access/requested-certificate.ts';
+import { createRequest, serverCaSpec } from '../../client/access/requested-certificate.ts';
 import { replaceFile } from '../../client/access/shared-file.ts';
 import { addRoot, settleMs, trustOnly } from '../../client/access/trusted-roots.ts';
 import type { Client } from '../../client/client.ts';
@@ -39,7 +39,7 @@ import {
   readMachine,
   type ServerRecord,
 } from '../install/machine-home.ts';
-import { authorityIn } from '../install/machine-parts.ts';
+import { signingCaPath } from '../install/machine-parts.ts';
 import { writeIdentity } from '../install/node-identity.ts';
 import { refreshCopies } from './renew-admin.ts';
 
@@ -73,7 +73,7 @@ export function followCaRotation(follower: ServerFollower): { start(): void; sto
   const step = async (signal: AbortSignal): Promise<number> => {
     const machine = await readMachine(home);
     if (!machine?.server) return idleMs;
-    const authority = await readKeyPair(authorityIn(home.pki, machine.server));
+    const authority = await readKeyPair(signingCaPath(home.pki, machine.server));
     const ca = await readFile(join(home.pki, 'ca.crt'), 'utf8');
     const files = `${machine.server.port}${authority.certPem}${ca}`;
     if (own?.files !== files) disconnect();
@@ -141,7 +141,7 @@ const nextKeyIn = ({ pki }: MachineHome): string => join(pki, 'next-authority.ke
 async function prepare(home: MachineHome, { name }: Server, { id }: CaRotation): Promise<string> {
   // Include the rotation ID in the CA's name. The chain also contains the previous intermediate CA, and
   // verifiers look up issuers by name.
-  const { keyPem, requestPem } = await createRequest(serverAuthority(`${name}-${id}`));
+  const { keyPem, requestPem } = await createRequest(serverCaSpec(`${name}-${id}`));
   await replaceFile(nextKeyIn(home), keyPem, 0o600);
   return requestPem;
 }
@@ -176,7 +176,7 @@ async function switchAuthority(
   { server, address }: Server,
   { root, authorities = {} }: CaRotation & { root: string },
 ): Promise<void> {
-  const current = await readKeyPair(authorityIn(home.pki, server));
+  const current = await readKeyPair(signingCaPath(home.pki, server));
   if (isTrustedBy(current.certPem, root)) return;
   const issued = authorities[address];
   const keyPem = await readFile(nextKeyIn(home), 'utf8').catch(() => undefined);

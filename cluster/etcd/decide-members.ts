@@ -7,7 +7,7 @@
  */
 import type { KnownMember } from '../../api/store/etcd-members.ts';
 
-export interface Joining {
+export interface JoinChanges {
   /**
    * The members that the new member replaces: the same machine after losing its data or changing its address.
    */
@@ -22,7 +22,7 @@ export interface Joining {
 export function decideJoining(
   members: readonly KnownMember[],
   wanted: { name: string; peerUrl: string },
-): Joining {
+): JoinChanges {
   const isAwaited = ({ name, peerUrl }: KnownMember): boolean => name === '' && peerUrl === wanted.peerUrl;
   const isReplaced = ({ name, peerUrl }: KnownMember): boolean =>
     name === wanted.name || (name !== '' && peerUrl === wanted.peerUrl);

@@ -9,7 +9,7 @@
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { EtcdEndpoints } from '../../api/store/etcd-endpoints.ts';
 import {
-  decideVotes,
+  learnersToPromote,
   type KnownMember,
   membersOf,
   probeMembers,
@@ -25,7 +25,7 @@ const pauseMs = 200;
  * The timeout for a membership change. It is long because a learner must first receive a full copy of the
  * data.
  */
-const patienceMs = 120_000;
+const changeTimeoutMs = 120_000;
 
 /**
  * Adds a member that has no data: a new server, a server that lost its disk, or the replacement for a dead
@@ -34,7 +34,7 @@ const patienceMs = 120_000;
  */
 export async function addMember(store: EtcdEndpoints, member: StoreMember, clock: Clock): Promise<string> {
   const wanted = { name: member.name, peerUrl: peerUrl(member) };
-  await untilTaken(clock, async () => {
+  await retryUntilAccepted(clock, async () => {
     const { remove, promote, add } = decideJoining(await membersOf(store), wanted);
     if (remove.length > 0) await refuseRunning(store, remove, member);
     for (const { id } of remove) await removeById(store, id);
@@ -69,7 +69,7 @@ async function refuseRunning(
  * address.
  */
 export async function updatePeerUrl(store: EtcdEndpoints, member: StoreMember, clock: Clock): Promise<void> {
-  await untilTaken(clock, async () => {
+  await retryUntilAccepted(clock, async () => {
     const known = (await membersOf(store)).find(({ name }) => name === member.name);
     if (!known || known.peerUrl === peerUrl(member)) return;
     await store.write((client, options) =>
@@ -82,9 +82,9 @@ export async function updatePeerUrl(store: EtcdEndpoints, member: StoreMember, c
  * Promotes the learners that should become voting members, and waits until they have caught up and are
  * promoted.
  */
-export async function giveVotes(store: EtcdEndpoints, clock: Clock): Promise<void> {
-  await untilTaken(clock, async () => {
-    for (const { id } of decideVotes(await membersOf(store))) await promoteById(store, id);
+export async function promoteLearners(store: EtcdEndpoints, clock: Clock): Promise<void> {
+  await retryUntilAccepted(clock, async () => {
+    for (const { id } of learnersToPromote(await membersOf(store))) await promoteById(store, id);
   });
 }
 
@@ -100,17 +100,17 @@ export async function removeMember(store: EtcdEndpoints, name: string, clock: Cl
   const left = members.filter((member) => member.name !== name);
   // If only learners would remain, promote one first, because etcd cannot work without a voting member.
   if (left.every(({ isLearner }) => isLearner))
-    for (const { id } of left.slice(0, 1)) await untilTaken(clock, () => promoteById(store, id));
-  for (const { id } of gone) await untilTaken(clock, () => removeById(store, id));
-  await giveVotes(store, clock);
+    for (const { id } of left.slice(0, 1)) await retryUntilAccepted(clock, () => promoteById(store, id));
+  for (const { id } of gone) await retryUntilAccepted(clock, () => removeById(store, id));
+  await promoteLearners(store, clock);
 }
 
 /**
  * Retries a membership change until etcd accepts it. etcd rejects changes while a member is catching up, and
  * shortly after a previous change.
  */
-async function untilTaken(clock: Clock, change: () => Promise<unknown>): Promise<void> {
-  const deadlineMs = clock.monotonicMs() + patienceMs;
+async function retryUntilAccepted(clock: Clock, change: () => Promise<unknown>): Promise<void> {
+  const deadlineMs = clock.monotonicMs() + changeTimeoutMs;
   for (;;) {
     try {
       await change();

@@ -7,7 +7,11 @@
  * next run.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
-import { type MoveNote, noteKey, readMoveNote } from '../../api/store/continued-store.ts';
+import {
+  type MigrationRecord,
+  migrationRecordKey,
+  readMigrationRecord,
+} from '../../api/store/continued-store.ts';
 import type { KeyValue, Operation, Store } from '../../api/store/store.ts';
 
 const pageSize = 1000;
@@ -15,7 +19,7 @@ const pageSize = 1000;
 const maxOperations = 100;
 const maxBytes = 1024 * 1024;
 /** The TTL for copied keys that had a lease (events). It equals their maximum original lifetime. */
-const passingSeconds = 3600;
+const leaseTtlSeconds = 3600;
 
 /**
  * Copies all keys and returns their number. Throws ApiError Conflict if `from` is empty or `to` already has
@@ -24,14 +28,14 @@ const passingSeconds = 3600;
 export async function moveStore(from: Store, to: Store): Promise<number> {
   if ((await from.list('', { limit: 1 })).items.length === 0)
     throw new ApiError('Conflict', 'the source store is empty; nothing was changed');
-  const note = await readMoveNote(to);
+  const note = await readMigrationRecord(to);
   const { items } = await to.list('', { limit: 1 });
   if (note?.isComplete || (!note && items.length > 0))
     throw new ApiError('Conflict', 'the destination store is not empty; nothing was changed');
   const { revision } = await from.status();
   await writeNote(to, { revision, isComplete: false });
   await removeAll(to);
-  const leaseId = await to.grantLease(passingSeconds);
+  const leaseId = await to.grantLease(leaseTtlSeconds);
   let moved = 0;
   for await (const { items } of pagesOf(from)) {
     for (const operations of batchesOf(items, leaseId)) await to.transact({ compares: [], operations });
@@ -41,16 +45,16 @@ export async function moveStore(from: Store, to: Store): Promise<number> {
   return moved;
 }
 
-async function writeNote(store: Store, note: MoveNote): Promise<void> {
+async function writeNote(store: Store, note: MigrationRecord): Promise<void> {
   const value = Buffer.from(JSON.stringify(note));
-  await store.transact({ compares: [], operations: [{ type: 'put', key: noteKey, value }] });
+  await store.transact({ compares: [], operations: [{ type: 'put', key: migrationRecordKey, value }] });
 }
 
 /** Deletes the keys left behind by an interrupted move, except the marker key. */
 async function removeAll(store: Store): Promise<void> {
   for await (const { items } of pagesOf(store))
     for (let at = 0; at < items.length; at += maxOperations) {
-      const keys = items.slice(at, at + maxOperations).filter(({ key }) => key !== noteKey);
+      const keys = items.slice(at, at + maxOperations).filter(({ key }) => key !== migrationRecordKey);
       const operations = keys.map(({ key }): Operation => ({ type: 'delete', key }));
       if (operations.length > 0) await store.transact({ compares: [], operations });
     }
@@ -70,7 +74,7 @@ function* batchesOf(items: readonly KeyValue[], passing: number): Generator<Oper
   let batch: Operation[] = [];
   let bytes = 0;
   for (const { key, value, leaseId } of items) {
-    if (key === noteKey) continue;
+    if (key === migrationRecordKey) continue;
     const size = key.length + value.length + 100;
     if (batch.length === maxOperations || (batch.length > 0 && bytes + size > maxBytes)) {
       yield batch;

@@ -1,7 +1,7 @@
 /** Provides what joining machines need from a server: the cluster name and a join token. */
 import {
   bootstrapSecretType,
-  hasEnded,
+  isTokenExpired,
   serversGroup,
   storedToken,
 } from '../../api/kinds/access/bootstrap-secret.ts';
@@ -16,13 +16,13 @@ import type { Clock } from '../../lib/clock.ts';
 const description = "of 'gantry server'";
 const lifeMs = 24 * 3_600_000;
 /** An existing join token is reused only if it is valid for at least this long. */
-const leastLeftMs = lifeMs / 2;
+const minRemainingMs = lifeMs / 2;
 
 /**
  * Publishes the cluster name in the cluster-info ConfigMap. All machines use it as the suffix of in-cluster
  * DNS names.
  */
-export async function tellClusterName(client: Client, cluster: string): Promise<void> {
+export async function publishClusterName(client: Client, cluster: string): Promise<void> {
   const metadata = { name: clusterInfo, namespace: publicNamespace };
   const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { cluster } };
   const patch = { type: 'apply', body, fieldManager: 'gantry-server', force: true } as const;
@@ -42,7 +42,7 @@ export async function joinTokenFor(client: Client, authority: string, clock: Clo
       (token) =>
         token.description === description &&
         !token.groups.includes(serversGroup) &&
-        !hasEnded(token, clock.now() + leastLeftMs),
+        !isTokenExpired(token, clock.now() + minRemainingMs),
     );
   if (known) return joinTokenOf(known, authority);
   return createJoinToken(client, { authority, description, expiresMs: clock.now() + lifeMs });

@@ -11,11 +11,14 @@ import { poolOfFlag } from '../../controllers/load-balancer/address-pool.ts';
  * Validates the address pool flag, and throws ApiError BadRequest if it is invalid. An omitted flag is valid
  * and keeps the saved pool.
  */
-export function refuseBadPool(addresses: string | undefined): void {
+export function validateAddressPool(addresses: string | undefined): void {
   poolOfFlag(addresses);
 }
 
-export async function tellPool(client: Pick<Client, 'patch'>, addresses: string | undefined): Promise<void> {
+export async function saveAddressPool(
+  client: Pick<Client, 'patch'>,
+  addresses: string | undefined,
+): Promise<void> {
   if (addresses === undefined) return;
   const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata: poolRecord, data: { addresses } };
   await client.patch(ConfigMap, poolRecord, {

@@ -7,7 +7,7 @@ import { acmeRecord } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
-import { settingsIn } from '../../controllers/certificates/settings.ts';
+import { parseAcmeSettings } from '../../controllers/certificates/settings.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { ServerFlags } from './machine-flags.ts';
 
@@ -18,7 +18,7 @@ type Record = Readonly<{ [key: string]: string }>;
  * Returns the ConfigMap data for the `--acme-*` flags, or undefined if none is set (the saved settings are
  * kept). Throws ApiError BadRequest for invalid flags.
  */
-export async function authorityRecord(flags: Flags): Promise<Record | undefined> {
+export async function acmeSettingsFromFlags(flags: Flags): Promise<Record | undefined> {
   const { acmeDirectory: directory, acmeEmail: email, acmeAgreeToTerms: agrees, acmeCaFile: file } = flags;
   if (directory === undefined) {
     if (email === undefined && !agrees && file === undefined) return undefined;
@@ -33,7 +33,7 @@ export async function authorityRecord(flags: Flags): Promise<Record | undefined>
     'agree-to-terms': String(agrees === true),
     ...(file === undefined ? {} : { 'ca.crt': await authorityFile(file) }),
   };
-  const settings = settingsIn({ data });
+  const settings = parseAcmeSettings({ data });
   if (settings && 'problem' in settings) throw new ApiError('BadRequest', `--acme-…: ${settings.problem}`);
   return data;
 }
@@ -46,7 +46,10 @@ async function authorityFile(file: string): Promise<string> {
   }
 }
 
-export async function tellAuthority(client: Pick<Client, 'patch'>, data: Record | undefined): Promise<void> {
+export async function saveAcmeSettings(
+  client: Pick<Client, 'patch'>,
+  data: Record | undefined,
+): Promise<void> {
   if (data === undefined) return;
   const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata: acmeRecord, data };
   await client.patch(ConfigMap, acmeRecord, {

@@ -6,9 +6,9 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../lib/clock.ts';
 import { terminate } from '../host/process-identity.ts';
 import type { ExpectedAgent } from '../readiness.ts';
-import type { PartsRecord } from '../supervisor.ts';
+import type { ComponentsRecord } from '../supervisor.ts';
 import type { MachineHome, MachineRecord } from './machine-home.ts';
-import { agentArgs, agentPart } from './machine-parts.ts';
+import { agentArgs, agentComponentName } from './machine-parts.ts';
 
 const graceMs = 5000;
 
@@ -17,25 +17,28 @@ const graceMs = 5000;
  * supervisor restarts them. The supervisor only detects changed flags, and these components read the URL from
  * a kubeconfig. `parts` lists the components that were running when the command started.
  */
-export async function restartClients({ parts }: PartsRecord, clock: Clock): Promise<void> {
+export async function restartClients({ parts }: ComponentsRecord, clock: Clock): Promise<void> {
   const clients = Object.entries(parts).filter(
     ([name]) => name === 'controllers' || name === 'scheduler' || name.startsWith('node-'),
   );
   await Promise.all(clients.map(([, part]) => terminate(part, graceMs, clock)));
 }
 
-export interface Earlier {
+export interface PreviousMachineState {
   /** machine.json and parts.json when the command began. */
   known: MachineRecord | undefined;
-  before: PartsRecord;
+  before: ComponentsRecord;
   home: MachineHome;
   isRoot: boolean;
 }
 
 export function expectedAgent(
   machine: MachineRecord,
-  { known, before, home, isRoot }: Earlier,
+  { known, before, home, isRoot }: PreviousMachineState,
 ): ExpectedAgent {
   const isSame = known && isDeepStrictEqual(agentArgs(home, known, isRoot), agentArgs(home, machine, isRoot));
-  return { address: machine.address, replaces: isSame ? undefined : before.parts[agentPart(machine)] };
+  return {
+    address: machine.address,
+    replaces: isSame ? undefined : before.parts[agentComponentName(machine)],
+  };
 }

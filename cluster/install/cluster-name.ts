@@ -1,2 +1,2 @@
 /** The cluster name that `gantry server` uses if the user specifies none. */
-export const usualClusterName = 'gantry';
+export const defaultServerClusterName = 'gantry';

@@ -8,7 +8,7 @@ import { type Caller, homesOf } from '../caller.ts';
 import { clusterNames } from '../cluster-names.ts';
 import { packageRoot } from '../host/package-root.ts';
 import { installPackages } from '../host/system-packages.ts';
-import { PartFailure } from '../readiness.ts';
+import { ComponentFailure } from '../readiness.ts';
 import { inForeground } from './foreground.ts';
 import { joinCluster } from './join.ts';
 import type { LeaveFlags } from './leave.ts';
@@ -61,7 +61,7 @@ async function onMachine(
       );
     return await body({ ...context, start: () => startMachine(home, setting) });
   } catch (error) {
-    if (error instanceof PartFailure && error.logTail) io.err(`\n${error.logTail}\n\n`);
+    if (error instanceof ComponentFailure && error.logTail) io.err(`\n${error.logTail}\n\n`);
     throw error;
   }
 }

@@ -11,7 +11,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { processLogger } from '../../lib/process-logger.ts';
 import { isAlive } from '../host/process-identity.ts';
 import type { Installation } from '../part.ts';
-import { readParts } from '../supervisor.ts';
+import { readComponents } from '../supervisor.ts';
 import type { MachineHome } from './machine-home.ts';
 import { type SupervisedMachine, superviseMachine } from './supervised-machine.ts';
 
@@ -34,7 +34,7 @@ export async function inForeground(
 ): Promise<number> {
   let machine: SupervisedMachine | undefined;
   const start = async (): Promise<string> => {
-    const { supervisor } = await readParts(home);
+    const { supervisor } = await readComponents(home);
     if (supervisor && isAlive(supervisor))
       throw new ApiError(
         'Conflict',

@@ -11,25 +11,25 @@ import { systemNamespace } from '../../api/kinds/names.ts';
 import { ConfigMap, Namespace } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { readCertificate, validityOf } from '../../api/meta/certificates/certificate.ts';
-import { type JoinToken, vouchedFor } from '../../api/meta/certificates/join-token.ts';
+import { type JoinToken, certificatesPinnedBy } from '../../api/meta/certificates/join-token.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
-import { authorityAt, firstContact, serverUrlOf } from '../../client/access/first-contact.ts';
+import { fetchClusterCa, discoverCluster, serverUrlOf } from '../../client/access/first-contact.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect } from '../../client/http-client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { usualClusterName } from './cluster-name.ts';
+import { defaultServerClusterName } from './cluster-name.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
 import { removedError } from './saved-members.ts';
 
-export interface Invitation {
+export interface JoinCredentials {
   config: ClusterConfig;
   /** The cluster's name. */
   cluster: string;
 }
 
-export interface Asked {
+export interface JoinRequest {
   known: MachineRecord | undefined;
   server: string | undefined;
   token: JoinToken | undefined;
@@ -40,10 +40,10 @@ export interface Asked {
  * Returns the connection settings for joining, or undefined if the cluster still accepts this node's
  * certificate. Throws an ApiError that explains what is missing.
  */
-export async function invitationOf(
+export async function joinCredentialsFor(
   home: MachineHome,
-  { known, server, token, clock }: Asked,
-): Promise<Invitation | undefined> {
+  { known, server, token, clock }: JoinRequest,
+): Promise<JoinCredentials | undefined> {
   if (known?.server && !known.server.member?.isRemoved)
     throw new ApiError(
       'Conflict',
@@ -63,7 +63,9 @@ export async function invitationOf(
         ? `the cluster no longer accepts the certificate of node ${known.name}; join again with a new token`
         : "a server address and a join token are required: gantry join ADDRESS --token TOKEN. Run 'gantry token create' on a server to get this command",
     );
-  const config = await firstContact(server, token).catch((error: unknown) => refuseSilence(error, clock));
+  const config = await discoverCluster(server, token).catch((error: unknown) =>
+    explainConnectionError(error, clock),
+  );
   return { config, cluster: await clusterNameAt(config) };
 }
 
@@ -73,17 +75,17 @@ export async function invitationOf(
  */
 async function isForOwnCluster(home: MachineHome, token: JoinToken, server?: string): Promise<boolean> {
   const ca = await readFile(join(home.pki, 'ca.crt'), 'utf8');
-  if (vouchedFor(token, ca)) return true;
+  if (certificatesPinnedBy(token, ca)) return true;
   if (server === undefined) return false;
-  const current = await authorityAt({ server: serverUrlOf(server), ca, namespace: '' }).catch(() => '');
-  return vouchedFor(token, current) !== undefined;
+  const current = await fetchClusterCa({ server: serverUrlOf(server), ca, namespace: '' }).catch(() => '');
+  return certificatesPinnedBy(token, current) !== undefined;
 }
 
 /**
  * Rethrows a connection error with a hint: check the clocks for a certificate validity error, otherwise check
  * the server.
  */
-function refuseSilence(error: unknown, clock: Clock): never {
+function explainConnectionError(error: unknown, clock: Clock): never {
   if (!hasReason(error, 'ServiceUnavailable')) throw error;
   const { code } = ((error as Error).cause ?? {}) as NodeJS.ErrnoException;
   const advice = ['CERT_NOT_YET_VALID', 'CERT_HAS_EXPIRED'].includes(code ?? '')
@@ -100,7 +102,7 @@ async function clusterNameAt({ token: _token, ...config }: ClusterConfig): Promi
   const client = connect(config);
   try {
     const { data } = await client.get(ConfigMap, { namespace: publicNamespace, name: clusterInfo });
-    return data?.['cluster'] ?? usualClusterName;
+    return data?.['cluster'] ?? defaultServerClusterName;
   } finally {
     client.close();
   }

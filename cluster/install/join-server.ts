@@ -14,17 +14,17 @@ import { kubernetesServiceName } from '../../api/server/reconcilers/kubernetes-s
 import { membersOf } from '../../api/store/etcd-members.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
-import { requestCertificate, serverAuthority } from '../../client/access/requested-certificate.ts';
+import { requestCertificate, serverCaSpec } from '../../client/access/requested-certificate.ts';
 import { replaceFile } from '../../client/access/shared-file.ts';
 import { connect } from '../../client/http-client.ts';
 import { sleep } from '../../lib/clock.ts';
 import { parseDuration } from '../../lib/terminal/age.ts';
-import { addMember, giveVotes } from '../etcd/membership.ts';
+import { addMember, promoteLearners } from '../etcd/membership.ts';
 import { clientEndpoint, type StoreMember, storeUrl } from '../etcd/store-member.ts';
 import { writeJson } from '../host/json-file.ts';
 import { Steps } from '../steps.ts';
 import { withEtcd } from './etcd-access.ts';
-import type { Invitation } from './invitation.ts';
+import type { JoinCredentials } from './invitation.ts';
 import { ensureOwnCertificates } from './machine-certificates.ts';
 import type { MachineContext } from './machine-context.ts';
 import { addressTowards, machineFacts } from './machine-facts.ts';
@@ -36,8 +36,8 @@ import {
   type MachineRecord,
   readMachine,
 } from './machine-home.ts';
-import { refuseToken, writeIdentity } from './node-identity.ts';
-import { planServer, refuseOtherFamilies } from './plan-machine.ts';
+import { explainTokenError, writeIdentity } from './node-identity.ts';
+import { planServer, checkIpFamilies } from './plan-machine.ts';
 import { besideStore } from './recover-quorum.ts';
 import { saveMembers } from './saved-members.ts';
 import { prepareServer, startServer } from './server.ts';
@@ -46,7 +46,7 @@ import { storeDirectory } from './store-directory.ts';
 const pollMs = 200;
 
 export async function joinAsServer(
-  invitation: Invitation,
+  invitation: JoinCredentials,
   flags: JoinFlags,
   context: MachineContext,
 ): Promise<number> {
@@ -58,7 +58,7 @@ export async function joinAsServer(
     return machine;
   });
   await steps.run('intermediate CA', async (note) => {
-    await fetchAuthority(home, planned, invitation.config);
+    await requestIntermediateCa(home, planned, invitation.config);
     note(home.pki);
   });
   const store = await steps.run('store', async (note) => {
@@ -67,12 +67,12 @@ export async function joinAsServer(
     return others;
   });
   const code = await startServer({ ...flags, name: planned.cluster }, context);
-  if (code === 0) await voteWithOthers(planned, store, context, parseDuration(flags.wait, '--wait'));
+  if (code === 0) await awaitPromotion(planned, store, context, parseDuration(flags.wait, '--wait'));
   return code;
 }
 
 async function plan(
-  { config, cluster }: Invitation,
+  { config, cluster }: JoinCredentials,
   flags: JoinFlags,
   { home, ...context }: MachineContext,
 ): Promise<MachineRecord> {
@@ -93,14 +93,14 @@ async function plan(
  * Uses the join token to request this server's intermediate CA, and saves it together with the cluster's root
  * certificate.
  */
-async function fetchAuthority(
+async function requestIntermediateCa(
   home: MachineHome,
   { name }: MachineRecord,
   config: ClusterConfig,
 ): Promise<void> {
   const client = connect(config);
   try {
-    const issued = await requestCertificate(client, serverAuthority(name)).catch(refuseToken);
+    const issued = await requestCertificate(client, serverCaSpec(name)).catch(explainTokenError);
     await writeIdentity(home.pki, 'authority', issued);
     await replaceFile(join(home.pki, 'ca.crt'), config.ca ?? '', 0o644);
   } finally {
@@ -130,7 +130,7 @@ async function joinStore(
   });
   try {
     const at = { namespace: defaultNamespace, name: kubernetesServiceName };
-    refuseOtherFamilies(await client.get(Service, at), machine);
+    checkIpFamilies(await client.get(Service, at), machine);
     const { authority, members } = await storeDirectory(client);
     const others = members.filter(({ name }) => name !== machine.name);
     if (others.length === 0)
@@ -142,7 +142,7 @@ async function joinStore(
     await writeIdentity(
       home.storePki,
       'authority',
-      await requestCertificate(client, serverAuthority(machine.name, 'store')),
+      await requestCertificate(client, serverCaSpec(machine.name, 'store')),
     );
     await ensureOwnCertificates(home, { ...machine, server: { ...joined, member: {} } });
     // Keep a removed member's data, because it may contain writes that were never replicated.
@@ -162,7 +162,7 @@ async function joinStore(
 }
 
 /** Waits for the local etcd member to start and catch up, then promotes the learners that should vote. */
-async function voteWithOthers(
+async function awaitPromotion(
   { name }: MachineRecord,
   others: readonly StoreMember[],
   { home, clock }: MachineContext,
@@ -179,7 +179,7 @@ async function voteWithOthers(
         );
       await sleep(clock, pollMs);
     }
-    await giveVotes(access, clock);
+    await promoteLearners(access, clock);
   });
   await saveMembers({ home, clock }, endpoints);
 }

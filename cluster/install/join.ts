@@ -16,11 +16,11 @@ import { parseFlags } from '../../nodeagent/flags.ts';
 import { writeJson } from '../host/json-file.ts';
 import { waitForNodes } from '../readiness.ts';
 import { Steps } from '../steps.ts';
-import { readParts } from '../supervisor.ts';
+import { readComponents } from '../supervisor.ts';
 import { expectedAgent, restartClients } from './changed-settings.ts';
-import { type Invitation, invitationOf } from './invitation.ts';
+import { type JoinCredentials, joinCredentialsFor } from './invitation.ts';
 import { joinAsServer } from './join-server.ts';
-import { writeWayIn } from './machine-certificates.ts';
+import { writeComponentKubeconfig } from './machine-certificates.ts';
 import type { MachineContext } from './machine-context.ts';
 import { addressTowards, machineFacts } from './machine-facts.ts';
 import type { JoinFlags } from './machine-flags.ts';
@@ -34,7 +34,7 @@ import {
 import { agentArgs, packagesOf } from './machine-parts.ts';
 import { ensureServingCertificate, fetchIdentity } from './node-identity.ts';
 import { planNode } from './plan-machine.ts';
-import { bringBackNode } from './returned-node.ts';
+import { reregisterNode } from './returned-node.ts';
 import { checkMembership, removedError } from './saved-members.ts';
 import { startServer } from './server.ts';
 
@@ -53,12 +53,12 @@ export async function joinCluster(
   const known = await readMachine(home);
   if (known?.server && flags.server && !(await checkMembership(context)))
     return startServer({ ...flags, name: known.cluster }, context);
-  const invitation = await invitationOf(home, { known: await readMachine(home), server, token, clock });
-  if (flags.server) return joinAsServer(newcomer(known, invitation), flags, context);
+  const invitation = await joinCredentialsFor(home, { known: await readMachine(home), server, token, clock });
+  if (flags.server) return joinAsServer(requireNotNode(known, invitation), flags, context);
   if (known?.server) throw removedError(known);
   for (const flag of serverFlagsIn(flags))
     output.err(`warning: ${flag} has no effect without --server; add --server, or leave it out\n`);
-  const before = await readParts(home);
+  const before = await readComponents(home);
   const usedServers = known ? await serversOf(home) : [];
   const url = invitation?.config.server ?? (server === undefined ? undefined : serverUrlOf(server));
   const steps = new Steps(4, output, clock);
@@ -71,7 +71,12 @@ export async function joinCluster(
   await steps.run('certificates', async (note) => {
     if (invitation) await fetchIdentity(home, machine, invitation.config);
     else if (url !== undefined && !usedServers.includes(url))
-      await writeWayIn(home, { cluster: machine.cluster, url, user: 'node', certificate: 'node-client' });
+      await writeComponentKubeconfig(home, {
+        cluster: machine.cluster,
+        url,
+        user: 'node',
+        certificate: 'node-client',
+      });
     await ensureServingCertificate(home, machine);
     await writeJson(home.recordFile, machine);
     note(home.config);
@@ -82,7 +87,7 @@ export async function joinCluster(
   });
   await steps.run('node', async (note) => {
     const client = connect(await loadClusterConfig([kubeconfigIn(home, 'node')]));
-    await bringBackNode(client, machine, { before, clock });
+    await reregisterNode(client, machine, { before, clock });
     await waitForNodes(client, [machine.name], {
       home: { ...home, name: machine.cluster },
       clock,
@@ -122,7 +127,10 @@ async function tokenFrom({ token, tokenFile }: JoinFlags): Promise<JoinToken | u
  * Returns the connection settings for joining as a server. Throws ApiError Conflict if the machine is already
  * a node.
  */
-function newcomer(known: MachineRecord | undefined, invitation: Invitation | undefined): Invitation {
+function requireNotNode(
+  known: MachineRecord | undefined,
+  invitation: JoinCredentials | undefined,
+): JoinCredentials {
   if ((!known || known.server) && invitation) return invitation;
   throw new ApiError(
     'Conflict',
@@ -132,7 +140,7 @@ function newcomer(known: MachineRecord | undefined, invitation: Invitation | und
 
 interface Preparation {
   flags: JoinFlags;
-  invitation: Invitation | undefined;
+  invitation: JoinCredentials | undefined;
   /** The API server's URL, if the user specified an address. */
   url: string | undefined;
 }

@@ -25,16 +25,16 @@ import {
   volumeLines,
 } from '../../nodeagent/volumes/stored-volumes.ts';
 import { removeFiles } from '../../nodeagent/volumes/task-directory.ts';
-import { endParts } from '../ended-parts.ts';
+import { stopComponents } from '../ended-parts.ts';
 import { signal } from '../host/process-identity.ts';
 import { Steps } from '../steps.ts';
-import { readParts } from '../supervisor.ts';
+import { readComponents } from '../supervisor.ts';
 import { leaveStore, otherMembers } from './leave-store.ts';
 import type { MachineContext } from './machine-context.ts';
 import type { DirectoryFlags } from './machine-home.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, readMachine } from './machine-home.ts';
-import { agentPart } from './machine-parts.ts';
-import { endUnit, usesSystemd } from './started-machine.ts';
+import { agentComponentName } from './machine-parts.ts';
+import { removeUnit, usesSystemd } from './started-machine.ts';
 
 const deadlineMs = 5000;
 const pollMs = 200;
@@ -92,12 +92,12 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
   const steps = new Steps(3, output, clock);
   await steps.run('leave the cluster', async (note) => {
     const ends = machine.server && others.length === 0;
-    note(ends ? 'last server; the cluster is destroyed' : await takeLeave(machine, timeoutMs, context));
+    note(ends ? 'last server; the cluster is destroyed' : await removeOwnNode(machine, timeoutMs, context));
     if (others.length > 0) await leaveStore(machine, others, context);
   });
   await steps.run('stop processes and containers', async (note) => {
-    if (usesSystemd(home)) await endUnit();
-    note(await endParts(home, clock));
+    if (usesSystemd(home)) await removeUnit();
+    note(await stopComponents(home, clock));
     const places = {
       rootDirectory: home.nodeRoot,
       runDirectory: home.nodeRun,
@@ -125,7 +125,7 @@ export async function leaveCluster(flags: LeaveFlags, context: MachineContext): 
  * Terminates the node's tasks and removes the Node, using the node's own credentials. Returns a description
  * of the outcome for the user.
  */
-async function takeLeave(
+async function removeOwnNode(
   machine: MachineRecord,
   timeoutMs: number,
   context: MachineContext,
@@ -137,7 +137,7 @@ async function takeLeave(
   try {
     const client = connect(await loadClusterConfig([kubeconfigIn(home, 'node')]), { deadlineMs });
     try {
-      await endTasks(client, { machine, timeoutMs }, context);
+      await shutDownTasks(client, { machine, timeoutMs }, context);
       await client.raw(objectPath(Node, { name }, 'removal'), { method: 'POST', body: {} });
       return `node ${name} is removed`;
     } finally {
@@ -153,12 +153,12 @@ async function takeLeave(
  * Triggers a graceful node shutdown and waits for it. Tasks terminate in order, each with its grace period,
  * and are replaced on other nodes.
  */
-async function endTasks(
+async function shutDownTasks(
   client: Client,
   { machine, timeoutMs }: { machine: MachineRecord; timeoutMs: number },
   { home, clock }: MachineContext,
 ): Promise<void> {
-  const agent = (await readParts(home)).parts[agentPart(machine)];
+  const agent = (await readComponents(home)).parts[agentComponentName(machine)];
   if (!agent || !signal(agent, 'SIGPWR')) return;
   const endMs = clock.monotonicMs() + timeoutMs;
   const isRunning = async (): Promise<boolean> => {

@@ -14,13 +14,13 @@ import { hostAndPort } from '../../lib/ip-address.ts';
 import { allAddresses } from '../../nodeagent/network/ip-family.ts';
 import {
   controlPlaneClients,
-  ensureAuthority,
+  ensureCa,
   ensureKeyPair,
   ensureServerCertificates,
   readKeyPair,
 } from '../certificates.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, type ServerRecord } from './machine-home.ts';
-import { authorityIn, rangesOf } from './machine-parts.ts';
+import { signingCaPath, rangesOf } from './machine-parts.ts';
 
 const days = 5 * 365;
 
@@ -41,22 +41,22 @@ export async function ensureOwnCertificates(home: MachineHome, machine: MachineR
   const url = `https://${hostAndPort(address, server.port)}`;
   for (const { file, commonName, organization } of controlPlaneClients) {
     const pair = await ensure(file, { commonName, organizations: [organization], usage: 'client' });
-    if (file === 'admin') await writeAdminsWayIn(home, { cluster, url, pair });
-    else await writeWayIn(home, { cluster, url, user: file, certificate: file });
+    if (file === 'admin') await writeAdminKubeconfig(home, { cluster, url, pair });
+    else await writeComponentKubeconfig(home, { cluster, url, user: file, certificate: file });
   }
   if (!agent) return;
   const node = { commonName: `system:node:${name}`, organizations: ['system:nodes'] };
   await ensure('node', { ...node, hosts: [name, address], usage: 'server' });
   await ensure('node-client', { ...node, usage: 'client' });
-  await writeWayIn(home, { cluster, url, user: 'node', certificate: 'node-client' });
+  await writeComponentKubeconfig(home, { cluster, url, user: 'node', certificate: 'node-client' });
 }
 
 /**
  * Returns the CA that this server signs with. On the first server, creates the root CA if it does not exist.
  */
 function authorityOf(directory: string, server: ServerRecord): Promise<KeyPair> {
-  const base = authorityIn(directory, server);
-  return base === join(directory, 'ca') ? ensureAuthority(directory) : readKeyPair(base);
+  const base = signingCaPath(directory, server);
+  return base === join(directory, 'ca') ? ensureCa(directory) : readKeyPair(base);
 }
 
 /** Returns this server's URL, followed by the other API server URLs already recorded in the kubeconfig. */
@@ -65,14 +65,17 @@ async function serversIn(file: string, url: string): Promise<string[]> {
   return [...new Set([url, ...servers])];
 }
 
-interface AdminsWayIn {
+interface AdminKubeconfig {
   cluster: string;
   url: string;
   pair: KeyPair;
 }
 
 /** Writes admin.kubeconfig with embedded certificates, so that it can be copied to other machines. */
-async function writeAdminsWayIn(home: MachineHome, { cluster, url, pair }: AdminsWayIn): Promise<void> {
+async function writeAdminKubeconfig(
+  home: MachineHome,
+  { cluster, url, pair }: AdminKubeconfig,
+): Promise<void> {
   const file = kubeconfigIn(home, 'admin');
   const identity = { clientCertificate: pair.certPem, clientKey: pair.keyPem };
   const ca = await readFile(join(home.pki, 'ca.crt'), 'utf8');
@@ -81,7 +84,7 @@ async function writeAdminsWayIn(home: MachineHome, { cluster, url, pair }: Admin
   await writeKubeconfig(file, kubeconfigOf(cluster, config));
 }
 
-export interface WayIn {
+export interface ComponentKubeconfig {
   cluster: string;
   url: string;
   /** The user name, which also names the file: `<user>.kubeconfig`. */
@@ -90,9 +93,9 @@ export interface WayIn {
   certificate: string;
 }
 
-export async function writeWayIn(
+export async function writeComponentKubeconfig(
   home: MachineHome,
-  { cluster, url, user, certificate }: WayIn,
+  { cluster, url, user, certificate }: ComponentKubeconfig,
 ): Promise<void> {
   const files = {
     'client-certificate': `pki/${certificate}.crt`,

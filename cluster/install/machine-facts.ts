@@ -11,14 +11,14 @@ export async function machineFacts(): Promise<MachineFacts> {
   const read = (file: string) => readFile(`/proc/net/${file}`, 'utf8').catch(() => '');
   const routes = { IPv4: parseRoutes(await read('route')), IPv6: parseIpv6Routes(await read('ipv6_route')) };
   const addresses = (['IPv4', 'IPv6'] as const).flatMap((name) => {
-    const ways = routes[name].filter(({ bits }) => bits === 0).map(({ device }) => device);
+    const defaultDevices = routes[name].filter(({ bits }) => bits === 0).map(({ device }) => device);
     const links = Object.entries(networkInterfaces()).flatMap(([device, all = []]) =>
       all
-        .filter(({ family, internal, address }) => family === name && !internal && !isOfLink(address))
+        .filter(({ family, internal, address }) => family === name && !internal && !isLinkLocal(address))
         .map(({ address }) => ({ device, address })),
     );
-    const isWay = ({ device }: { device: string }): boolean => ways.includes(device);
-    return [...links.filter(isWay), ...links.filter((link) => !isWay(link))];
+    const hasDefaultRoute = ({ device }: { device: string }): boolean => defaultDevices.includes(device);
+    return [...links.filter(hasDefaultRoute), ...links.filter((link) => !hasDefaultRoute(link))];
   });
   return { hostName: hostname(), addresses: addresses.map(({ address }) => address) };
 }
@@ -27,7 +27,7 @@ export async function machineFacts(): Promise<MachineFacts> {
  * Returns whether an address is IPv6 link-local. Such addresses are only meaningful on one interface, so they
  * cannot identify a machine.
  */
-const isOfLink = (address: string): boolean => isInRange(parseRange('fe80::/10'), address);
+const isLinkLocal = (address: string): boolean => isInRange(parseRange('fe80::/10'), address);
 
 /** Returns the local IP address used to connect to `url`. Throws if the connection fails. */
 export async function addressTowards(url: string): Promise<string | undefined> {

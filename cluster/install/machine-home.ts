@@ -91,7 +91,7 @@ export interface MachineHome extends Omit<SupervisedHome, 'name'>, MachineDirect
   nodeRun: string;
 }
 
-export const usualDirectories: MachineDirectories = {
+export const defaultDirectories: MachineDirectories = {
   config: '/etc/gantry',
   data: '/var/lib/gantry',
   run: '/run/gantry',

@@ -3,14 +3,14 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { defaultServiceCidr } from '../../api/server/reconcilers/kubernetes-service-names.ts';
-import { usualClusterRange } from '../../controllers/node-ipam/cluster-range.ts';
-import { allAddresses, familyWords } from '../../nodeagent/network/ip-family.ts';
+import { defaultClusterRange } from '../../controllers/node-ipam/cluster-range.ts';
+import { allAddresses, familySyntax } from '../../nodeagent/network/ip-family.ts';
 import { apiServerSettingsArgs } from '../api-server-settings.ts';
 import { memberArgs } from '../etcd/store-member.ts';
-import { type Installation, type Part, type Program, processOf } from '../part.ts';
+import { type Installation, type Component, type Program, processOf } from '../part.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, type ServerRecord } from './machine-home.ts';
 
-export interface PartsSetting {
+export interface ComponentOptions {
   installation: Installation;
   isRoot: boolean;
   /** Whether each component writes to its own log file instead of the supervisor's output. */
@@ -31,13 +31,13 @@ export function packagesOf({ agent, server }: MachineRecord): string[] {
 }
 
 /** Returns the machine's components in start order. */
-export function machineParts(
+export function machineComponents(
   home: MachineHome,
   machine: MachineRecord,
-  { installation: own, isRoot, hasLogs }: PartsSetting,
-): Part[] {
+  { installation: own, isRoot, hasLogs }: ComponentOptions,
+): Component[] {
   const installation = installationOf(machine, own);
-  const toPart = (program: Program): Part => processOf(installation, program);
+  const toPart = (program: Program): Component => processOf(installation, program);
   const server = machine.server?.member?.isRemoved
     ? []
     : [...storeMember(home, machine), ...serverPrograms(home, machine).map(toPart)];
@@ -47,7 +47,7 @@ export function machineParts(
   }));
 }
 
-function storeMember(home: MachineHome, { name, address, server }: MachineRecord): Part[] {
+function storeMember(home: MachineHome, { name, address, server }: MachineRecord): Component[] {
   if (!server?.member) return [];
   const { joining } = server.member;
   const args = memberArgs({ name, address }, { directory: home.store, pki: home.storePki, joining });
@@ -58,7 +58,7 @@ function storeMember(home: MachineHome, { name, address, server }: MachineRecord
  * Returns the base path (without extension) of the CA files that a server signs with. The first server signs
  * with the root CA until a rotation gives it an intermediate CA like the other servers.
  */
-export function authorityIn(directory: string, { hasJoined }: Pick<ServerRecord, 'hasJoined'>): string {
+export function signingCaPath(directory: string, { hasJoined }: Pick<ServerRecord, 'hasJoined'>): string {
   return join(directory, hasJoined || existsSync(join(directory, 'authority.crt')) ? 'authority' : 'ca');
 }
 
@@ -67,7 +67,7 @@ export function authorityIn(directory: string, { hasJoined }: Pick<ServerRecord,
  * addresses.
  */
 const ranges = {
-  4: { tasks: usualClusterRange.clusterCidr, services: defaultServiceCidr },
+  4: { tasks: defaultClusterRange.clusterCidr, services: defaultServiceCidr },
   6: { tasks: 'fd67:616e:7472::/49', services: 'fd67:616e:7472:ffff::/112' },
 } as const;
 
@@ -75,7 +75,7 @@ export function rangesOf(machine: Pick<MachineRecord, 'address' | 'secondAddress
   tasks: string;
   services: string;
 } {
-  const own = allAddresses(machine).map((address) => ranges[familyWords(address).family]);
+  const own = allAddresses(machine).map((address) => ranges[familySyntax(address).family]);
   return {
     tasks: own.map(({ tasks }) => tasks).join(','),
     services: own.map(({ services }) => services).join(','),
@@ -93,8 +93,8 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
     ...['--identity', `${name}-on-${machine}`],
   ];
   const signingFor = (whose: string, directory: string): string[] => [
-    ...[`--${whose}-signing-cert-file`, `${authorityIn(directory, server)}.crt`],
-    ...[`--${whose}-signing-key-file`, `${authorityIn(directory, server)}.key`],
+    ...[`--${whose}-signing-cert-file`, `${signingCaPath(directory, server)}.crt`],
+    ...[`--${whose}-signing-key-file`, `${signingCaPath(directory, server)}.key`],
   ];
   const signing = [
     ...signingFor('cluster', home.pki),
@@ -126,7 +126,7 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
       args: [
         ...elected('controllers'),
         ...signing,
-        ...(tasks === usualClusterRange.clusterCidr ? [] : ['--cluster-cidr', tasks]),
+        ...(tasks === defaultClusterRange.clusterCidr ? [] : ['--cluster-cidr', tasks]),
       ],
       memoryMb: 1024,
     },
@@ -147,10 +147,10 @@ function serverPrograms(home: MachineHome, record: MachineRecord): Program[] {
 function agentPrograms(home: MachineHome, machine: MachineRecord, isRoot: boolean): Program[] {
   if (!machine.agent) return [];
   const args = agentArgs(home, machine, isRoot);
-  return [{ name: agentPart(machine), entry: 'nodeagent/main.js', args, memoryMb: 256 }];
+  return [{ name: agentComponentName(machine), entry: 'nodeagent/main.js', args, memoryMb: 256 }];
 }
 
-export const agentPart = ({ name }: Pick<MachineRecord, 'name'>): string => `node-${name}`;
+export const agentComponentName = ({ name }: Pick<MachineRecord, 'name'>): string => `node-${name}`;
 
 export function agentArgs(home: MachineHome, machine: MachineRecord, isRoot: boolean): string[] {
   const { cluster, name, server, agent } = machine;

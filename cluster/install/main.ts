@@ -7,10 +7,10 @@ import { fstatSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../lib/clock.ts';
 import { processLogger } from '../../lib/process-logger.ts';
-import { machineHome, usualDirectories } from './machine-home.ts';
+import { machineHome, defaultDirectories } from './machine-home.ts';
 import { superviseMachine } from './supervised-machine.ts';
 
-const { config, data, run } = usualDirectories;
+const { config, data, run } = defaultDirectories;
 const [configDirectory = config, dataDirectory = data, runDirectory = run] = process.argv.slice(2);
 const home = machineHome({ config: configDirectory, data: dataDirectory, run: runDirectory });
 const logger = processLogger('supervisor');

@@ -18,7 +18,7 @@ import {
 import { replaceFile } from '../../client/access/shared-file.ts';
 import { connect } from '../../client/http-client.ts';
 import { writeJson } from '../host/json-file.ts';
-import { writeWayIn } from './machine-certificates.ts';
+import { writeComponentKubeconfig } from './machine-certificates.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
 
 /**
@@ -33,17 +33,26 @@ export async function fetchIdentity(
   const client = connect(config);
   try {
     const { client: wanted } = nodeCertificates(machine.name, machine.address);
-    await writeIdentity(home.pki, 'node-client', await requestCertificate(client, wanted).catch(refuseToken));
+    await writeIdentity(
+      home.pki,
+      'node-client',
+      await requestCertificate(client, wanted).catch(explainTokenError),
+    );
   } finally {
     client.close();
   }
   await replaceFile(join(home.pki, 'ca.crt'), config.ca ?? '', 0o644);
   const { cluster } = machine;
-  await writeWayIn(home, { cluster, url: config.server, user: 'node', certificate: 'node-client' });
+  await writeComponentKubeconfig(home, {
+    cluster,
+    url: config.server,
+    user: 'node',
+    certificate: 'node-client',
+  });
   await writeJson(home.recordFile, machine);
 }
 
-export function refuseToken(error: unknown): never {
+export function explainTokenError(error: unknown): never {
   if (!hasReason(error, 'Unauthorized')) throw error;
   throw new ApiError(
     'Unauthorized',

@@ -9,11 +9,11 @@ import type { Client } from '../../client/client.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { updatePeerUrl } from '../etcd/membership.ts';
 import { addressIn, endpointsInUrl, localEndpoint, storeUrl } from '../etcd/store-member.ts';
-import { PartFailure } from '../readiness.ts';
+import { ComponentFailure } from '../readiness.ts';
 import { type OnMachine, withEtcd } from './etcd-access.ts';
 import type { MachineHome, MachineRecord } from './machine-home.ts';
 import { endpointsOf, readSavedMembers, saveMembers } from './saved-members.ts';
-import { forgetMember, storeDirectory, tellMember } from './store-directory.ts';
+import { forgetMember, storeDirectory, publishMember } from './store-directory.ts';
 
 /**
  * Updates the store URL to the saved etcd peers, but only if the URL lists an endpoint that is no longer a
@@ -41,7 +41,7 @@ export async function announceMember(
 ): Promise<void> {
   if (!machine.server?.member) return;
   const endpoints = endpointsInUrl(machine.server.store);
-  await tellMember(client, machine, await readFile(join(context.home.storePki, 'ca.crt'), 'utf8'));
+  await publishMember(client, machine, await readFile(join(context.home.storePki, 'ca.crt'), 'utf8'));
   // Read the server list before the etcd members. A joining server becomes a member before it is listed, so
   // it cannot be removed by mistake.
   const listed = (await storeDirectory(client)).members;
@@ -72,6 +72,6 @@ export async function explainFailure(
     diskShortage(context.home.store) ??
     (isStuck && `etcd has no quorum: run 'gantry server' on the other servers; ${recoveryAdvice}`);
   if (!cause) throw error;
-  const logTail = error instanceof PartFailure ? error.logTail : '';
-  throw new PartFailure('etcd', `${messageOf(error).trimEnd()}\n${cause}`, logTail);
+  const logTail = error instanceof ComponentFailure ? error.logTail : '';
+  throw new ComponentFailure('etcd', `${messageOf(error).trimEnd()}\n${cause}`, logTail);
 }

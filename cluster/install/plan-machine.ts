@@ -10,10 +10,10 @@ import { ipv6RangeAnnotation, serviceRangeAnnotation } from '../../api/kinds/ser
 import { ApiError } from '../../api/meta/api-error.ts';
 import { dnsLabelError } from '../../api/meta/names.ts';
 import { canonicalAddress, familyNames, familyOf } from '../../lib/ip-address.ts';
-import { allAddresses, familyWords } from '../../nodeagent/network/ip-family.ts';
+import { allAddresses, familySyntax } from '../../nodeagent/network/ip-family.ts';
 import { planApiServer } from '../api-server-settings.ts';
 import { addressIn, endpointsInUrl, storeUrl } from '../etcd/store-member.ts';
-import { usualClusterName } from './cluster-name.ts';
+import { defaultServerClusterName } from './cluster-name.ts';
 import type { MachineFlags, ServerFlags } from './machine-flags.ts';
 import type { AgentRecord, MachineHome, MachineRecord, ServerRecord } from './machine-home.ts';
 
@@ -28,7 +28,7 @@ export interface MachineFacts {
   canHaveMember?: boolean;
 }
 
-export const usualServerPort = 6443;
+export const defaultServerPort = 6443;
 
 /**
  * Returns the configuration for `gantry server`. Throws ApiError BadRequest or Conflict for an invalid flag.
@@ -43,13 +43,13 @@ export function planServer(
       'Conflict',
       `this machine is already node ${known.name} of cluster ${known.cluster}; run 'gantry leave' first`,
     );
-  const cluster = options.name ?? known?.cluster ?? usualClusterName;
+  const cluster = options.name ?? known?.cluster ?? defaultServerClusterName;
   refuse('--name', dnsLabelError(cluster, 40));
   if (known && known.cluster !== cluster)
     throw new ApiError('Conflict', `this machine is a server of cluster ${known.cluster}, not of ${cluster}`);
   const names = options.tlsSan ?? known?.server?.names ?? [];
   for (const name of names) if (isIP(name) === 0) refuse('--tls-san', hostNameError(name));
-  const port = options.port === undefined ? (known?.server?.port ?? usualServerPort) : portOf(options.port);
+  const port = options.port === undefined ? (known?.server?.port ?? defaultServerPort) : portOf(options.port);
   const own = planMachine(known, options, facts);
   const { port: _port, names: _names, ...keeping } = known?.server ?? firstStore(home, own.place, facts);
   const moved = keeping.member ? { store: withOwnEndpoint(keeping.store, own.place, home) } : {};
@@ -70,7 +70,7 @@ export function planServer(
  * servers allocate addresses from the same ranges, and the first family is the default. The first argument is
  * the `kubernetes` Service.
  */
-export function refuseOtherFamilies(
+export function checkIpFamilies(
   { metadata: { annotations = {} }, spec }: Pick<Service, 'metadata' | 'spec'>,
   machine: Pick<MachineRecord, 'address' | 'secondAddress'>,
 ): void {
@@ -78,7 +78,7 @@ export function refuseOtherFamilies(
   const present = (['IPv4', 'IPv6'] as const).filter((family) => ranges[family]);
   const first = present.filter((family) => family === (spec.ipFamilies?.[0] ?? 'IPv4'));
   const families = [...new Set([...first, ...present])];
-  const own = allAddresses(machine).map((address) => familyNames[familyWords(address).family]);
+  const own = allAddresses(machine).map((address) => familyNames[familySyntax(address).family]);
   if (families.length > 0 && !isDeepStrictEqual(families, own))
     throw new ApiError(
       'Conflict',

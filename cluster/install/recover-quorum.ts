@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { recoverCommand } from '../../api/kinds/control-plane/control-plane.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
-import { noteKey, readMoveNote } from '../../api/store/continued-store.ts';
+import { migrationRecordKey, readMigrationRecord } from '../../api/store/continued-store.ts';
 import { hasQuorum, type KnownMember, statusAt } from '../../api/store/etcd-members.ts';
 import { openStore } from '../../api/store/open-store.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
@@ -239,10 +239,10 @@ async function forceNewCluster(
 async function skipRevisions(url: string, { clock }: OnMachine): Promise<void> {
   const store = await openStore(url, { clock, logger: silentLogger, isMoveTarget: true });
   try {
-    const offset = (await readMoveNote(store))?.revision ?? 0;
+    const offset = (await readMigrationRecord(store))?.revision ?? 0;
     const revision = offset + (await store.status()).revision + revisionGap;
     const value = Buffer.from(JSON.stringify({ revision, isComplete: true }));
-    await store.transact({ compares: [], operations: [{ type: 'put', key: noteKey, value }] });
+    await store.transact({ compares: [], operations: [{ type: 'put', key: migrationRecordKey, value }] });
   } finally {
     await store.close();
   }

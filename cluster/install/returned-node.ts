@@ -7,9 +7,9 @@ import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { terminate } from '../host/process-identity.ts';
-import type { PartsRecord } from '../supervisor.ts';
+import type { ComponentsRecord } from '../supervisor.ts';
 import type { MachineRecord } from './machine-home.ts';
-import { agentPart } from './machine-parts.ts';
+import { agentComponentName } from './machine-parts.ts';
 
 const graceMs = 10_000;
 
@@ -17,12 +17,12 @@ const graceMs = 10_000;
  * Terminates the node agent if its Node no longer exists, so that the supervisor restarts it. `before` lists
  * the components that were running when the command started.
  */
-export async function bringBackNode(
+export async function reregisterNode(
   client: Pick<Client, 'get'>,
   machine: MachineRecord,
-  { before, clock }: { before: PartsRecord; clock: Clock },
+  { before, clock }: { before: ComponentsRecord; clock: Clock },
 ): Promise<void> {
-  const agent = before.parts[agentPart(machine)];
+  const agent = before.parts[agentComponentName(machine)];
   if (!agent || !machine.agent) return;
   try {
     await client.get(Node, { name: machine.name });

@@ -22,10 +22,10 @@ import { isPortFree } from '../host/ports.ts';
 import { isAlive } from '../host/process-identity.ts';
 import { waitForApiServer, waitForNodes } from '../readiness.ts';
 import { Steps } from '../steps.ts';
-import { readParts } from '../supervisor.ts';
-import { joinTokenFor, tellClusterName } from './announcement.ts';
-import { refuseBadPool, tellPool } from './balancer-pool.ts';
-import { authorityRecord, tellAuthority } from './certificate-authority.ts';
+import { readComponents } from '../supervisor.ts';
+import { joinTokenFor, publishClusterName } from './announcement.ts';
+import { validateAddressPool, saveAddressPool } from './balancer-pool.ts';
+import { acmeSettingsFromFlags, saveAcmeSettings } from './certificate-authority.ts';
 import { expectedAgent, restartClients } from './changed-settings.ts';
 import { ensureOwnCertificates } from './machine-certificates.ts';
 import type { MachineContext } from './machine-context.ts';
@@ -40,17 +40,17 @@ import {
 } from './machine-home.ts';
 import { agentArgs, packagesOf } from './machine-parts.ts';
 import { announceMember, explainFailure, withCurrentPeers } from './own-member.ts';
-import { planServer, usualServerPort } from './plan-machine.ts';
+import { planServer, defaultServerPort } from './plan-machine.ts';
 import { finishRecovery, isRecovering, type Recovery, recoverQuorum } from './recover-quorum.ts';
-import { bringBackNode } from './returned-node.ts';
+import { reregisterNode } from './returned-node.ts';
 import { checkMembership, removedError } from './saved-members.ts';
 
 export async function startServer(options: ServerFlags, context: MachineContext): Promise<number> {
   const { home, clock, output } = context;
   const timeoutMs = parseDuration(options.wait, '--wait');
-  refuseBadPool(options.loadBalancerAddresses);
-  const authority = await authorityRecord(options);
-  const before = await readParts(home);
+  validateAddressPool(options.loadBalancerAddresses);
+  const authority = await acmeSettingsFromFlags(options);
+  const before = await readComponents(home);
   const known = await readMachine(home);
   const recovery = await prepareMember(known, options, context);
   const steps = new Steps(5, output, clock);
@@ -68,7 +68,7 @@ export async function startServer(options: ServerFlags, context: MachineContext)
     if (known && ownUrl(known) !== ownUrl(machine)) await restartClients(before, clock);
   });
   const { address } = machine;
-  const { port = usualServerPort } = machine.server ?? {};
+  const { port = defaultServerPort } = machine.server ?? {};
   const url = ownUrl(machine);
   // Connect only to the local API server, because other servers may respond long before it is ready.
   const { servers: _others, ...config } = await loadClusterConfig([kubeconfigIn(home, 'admin')]);
@@ -82,21 +82,21 @@ export async function startServer(options: ServerFlags, context: MachineContext)
     note(`${url}  ${machine.server?.store}`);
   });
   await steps.run(machine.agent ? 'controllers, scheduler, node' : 'controllers, scheduler', async (note) => {
-    await bringBackNode(client, machine, { before, clock });
+    await reregisterNode(client, machine, { before, clock });
     const agent = expectedAgent(machine, { known, before, ...context });
     await waitForNodes(client, machine.agent ? [machine.name] : [], { ...waiting, agent });
     if (machine.agent) note(`${machine.name} is Ready`);
   });
-  await tellClusterName(client, machine.cluster);
-  await tellPool(client, options.loadBalancerAddresses);
-  await tellAuthority(client, authority);
+  await publishClusterName(client, machine.cluster);
+  await saveAddressPool(client, options.loadBalancerAddresses);
+  await saveAcmeSettings(client, authority);
   const token = await joinTokenFor(client, await readFile(join(home.pki, 'ca.crt'), 'utf8'), clock);
   client.close();
-  const contextName = await mergeIntoUsers(context, machine);
+  const contextName = await mergeIntoUserKubeconfig(context, machine);
   output.out(`cluster ${machine.cluster} is up after ${steps.elapsedSeconds} s\n`);
   output.out(`gantry and kubectl now use context ${contextName}, in ${context.kubeconfigFile}\n`);
   output.out(`Dashboard: ${url}/ui/\n`);
-  const place = port === usualServerPort ? address : hostAndPort(address, port);
+  const place = port === defaultServerPort ? address : hostAndPort(address, port);
   output.out(
     `To add a node, run this command on the new machine:\n\n  gantry join ${place} --token ${token}\n\n`,
   );
@@ -106,7 +106,7 @@ export async function startServer(options: ServerFlags, context: MachineContext)
 }
 
 function ownUrl({ address, server }: MachineRecord): string {
-  return `https://${hostAndPort(address, server?.port ?? usualServerPort)}`;
+  return `https://${hostAndPort(address, server?.port ?? defaultServerPort)}`;
 }
 
 /**
@@ -177,12 +177,12 @@ export async function prepareServer(
 
 /** Throws ApiError Conflict if another program is using the API server's port. */
 async function refuseTakenPort(home: MachineHome, { server }: MachineRecord): Promise<void> {
-  const { apiserver } = (await readParts(home)).parts;
+  const { apiserver } = (await readComponents(home)).parts;
   if (!server || (apiserver && isAlive(apiserver)) || (await isPortFree(server.port))) return;
   throw new ApiError('Conflict', `port ${server.port} is taken by another program: choose another --port`);
 }
 
-async function mergeIntoUsers(
+async function mergeIntoUserKubeconfig(
   { home, kubeconfigFile, contextOf }: MachineContext,
   { cluster }: MachineRecord,
 ): Promise<string> {

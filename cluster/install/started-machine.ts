@@ -9,11 +9,11 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { outputTo } from '../../lib/output-to.ts';
-import { endParts } from '../ended-parts.ts';
+import { stopComponents } from '../ended-parts.ts';
 import { isAlive, signal } from '../host/process-identity.ts';
 import type { Installation } from '../part.ts';
-import { readParts } from '../supervisor.ts';
-import { type MachineHome, readMachine, usualDirectories } from './machine-home.ts';
+import { readComponents } from '../supervisor.ts';
+import { type MachineHome, readMachine, defaultDirectories } from './machine-home.ts';
 import { installationOf } from './machine-parts.ts';
 import { unitFile, unitName, unitText } from './systemd-unit.ts';
 
@@ -32,7 +32,7 @@ export async function startMachine(
   const installation = installationOf(await readMachine(home), own);
   const isByUnit = usesSystemd(home);
   if (isByUnit) await writeFile(unitFile, unitText(home, installation));
-  const { supervisor } = await readParts(home);
+  const { supervisor } = await readComponents(home);
   if (!supervisor || !signal(supervisor, 'SIGHUP')) {
     if (isByUnit) await startUnit();
     else await startInBackground(home, { installation, clock });
@@ -46,7 +46,7 @@ export async function startMachine(
  */
 export function usesSystemd({ config }: MachineHome): boolean {
   const isRoot = process.getuid?.() === 0;
-  return isRoot && config === usualDirectories.config && existsSync('/run/systemd/system');
+  return isRoot && config === defaultDirectories.config && existsSync('/run/systemd/system');
 }
 
 async function startUnit(): Promise<void> {
@@ -59,7 +59,7 @@ async function startUnit(): Promise<void> {
  * A supervisor running with `--foreground` is not replaced; the user must restart it.
  */
 export async function replaceSupervisor(home: MachineHome, clock: Clock): Promise<void> {
-  const { supervisor } = await readParts(home);
+  const { supervisor } = await readComponents(home);
   const machine = await readMachine(home);
   if (!supervisor || supervisor.inForeground || !machine?.release) return;
   const installation = installationOf(machine, { node: process.execPath, dist: '' });
@@ -76,11 +76,11 @@ export async function replaceSupervisor(home: MachineHome, clock: Clock): Promis
 /** Stops the supervisor and its components until the next `startMachine`. Containers keep running. */
 export async function stopMachine(home: MachineHome, clock: Clock): Promise<void> {
   if (usesSystemd(home) && existsSync(unitFile)) await execa('systemctl', ['stop', unitName]);
-  await endParts(home, clock);
+  await stopComponents(home, clock);
 }
 
 /** Stops, disables and deletes the systemd unit. Does nothing if it is not installed. */
-export async function endUnit(): Promise<void> {
+export async function removeUnit(): Promise<void> {
   if (!existsSync(unitFile)) return;
   await execa('systemctl', ['disable', '--now', unitName]);
   await rm(unitFile, { force: true });
@@ -99,6 +99,6 @@ async function startInBackground(home: MachineHome, { installation, clock }: Sta
 }
 
 async function supervisorOf(home: MachineHome): Promise<number | undefined> {
-  const { supervisor } = await readParts(home);
+  const { supervisor } = await readComponents(home);
   return supervisor && isAlive(supervisor) ? supervisor.pid : undefined;
 }

@@ -18,7 +18,7 @@ export interface StoreDirectory {
   members: StoreMember[];
 }
 
-export async function tellMember(
+export async function publishMember(
   client: Pick<Client, 'patch'>,
   { name, address }: StoreMember,
   authority: string,

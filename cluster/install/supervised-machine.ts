@@ -9,13 +9,13 @@ import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { refuseServiceAddresses, removeServiceRoute } from '../../nodeagent/network/service-route.ts';
 import { followCaRotation } from '../credentials/server-rotation.ts';
-import { endParts } from '../ended-parts.ts';
+import { stopComponents } from '../ended-parts.ts';
 import { identify } from '../host/process-identity.ts';
-import type { Part } from '../part.ts';
+import type { Component } from '../part.ts';
 import { Supervisor } from '../supervisor.ts';
 import { ensureOwnCertificates } from './machine-certificates.ts';
 import { type MachineHome, type MachineRecord, readMachine } from './machine-home.ts';
-import { machineParts, type PartsSetting, rangesOf } from './machine-parts.ts';
+import { machineComponents, type ComponentOptions, rangesOf } from './machine-parts.ts';
 import { checkMembership } from './saved-members.ts';
 
 /**
@@ -39,7 +39,7 @@ export interface SupervisedMachine {
   end: () => Promise<void>;
 }
 
-export interface Supervision extends PartsSetting {
+export interface Supervision extends ComponentOptions {
   clock: Clock;
   logger: Logger;
   inForeground?: boolean;
@@ -49,9 +49,9 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
   const { clock, logger } = supervision;
   const self = identify(process.pid);
   if (!self) throw new Error('cannot determine the start time of the supervisor process');
-  const parts = async (): Promise<Part[]> => {
+  const parts = async (): Promise<Component[]> => {
     const machine = await readMachine(home);
-    return machine ? machineParts(home, machine, supervision) : [];
+    return machine ? machineComponents(home, machine, supervision) : [];
   };
   /**
    * Returns whether this is a server without a node agent, running as root. Such a machine has no service
@@ -94,9 +94,9 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
     logger,
     step: async () => {
       const isRemoved = await checkMembership({ home, clock });
-      const isNews = isRemoved && !wasRemoved;
+      const isNewlyRemoved = isRemoved && !wasRemoved;
       wasRemoved = isRemoved;
-      if (!isNews) return;
+      if (!isNewlyRemoved) return;
       logger.error(
         {},
         "this etcd member was removed from the cluster; stopping the server. Run 'gantry server' for instructions on rejoining",
@@ -133,7 +133,7 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
     handOver,
     end: async () => {
       await handOver();
-      await endParts(home, clock);
+      await stopComponents(home, clock);
       if (isWithoutAgent(await readMachine(home))) await removeServiceRoute();
     },
   };

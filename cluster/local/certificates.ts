@@ -6,7 +6,7 @@ import { kubeconfigOf as kubeconfigFor, writeKubeconfig } from '../../client/acc
 import { hostAndPort } from '../../lib/ip-address.ts';
 import {
   controlPlaneClients,
-  ensureAuthority,
+  ensureCa,
   ensureKeyPair,
   ensureServerCertificates,
   validityDays,
@@ -19,7 +19,7 @@ export const kubeconfigOf = (home: ClusterHome, part: string): string =>
 export const nodePki = (home: ClusterHome, node: string): string => join(home.pki, 'nodes', node);
 
 export async function ensureCertificates(home: ClusterHome, record: ClusterRecord): Promise<void> {
-  const authority = await ensureAuthority(home.pki);
+  const authority = await ensureCa(home.pki);
   const [adminAddress = '127.0.0.1', nodeAddress = adminAddress] = record.apiAddresses;
   const server = (address: string): string => `https://${hostAndPort(address, record.apiPort)}`;
   const { apiAddresses } = record;
@@ -58,7 +58,7 @@ async function ensureEtcdCertificate({ storePki }: ClusterHome): Promise<void> {
     usage: 'both',
     days: validityDays,
   } as const;
-  await ensureKeyPair(await ensureAuthority(storePki), join(storePki, 'member'), request);
+  await ensureKeyPair(await ensureCa(storePki), join(storePki, 'member'), request);
 }
 
 async function ensureNodeCertificate(

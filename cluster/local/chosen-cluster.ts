@@ -29,7 +29,10 @@ export async function clusterToStart(choice: ClusterChoice, environment: ChoiceE
  * Returns the name of the existing cluster to act on. Without flags, prefers the default cluster, then the
  * cluster of the current context, then the only cluster.
  */
-export async function clusterThere(choice: ClusterChoice, environment: ChoiceEnvironment): Promise<string> {
+export async function existingClusterName(
+  choice: ClusterChoice,
+  environment: ChoiceEnvironment,
+): Promise<string> {
   const given = await clusterGiven(choice, environment);
   if (given !== undefined) return given;
   const there = await clustersIn(environment);

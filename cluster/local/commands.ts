@@ -6,11 +6,11 @@ import { type Caller, homesOf } from '../caller.ts';
 import { showControlPlane } from '../control-plane-status.ts';
 import { packageRoot } from '../host/package-root.ts';
 import { ReservedPorts } from '../host/ports.ts';
-import { PartFailure } from '../readiness.ts';
+import { ComponentFailure } from '../readiness.ts';
 import {
   type ChoiceEnvironment,
   type ClusterChoice,
-  clusterThere,
+  existingClusterName,
   clusterToStart,
 } from './chosen-cluster.ts';
 import { type ClusterHome, clusterHome } from './cluster-home.ts';
@@ -31,7 +31,7 @@ export async function up(flags: Omit<UpOptions, 'name'> & ClusterChoice, caller:
       { home, clock, output, root: packageRoot, kubeconfigFile, ports },
     );
   } catch (error) {
-    if (error instanceof PartFailure && error.logTail) output.err(`\n${error.logTail}\n\n`);
+    if (error instanceof ComponentFailure && error.logTail) output.err(`\n${error.logTail}\n\n`);
     throw error;
   } finally {
     ports.release();
@@ -66,7 +66,7 @@ export async function status(
  * belong to a local cluster.
  */
 export async function existingHome(choice: ClusterChoice, caller: Caller): Promise<ClusterHome> {
-  return homeOf(await clusterThere(choice, choiceEnvironment(caller)), caller);
+  return homeOf(await existingClusterName(choice, choiceEnvironment(caller)), caller);
 }
 
 function homeOf(name: string, caller: Caller): ClusterHome {

@@ -6,7 +6,7 @@ import { Node } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { terminate } from '../host/process-identity.ts';
-import type { PartsRecord } from '../supervisor.ts';
+import type { ComponentsRecord } from '../supervisor.ts';
 import { type ClusterRecord, ownNodes } from './cluster-home.ts';
 
 const graceMs = 10_000;
@@ -16,10 +16,10 @@ const graceMs = 10_000;
  * `before` (running when the command started) are considered, because a newer agent may not have registered
  * yet.
  */
-export async function bringBackNodes(
+export async function reregisterNodes(
   client: Client,
   record: ClusterRecord,
-  { before, clock }: { before: PartsRecord; clock: Clock },
+  { before, clock }: { before: ComponentsRecord; clock: Clock },
 ): Promise<void> {
   const present = new Set((await client.list(Node)).items.map(({ metadata }) => metadata.name));
   // Skip nodes provisioned by node pools, because their pool manages them.

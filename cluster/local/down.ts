@@ -10,7 +10,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { removeContext } from '../../client/access/kubeconfig-file.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { destroyNode, removeCgroup } from '../../nodeagent/destroy.ts';
-import { endParts } from '../ended-parts.ts';
+import { stopComponents } from '../ended-parts.ts';
 import type { Output } from '../output.ts';
 import { Steps } from '../steps.ts';
 import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
@@ -59,7 +59,7 @@ async function removeCluster(
     return 0;
   }
   const steps = new Steps(4, output, clock);
-  await steps.run('stop the components', async (note) => note(await endParts(home, clock)));
+  await steps.run('stop the components', async (note) => note(await stopComponents(home, clock)));
   await steps.run('remove containers', async () => {
     const keepsData = keepData || (!deleteVolumes && (await clusterVolumes(home)).length > 0);
     await Promise.all(

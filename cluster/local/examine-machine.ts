@@ -17,7 +17,7 @@ export interface Machine {
   remarks: string[];
 }
 
-export interface MachineWishes {
+export interface HostRequirements {
   options: UpOptions;
   /** Whether there will be any nodes. */
   hasNodes: boolean;
@@ -25,7 +25,11 @@ export interface MachineWishes {
   packagesScript: string;
 }
 
-export async function examineMachine({ options, hasNodes, packagesScript }: MachineWishes): Promise<Machine> {
+export async function examineMachine({
+  options,
+  hasNodes,
+  packagesScript,
+}: HostRequirements): Promise<Machine> {
   const remarks: string[] = [];
   const isRoot = process.getuid?.() === 0;
   const wantsContainers =

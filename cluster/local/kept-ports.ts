@@ -6,10 +6,10 @@
 import type { Socket } from 'node:dgram';
 import { claimUdpPort, isPortFree, listensOn } from '../host/ports.ts';
 import { isAlive } from '../host/process-identity.ts';
-import type { PartsRecord } from '../supervisor.ts';
+import type { ComponentsRecord } from '../supervisor.ts';
 import type { ClusterRecord } from './cluster-home.ts';
 
-export class KeptPorts {
+export class PortReservations {
   readonly #sockets = new Map<number, Socket>();
 
   /**
@@ -52,8 +52,8 @@ export function machinePorts({
  * Returns whether the named component listens on the port, or the port is free but still reserved for that
  * component.
  */
-export async function partHasPort(
-  { supervisor, parts }: PartsRecord,
+export async function componentHasPort(
+  { supervisor, parts }: ComponentsRecord,
   name: string,
   port: number,
 ): Promise<boolean> {

@@ -15,7 +15,7 @@ import { affinityTo, localClassName } from '../../api/kinds/storage/volume-names
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
 import { runCommand } from '../../nodeagent/command.ts';
 import { type StoredVolume, storedVolumes, volumeLines } from '../../nodeagent/volumes/stored-volumes.ts';
-import { clusterNameWords } from '../cluster-names.ts';
+import { clusterNameFlag } from '../cluster-names.ts';
 import { type ClusterHome, type ClusterRecord, ownNodes } from './cluster-home.ts';
 
 export interface NodeVolume extends StoredVolume {
@@ -58,7 +58,7 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
     await runCommand('mv', ['-T', volume.path, moved.path]);
     kept.push(moved);
   }
-  const up = `gantry up${clusterNameWords(home.name)} --agent-flag allow-host-path=${directory}:rw`;
+  const up = `gantry up${clusterNameFlag(home.name)} --agent-flag allow-host-path=${directory}:rw`;
   const again = kept.some(({ spec }) => spec?.claimRef)
     ? `To use it again, run this before you apply your workloads:\n  ${up} -f ${directory}\n`
     : `To use it again, mount it as a hostPath volume after:\n  ${up}\n`;

@@ -108,7 +108,7 @@ export function withKnownTargets(text: string, nodes: readonly string[]): string
     endpoints: [service('kubernetes.default.svc:443', 'kubernetes')],
     node: nodes.map((node) => ({ targets: [node], labels: { __meta_kubernetes_node_name: node } })),
   };
-  const told = ({ kubernetes_sd_configs: found, ...rest }: Discovering): Discovering[] => {
+  const withStaticTargets = ({ kubernetes_sd_configs: found, ...rest }: Discovering): Discovering[] => {
     if (!found) return [rest];
     const targets = found.flatMap(({ role }) => known[role] ?? []);
     return targets.length === 0 ? [] : [{ ...rest, static_configs: targets }];
@@ -118,7 +118,7 @@ export function withKnownTargets(text: string, nodes: readonly string[]): string
     alerting: {
       alertmanagers: [{ static_configs: [service(`alertmanager.${namespace}.svc:9093`, 'alertmanager')] }],
     },
-    scrape_configs: config.scrape_configs.flatMap(told),
+    scrape_configs: config.scrape_configs.flatMap(withStaticTargets),
   });
 }
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { defaultScheduler } from '../../api/kinds/names.ts';
 import { apiServerSettingsArgs } from '../api-server-settings.ts';
 import { storeUrl, tlsFlags } from '../etcd/store-member.ts';
-import { type Installation, type Part, processOf } from '../part.ts';
+import { type Installation, type Component, processOf } from '../part.ts';
 import { kubeconfigOf, nodePki } from './certificates.ts';
 import {
   type ClusterHome,
@@ -17,8 +17,12 @@ import { balancerAddresses, namespacePath } from './network.ts';
 import { ipv6TaskRange, serviceRangesOf, taskRange } from './routes.ts';
 
 /** Returns all components in start order. `gantry down` stops them in reverse order. */
-export function partsOf(home: ClusterHome, record: ClusterRecord, installation: Installation): Part[] {
-  const part = (name: string, entry: string, args: string[], memoryMb: number): Part => ({
+export function componentsOf(
+  home: ClusterHome,
+  record: ClusterRecord,
+  installation: Installation,
+): Component[] {
+  const part = (name: string, entry: string, args: string[], memoryMb: number): Component => ({
     ...processOf(installation, { name, entry, args, memoryMb }),
     logFile: join(home.logs, `${name}.log`),
     apiPort: record.apiPort,
@@ -89,7 +93,7 @@ function etcdDirectory(home: ClusterHome, { name }: EtcdMember): string {
   return home.path(name);
 }
 
-function etcdPart(home: ClusterHome, members: EtcdMember[], member: EtcdMember): Part {
+function etcdPart(home: ClusterHome, members: EtcdMember[], member: EtcdMember): Component {
   // Members dial each other at the URLs stored in their data, regardless of the flags, so older multi-member
   // clusters keep using http. A single member has no peers to dial.
   const peerScheme = member.peerTls || members.length === 1 ? 'https' : 'http';
@@ -200,7 +204,7 @@ export const nodeCgroup = (home: ClusterHome, { name }: NodeRecord): string =>
  * Wraps a component's command so that it runs in the node's network namespace. `nsenter` execs the agent,
  * which keeps the PID. `ip netns exec` would hide the cgroup mounts from runc.
  */
-function inNamespace({ networkNamespace }: NodeRecord, part: Part): Part {
+function inNamespace({ networkNamespace }: NodeRecord, part: Component): Component {
   if (networkNamespace === undefined) return part;
   return {
     ...part,

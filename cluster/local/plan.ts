@@ -7,7 +7,7 @@ import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { dnsLabelError } from '../../api/meta/names.ts';
-import { chosen } from '../../controllers/chosen.ts';
+import { parseControllersFlag } from '../../controllers/chosen.ts';
 import { parseFlags } from '../../nodeagent/flags.ts';
 import { pluginSets } from '../../scheduler/core/profile.ts';
 import { chooseProfile } from '../../scheduler/profile-choice.ts';
@@ -108,7 +108,8 @@ async function schedulersOf(flags: readonly string[]): Promise<Record<string, st
  * name.
  */
 async function controllersOf(list: string): Promise<string> {
-  if (list !== '*') chosen(list, (await import('../../controllers/run-controllers.ts')).controllerNames);
+  if (list !== '*')
+    parseControllersFlag(list, (await import('../../controllers/run-controllers.ts')).controllerNames);
   return list;
 }
 
@@ -156,10 +157,10 @@ function refuseChange(
       memberCount(options, members) !== members &&
       `has ${members} etcd members, which cannot be changed`,
   ].find(Boolean);
-  if (fixed) throw new ApiError('Conflict', `cluster ${home.name} ${fixed}; ${wayOut(home)}`);
+  if (fixed) throw new ApiError('Conflict', `cluster ${home.name} ${fixed}; ${recreateAdvice(home)}`);
 }
 
-const wayOut = ({ name }: ClusterHome): string =>
+const recreateAdvice = ({ name }: ClusterHome): string =>
   `run 'gantry down --name ${name}' first, or choose another --name`;
 
 function planStore(
@@ -170,7 +171,10 @@ function planStore(
 ): string {
   const wanted = options.store ?? (options.etcd ? localEtcdUrl(etcd) : undefined);
   if (known && wanted !== undefined && wanted !== known.store) {
-    throw new ApiError('Conflict', `cluster ${home.name} keeps its data in ${known.store}; ${wayOut(home)}`);
+    throw new ApiError(
+      'Conflict',
+      `cluster ${home.name} keeps its data in ${known.store}; ${recreateAdvice(home)}`,
+    );
   }
   return known?.store ?? wanted ?? `embedded:${home.path('store')}`;
 }

@@ -95,9 +95,9 @@ export function routeTables(networks: Networks): RouteTable[] {
       gateways: { default: bridge.address, ...Object.fromEntries(toTasks) },
     };
   });
-  const [door] = routed;
+  const [gatewayNode] = routed;
   const toServices = serviceRangesOf(networks).flatMap((range) => {
-    const gateway = range.includes(':') ? door?.secondAddress : serviceRange && door?.address;
+    const gateway = range.includes(':') ? gatewayNode?.secondAddress : serviceRange && gatewayNode?.address;
     return gateway ? [[range, gateway]] : [];
   });
   return toServices.length > 0 ? [...tables, { gateways: Object.fromEntries(toServices) }] : tables;

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { clusterNameWords } from '../cluster-names.ts';
+import { clusterNameFlag } from '../cluster-names.ts';
 import type { Output } from '../output.ts';
 import type { ClusterHome } from './cluster-home.ts';
 
@@ -22,7 +22,7 @@ export async function showApplied(
     `${gantry} get tasks -w`,
     `${gantry} describe ${first}`,
     'kubectl get gj,gt,nodes',
-    `${gantry} down${clusterNameWords(home.name)}`,
+    `${gantry} down${clusterNameFlag(home.name)}`,
   ];
   output.out(`\n${stdout}\n\nNext:  ${next.join('     ')}\n`);
 }

@@ -12,7 +12,7 @@ import { formatTable } from '../../lib/terminal/table.ts';
 import { showControlPlane } from '../control-plane-status.ts';
 import { isAlive } from '../host/process-identity.ts';
 import type { Output } from '../output.ts';
-import { readParts } from '../supervisor.ts';
+import { readComponents } from '../supervisor.ts';
 import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
 
 /** The timeout for each API request. */
@@ -37,7 +37,7 @@ export async function status({ home, clock, output, connect }: StatusContext): P
     output.err(`error: ${await noSuchCluster(home)}; run 'gantry up' to start one\n`);
     return 1;
   }
-  const allRun = await showParts(home, record, output);
+  const allRun = await showComponents(home, record, output);
   if (!allRun || !existsSync(home.kubeconfigFile)) return 1;
   output.out('\n');
   const client = connectWith(await loadClusterConfig([home.kubeconfigFile]), { deadlineMs });
@@ -47,8 +47,8 @@ export async function status({ home, clock, output, connect }: StatusContext): P
 }
 
 /** Prints the table of components. Returns whether all of them and the supervisor are running. */
-async function showParts(home: ClusterHome, record: ClusterRecord, output: Output): Promise<boolean> {
-  const { supervisor, parts } = await readParts(home);
+async function showComponents(home: ClusterHome, record: ClusterRecord, output: Output): Promise<boolean> {
+  const { supervisor, parts } = await readComponents(home);
   const rows = [
     ['COMPONENT', 'STATUS', 'PID', 'RESTARTS', 'LOG'],
     [

@@ -7,11 +7,11 @@ import { systemClock } from '../../lib/clock.ts';
 import { Loop } from '../../lib/loop.ts';
 import { processLogger } from '../../lib/process-logger.ts';
 import { identify } from '../host/process-identity.ts';
-import type { Part } from '../part.ts';
+import type { Component } from '../part.ts';
 import { Supervisor } from '../supervisor.ts';
 import { clusterHome, readRecord } from './cluster-home.ts';
-import { KeptPorts, machinePorts } from './kept-ports.ts';
-import { partsOf } from './parts.ts';
+import { PortReservations, machinePorts } from './kept-ports.ts';
+import { componentsOf } from './parts.ts';
 import { keepRoutes } from './routes.ts';
 
 const [name = '', gantryHome = ''] = process.argv.slice(2);
@@ -21,9 +21,9 @@ const logger = processLogger('supervisor');
 const self = identify(process.pid);
 if (!self) throw new Error('cannot determine the start time of the supervisor process');
 
-async function currentParts(): Promise<Part[]> {
+async function currentParts(): Promise<Component[]> {
   const record = await readRecord(home);
-  return record ? partsOf(home, record, installation) : [];
+  return record ? componentsOf(home, record, installation) : [];
 }
 
 const supervisor = new Supervisor(home, { clock: systemClock, logger, self });
@@ -32,7 +32,7 @@ const routes = keepRoutes(
   (node) => supervisor.pidOf(`node-${node}`),
   { clock: systemClock, logger },
 );
-const keptPorts = new KeptPorts();
+const keptPorts = new PortReservations();
 const ports = new Loop({
   name: 'keep ports',
   step: async () => {

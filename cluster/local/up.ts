@@ -21,7 +21,7 @@ import type { ReservedPorts } from '../host/ports.ts';
 import { signal } from '../host/process-identity.ts';
 import type { Output } from '../output.ts';
 import {
-  type Waiting,
+  type WaitOptions,
   waitFor,
   waitForApiServer,
   waitForJobs,
@@ -29,13 +29,13 @@ import {
   waitForNodes,
 } from '../readiness.ts';
 import { Steps } from '../steps.ts';
-import { readParts } from '../supervisor.ts';
+import { readComponents } from '../supervisor.ts';
 import { prepareImages } from './cached-images.ts';
 import { ensureCertificates } from './certificates.ts';
 import { type ClusterHome, type ClusterRecord, createHome, ownNodes, readRecord } from './cluster-home.ts';
-import { bringBackNodes } from './deleted-nodes.ts';
+import { reregisterNodes } from './deleted-nodes.ts';
 import { examineMachine, type Machine } from './examine-machine.ts';
-import { partHasPort } from './kept-ports.ts';
+import { componentHasPort } from './kept-ports.ts';
 import { withMachineLock } from './machine-lock.ts';
 import { refuseTakenNames } from './machine-names.ts';
 import { monitoringAddresses, monitoringManifest, requireMonitoring } from './monitoring.ts';
@@ -68,12 +68,12 @@ export async function up(options: UpOptions, context: UpContext): Promise<number
   const steps = new Steps(6 + (files.length > 0 ? 1 : 0) + (options.monitoring ? 1 : 0), output, clock);
 
   const machine = await steps.run('machine', async (note) => {
-    const machine = await lookAtMachine(options, context);
+    const machine = await inspectHost(options, context);
     if (options.monitoring) await requireMonitoring(machine);
     note(machine.remarks.join('; '));
     return machine;
   });
-  const before = await readParts(home);
+  const before = await readComponents(home);
   const record = await withMachineLock(clock, async () => {
     const planned = await steps.run('plan and certificates', async (note) => {
       note(home.directory);
@@ -102,7 +102,7 @@ export async function up(options: UpOptions, context: UpContext): Promise<number
   const also = simulated > 0 ? `, ${simulated} simulated` : '';
   await steps.run(`controllers, scheduler, ${nodes.length} nodes${also}`, async (note) => {
     await createSimulatedNodes(client, simulated);
-    await bringBackNodes(client, record, { before, clock });
+    await reregisterNodes(client, record, { before, clock });
     await waitForNodes(
       client,
       ownNodes(record).map(({ name }) => name),
@@ -111,7 +111,7 @@ export async function up(options: UpOptions, context: UpContext): Promise<number
     await waitForMesos(record, waiting);
     note('Ready');
   });
-  await steps.run('kubeconfig', async (note) => note(await mergeIntoUsers(context)));
+  await steps.run('kubeconfig', async (note) => note(await mergeIntoUserKubeconfig(context)));
   const watched = options.monitoring
     ? await steps.run('monitoring', () => startMonitoring(client, record, { context, waiting }))
     : '';
@@ -135,7 +135,7 @@ export async function up(options: UpOptions, context: UpContext): Promise<number
 async function startMonitoring(
   client: Client,
   record: ClusterRecord,
-  { context, waiting }: { context: UpContext; waiting: Waiting },
+  { context, waiting }: { context: UpContext; waiting: WaitOptions },
 ): Promise<string> {
   const directory = join(context.root, 'docs/examples/monitoring');
   const nodes = ownNodes(record).map(({ name }) => name);
@@ -150,7 +150,7 @@ async function startMonitoring(
   return addresses ?? '';
 }
 
-async function lookAtMachine(options: UpOptions, { home, root }: UpContext): Promise<Machine> {
+async function inspectHost(options: UpOptions, { home, root }: UpContext): Promise<Machine> {
   const known = await readRecord(home);
   const hasNodes = nodeCountOf(options, known) > 0;
   const packagesScript = join(root, 'cluster/system-packages.sh');
@@ -164,8 +164,8 @@ async function prepare(
   { home, ports, kubeconfigFile, root }: UpContext,
 ): Promise<ClusterRecord> {
   const known = await readRecord(home);
-  const running = await readParts(home);
-  const hasPort = (name: string, port: number): Promise<boolean> => partHasPort(running, name, port);
+  const running = await readComponents(home);
+  const hasPort = (name: string, port: number): Promise<boolean> => componentHasPort(running, name, port);
   const plan = { home, known, options, namespaces, driver, hasPort, ports };
   const kubeconfigs = [...new Set([...(known?.kubeconfigs ?? []), kubeconfigFile])];
   const record = { ...(await planCluster(plan)), kubeconfigs };
@@ -199,7 +199,7 @@ async function ensureNetwork(record: ClusterRecord): Promise<string> {
 
 /** Starts the supervisor, or signals the running supervisor to reload cluster.json. */
 async function startSupervisor({ home, root, clock }: UpContext): Promise<void> {
-  const { supervisor } = await readParts(home);
+  const { supervisor } = await readComponents(home);
   if (supervisor && signal(supervisor, 'SIGHUP')) return;
   const log = openSync(join(home.logs, 'supervisor.log'), 'a');
   const entry = join(root, 'dist/cluster/supervisor-main.js');
@@ -213,7 +213,7 @@ async function startSupervisor({ home, root, clock }: UpContext): Promise<void> 
   while (
     child.pid !== undefined &&
     child.exitCode === null &&
-    (await readParts(home)).supervisor?.pid !== child.pid
+    (await readComponents(home)).supervisor?.pid !== child.pid
   )
     await sleep(clock, 10);
 }
@@ -222,7 +222,7 @@ async function startSupervisor({ home, root, clock }: UpContext): Promise<void> 
  * Merges the cluster's context into the user's kubeconfig, so that kubectl works immediately. `gantry down`
  * removes the context.
  */
-async function mergeIntoUsers({ home, kubeconfigFile }: UpContext): Promise<string> {
+async function mergeIntoUserKubeconfig({ home, kubeconfigFile }: UpContext): Promise<string> {
   await mergeContext(kubeconfigFile, home.contextName, await loadClusterConfig([home.kubeconfigFile]));
   return `kubectl now uses context ${home.contextName}, in ${kubeconfigFile}`;
 }

@@ -8,13 +8,13 @@ import { execa } from 'execa';
 import { ApiError } from '../../api/meta/api-error.ts';
 
 /** Maps each package name to the directory whose node_modules contains the package. */
-type Places = Map<string, string>;
+type PackageLocations = Map<string, string>;
 
 /**
  * Writes the release archive of `directory` to `file`. Throws ApiError BadRequest if a dependency is missing.
  */
 export async function packRelease(directory: string, file: string): Promise<void> {
-  const places: Places = new Map();
+  const places: PackageLocations = new Map();
   await findPackages(directory, places);
   // This file lists chunks from earlier builds. They are kept in the checkout only for processes that are
   // still running those builds.
@@ -37,12 +37,12 @@ export async function packRelease(directory: string, file: string): Promise<void
  * Adds the transitive runtime dependencies of the package in `directory` to `places`. Nested node_modules are
  * packed with their parent, so they are not listed.
  */
-async function findPackages(directory: string, places: Places): Promise<void> {
+async function findPackages(directory: string, places: PackageLocations): Promise<void> {
   const { dependencies = {} } = JSON.parse(await readFile(join(directory, 'package.json'), 'utf8')) as {
     dependencies?: Record<string, string>;
   };
   for (const name of Object.keys(dependencies)) {
-    const at = placeOf(name, directory);
+    const at = resolvePackage(name, directory);
     if (at === undefined)
       throw new ApiError('BadRequest', `package ${name} is not installed for ${directory}: run npm ci there`);
     if (places.has(name) || isInside(at, places)) continue;
@@ -52,13 +52,13 @@ async function findPackages(directory: string, places: Places): Promise<void> {
 }
 
 /** Returns the nearest ancestor directory whose node_modules contains the package, as Node.js resolves it. */
-function placeOf(name: string, from: string): string | undefined {
+function resolvePackage(name: string, from: string): string | undefined {
   for (let at = from; ; at = dirname(at)) {
     if (existsSync(join(at, 'node_modules', name, 'package.json'))) return at;
     if (at === dirname(at)) return undefined;
   }
 }
 
-function isInside(at: string, places: Places): boolean {
+function isInside(at: string, places: PackageLocations): boolean {
   return [...places].some(([name, level]) => `${at}/`.startsWith(`${join(level, 'node_modules', name)}/`));
 }

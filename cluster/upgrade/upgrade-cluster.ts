@@ -49,7 +49,7 @@ const pollMs = 500;
  * How long to wait for a machine's result. It exceeds the time that a machine needs to try the build and roll
  * back (upgrade-machine.ts).
  */
-const patienceMs = 180_000;
+const outcomeTimeoutMs = 180_000;
 
 export async function upgradeCluster(flags: UpgradeFlags, context: UpgradeContext): Promise<number> {
   const { output, own } = context;
@@ -66,7 +66,7 @@ export async function upgradeCluster(flags: UpgradeFlags, context: UpgradeContex
       await packRelease(release.directory, archive);
       const { size } = await stat(archive);
       output.out(`build ${release.version}, ${formatMebibytes(size)}\n`);
-      await bringTo(order, { release, archive, size, atOnce }, context);
+      await rollOut(order, { release, archive, size, atOnce }, context);
     } finally {
       await rm(scratch, { recursive: true, force: true });
     }
@@ -96,7 +96,7 @@ interface Delivery {
   atOnce: number;
 }
 
-async function bringTo(order: UpgradeOrder, delivery: Delivery, context: UpgradeContext): Promise<void> {
+async function rollOut(order: UpgradeOrder, delivery: Delivery, context: UpgradeContext): Promise<void> {
   const { home, output, clock } = context;
   const machine = await readMachine(home).catch(() => undefined);
   for (const address of [...order.apart]) {
@@ -143,7 +143,7 @@ async function upgradeNode(
   const path = `/release?version=${encodeURIComponent(version)}`;
   const body = createReadStream(archive);
   (await ask(node, { method: 'PUT', path, length: size, body })).resume();
-  const untilMs = clock.monotonicMs() + patienceMs;
+  const untilMs = clock.monotonicMs() + outcomeTimeoutMs;
   for (;;) {
     await sleep(clock, pollMs);
     const outcome = await outcomeOn(node, ask);

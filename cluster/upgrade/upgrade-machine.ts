@@ -22,8 +22,8 @@ import { installPackages } from '../host/system-packages.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, readMachine } from '../install/machine-home.ts';
 import { packagesOf } from '../install/machine-parts.ts';
 import { replaceSupervisor } from '../install/started-machine.ts';
-import { PartFailure, waitFor } from '../readiness.ts';
-import { readParts } from '../supervisor.ts';
+import { ComponentFailure, waitFor } from '../readiness.ts';
+import { readComponents } from '../supervisor.ts';
 import { versionOf } from './release.ts';
 
 const timeoutMs = 60_000;
@@ -40,7 +40,7 @@ export interface Upgrade {
 /** Upgrades this machine, and records the result in a file that the node agent serves. */
 export async function upgradeMachine({ home, release, clock }: Upgrade): Promise<ReleaseOutcome> {
   const version = basename(release);
-  const tell = async (outcome: Omit<ReleaseOutcome, 'version'>): Promise<ReleaseOutcome> => {
+  const recordOutcome = async (outcome: Omit<ReleaseOutcome, 'version'>): Promise<ReleaseOutcome> => {
     await writeJson(outcomeFile(home.data), { version, ...outcome });
     return { version, ...outcome };
   };
@@ -50,26 +50,26 @@ export async function upgradeMachine({ home, release, clock }: Upgrade): Promise
       'NotFound',
       `this machine is not part of a cluster: ${home.recordFile} does not exist`,
     );
-  await tell({ state: 'trying' });
+  await recordOutcome({ state: 'trying' });
   try {
     await versionOf(release);
     const packages = process.getuid?.() === 0 ? packagesOf(machine) : [];
     await installPackages(join(release, 'cluster/system-packages.sh'), packages);
     await runFrom(home, { ...machine, release });
-    await waitUntilWell(home, { machine, version, clock });
+    await waitUntilHealthy(home, { machine, version, clock });
   } catch (error) {
     await runFrom(home, machine);
-    const log = error instanceof PartFailure && error.logTail ? `\n${error.logTail}` : '';
-    return tell({ state: 'went-back', message: `${messageOf(error)}${log}` });
+    const log = error instanceof ComponentFailure && error.logTail ? `\n${error.logTail}` : '';
+    return recordOutcome({ state: 'went-back', message: `${messageOf(error)}${log}` });
   }
   await replaceSupervisor(home, clock);
   await removeOthers(home, [release, machine.release]);
-  return tell({ state: 'runs' });
+  return recordOutcome({ state: 'runs' });
 }
 
 async function runFrom(home: MachineHome, machine: MachineRecord): Promise<void> {
   await writeJson(home.recordFile, machine);
-  const { supervisor } = await readParts(home);
+  const { supervisor } = await readComponents(home);
   if (!supervisor || !signal(supervisor, 'SIGHUP'))
     throw new ApiError('ServiceUnavailable', 'the supervisor of this machine is not running');
 }
@@ -84,7 +84,7 @@ interface Expected {
  * Waits until all components run the new build without restarting. Throws ComponentFailure, which names the
  * failing component.
  */
-async function waitUntilWell(home: MachineHome, { machine, version, clock }: Expected): Promise<void> {
+async function waitUntilHealthy(home: MachineHome, { machine, version, clock }: Expected): Promise<void> {
   const config = await loadClusterConfig([kubeconfigIn(home, machine.server ? 'admin' : 'node')]);
   const { servers: _others, ...own } = config;
   const client = connect(machine.server ? own : config);
@@ -92,11 +92,11 @@ async function waitUntilWell(home: MachineHome, { machine, version, clock }: Exp
   let pids = '';
   let sinceMs = clock.monotonicMs();
   const late = async (): Promise<string | undefined> => {
-    const { parts } = await readParts(home);
+    const { parts } = await readComponents(home);
     const dead = Object.entries(parts).find(([, part]) => !isAlive(part))?.[0];
     const now = JSON.stringify(Object.values(parts).map(({ pid }) => pid));
     if (dead !== undefined || now !== pids) [pids, sinceMs] = [now, clock.monotonicMs()];
-    const outdated = dead ?? (await outdatedPart(client, machine, build));
+    const outdated = dead ?? (await outdatedComponent(client, machine, build));
     if (outdated !== undefined) return outdated;
     return clock.monotonicMs() - sinceMs < steadyMs ? Object.keys(parts)[0] : undefined;
   };
@@ -108,7 +108,7 @@ async function waitUntilWell(home: MachineHome, { machine, version, clock }: Exp
 }
 
 /** Returns the name of a component that does not yet report the new build, or undefined if there is none. */
-async function outdatedPart(
+async function outdatedComponent(
   client: Client,
   machine: MachineRecord,
   build: string,
@@ -119,9 +119,9 @@ async function outdatedPart(
   }
   if (!machine.agent) return undefined;
   const { status } = await client.get(Node, { name: machine.name });
-  const isWell =
+  const isHealthy =
     status.nodeInfo?.kubeletVersion?.endsWith(build) && isConditionTrue(status.conditions, 'Ready');
-  return isWell ? undefined : `node-${machine.name}`;
+  return isHealthy ? undefined : `node-${machine.name}`;
 }
 
 /** Deletes all releases except those in `kept`: the new one, and the previous one for rollback. */

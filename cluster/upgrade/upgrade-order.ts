@@ -29,7 +29,7 @@ export function upgradeOrder(
     if (agentVersion(node).endsWith(`+${build}`)) order.done.push(node);
     else if (!isConditionTrue(node.status.conditions, 'Ready')) order.lost.push(node);
     else {
-      refuseWideStep(node, version);
+      checkVersionSkew(node, version);
       order[servers.includes(addressOf(node)) ? 'servers' : 'others'].push(node);
     }
   }
@@ -37,7 +37,7 @@ export function upgradeOrder(
   return order;
 }
 
-function refuseWideStep(node: Node, version: string): void {
+function checkVersionSkew(node: Node, version: string): void {
   const [, runs = ''] = /gantry\.([\d.]+)/.exec(agentVersion(node)) ?? [];
   const [[major, minor], [wantedMajor, wantedMinor]] = [runs, version].map((text) =>
     text.split('.').map((part) => Number.parseInt(part, 10)),

@@ -6,22 +6,22 @@ import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import type { CronJob, Job } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { missReason, scheduleOf } from '../cron-job/decide.ts';
-import { NextMoment, type Standing, type Trouble } from './trouble.ts';
+import { NextDeadline, type ObjectHealth, type ActiveAlert } from './trouble.ts';
 
-export interface CronCircumstances {
+export interface CronJobHealthInput {
   jobs: readonly Job[];
   lateAfterSeconds?: number | undefined;
   nowMs: number;
 }
 
-export function standingOfCron(
+export function evaluateCronJobHealth(
   cronJob: CronJob,
-  { jobs, lateAfterSeconds, nowMs }: CronCircumstances,
-): Standing {
-  const next = new NextMoment(nowMs);
+  { jobs, lateAfterSeconds, nowMs }: CronJobHealthInput,
+): ObjectHealth {
+  const next = new NextDeadline(nowMs);
   const { lastFailure, lastSuccessfulTime = '' } = cronJob.status;
   const hasFailed = lastFailure !== undefined && lastFailure.time > lastSuccessfulTime;
-  const troubles: Trouble[] = [
+  const troubles: ActiveAlert[] = [
     ...(hasFailed ? [failure(lastFailure)] : []),
     ...late(cronJob, jobs, { lateAfterSeconds, next }),
   ];
@@ -29,7 +29,7 @@ export function standingOfCron(
   return { troubles, isWell, changesAtMs: next.ms };
 }
 
-function failure({ job, time, reason, message }: NonNullable<CronJob['status']['lastFailure']>): Trouble {
+function failure({ job, time, reason, message }: NonNullable<CronJob['status']['lastFailure']>): ActiveAlert {
   if (reason === missReason) return { on: 'Late', reason, message, since: time, job };
   return { on: 'Failed', reason, message: `job ${job} failed: ${message}`, since: time, job };
 }
@@ -41,8 +41,8 @@ function failure({ job, time, reason, message }: NonNullable<CronJob['status']['
 function late(
   cronJob: CronJob,
   jobs: readonly Job[],
-  { lateAfterSeconds, next }: { lateAfterSeconds: number | undefined; next: NextMoment },
-): Trouble[] {
+  { lateAfterSeconds, next }: { lateAfterSeconds: number | undefined; next: NextDeadline },
+): ActiveAlert[] {
   const dated = jobs.flatMap((job) => {
     const dueMs = Date.parse(job.metadata.annotations?.[scheduledAtAnnotation] ?? '');
     return Number.isNaN(dueMs) ? [] : [{ job, dueMs }];

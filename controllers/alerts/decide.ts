@@ -4,11 +4,16 @@
  * without an entry is new, and an alert with an entry is never raised again. Pure functions.
  */
 import type { Notification, NotifyRule } from '../../api/kinds/alerts/notify.ts';
-import { type NamedReceiver, receiversOf, shortHash, wordsFor } from '../../api/kinds/alerts/receiver.ts';
+import {
+  type NamedReceiver,
+  receiversOf,
+  shortHash,
+  receiverLabel,
+} from '../../api/kinds/alerts/receiver.ts';
 import { type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
-import type { Standing, Trouble } from './trouble.ts';
+import type { ObjectHealth, ActiveAlert } from './trouble.ts';
 
-export interface Alarmed extends KubeObject {
+export interface AlertingObject extends KubeObject {
   spec: { notify?: NotifyRule[] };
   status: { notifications?: Notification[] };
 }
@@ -16,22 +21,22 @@ export interface Alarmed extends KubeObject {
 /** When a CronJob's jobs fail one after another, a receiver is notified at most once per this interval. */
 const repeatMs = 3_600_000;
 /** The number of resolved notifications that are retained in the status as history. */
-const mostSettled = 10;
+const maxResolved = 10;
 /**
  * The maximum number of resolved but unsent notifications per receiver. Prevents a flapping alert from
  * filling the status while the receiver is unreachable.
  */
-const mostUnsent = 10;
+const maxUnsent = 10;
 /**
  * The maximum number of notifications retained per receiver after a newer one with the same subject
  * superseded them.
  */
-const mostOutdone = 2;
+const maxSuperseded = 2;
 const maxMessage = 1000;
 
 export function decideNotifications(
-  { metadata, spec, status }: Alarmed,
-  standingOf: (rule: NotifyRule) => Standing,
+  { metadata, spec, status }: AlertingObject,
+  evaluateHealth: (rule: NotifyRule) => ObjectHealth,
   nowMs: number,
 ): Notification[] {
   const { notify = [] } = spec;
@@ -40,35 +45,39 @@ export function decideNotifications(
     ({ state, receiver }) => state !== 'Pending' || receivers.includes(receiver),
   );
   for (const rule of notify) {
-    const standing = standingOf(rule);
+    const health = evaluateHealth(rule);
     for (const named of receiversOf(rule)) {
-      const telling = { uid: metadata.uid ?? '', rule, named, nowMs };
-      if (standing.isWell) all = recovered(all, standing.troubles, telling);
-      all = [...all, ...news(all, standing.troubles, telling)];
+      const notifyContext = { uid: metadata.uid ?? '', rule, named, nowMs };
+      if (health.isWell) all = recovered(all, health.troubles, notifyContext);
+      all = [...all, ...newNotifications(all, health.troubles, notifyContext)];
     }
   }
   return withoutOld(withFewUnsent(all), receivers);
 }
 
-interface Telling {
+interface NotifyContext {
   uid: string;
   rule: NotifyRule;
   named: NamedReceiver;
   nowMs: number;
 }
 
-function news(all: readonly Notification[], troubles: readonly Trouble[], telling: Telling): Notification[] {
-  const { uid, rule, named, nowMs } = telling;
-  const told = all.filter(({ receiver }) => receiver === named.key);
+function newNotifications(
+  all: readonly Notification[],
+  troubles: readonly ActiveAlert[],
+  notifyContext: NotifyContext,
+): Notification[] {
+  const { uid, rule, named, nowMs } = notifyContext;
+  const recorded = all.filter(({ receiver }) => receiver === named.key);
   return troubles.flatMap(({ on, since, job, reason, message }) => {
     const id = shortHash([uid, on, since, job]);
-    const last = told.findLast(
+    const last = recorded.findLast(
       (each) => subjectOf(each) === subjectOf({ on, reason }) && each.endTime === undefined,
     );
     const isRepeat =
       job !== undefined && job !== last?.job && Math.abs(nowMs - Date.parse(last?.time ?? '')) >= repeatMs;
-    if (!rule.on.includes(on) || told.some((each) => each.id === id) || (last && !isRepeat)) return [];
-    return [entry({ id, on, reason, message, since, ...(job === undefined ? {} : { job }) }, telling)];
+    if (!rule.on.includes(on) || recorded.some((each) => each.id === id) || (last && !isRepeat)) return [];
+    return [entry({ id, on, reason, message, since, ...(job === undefined ? {} : { job }) }, notifyContext)];
   });
 }
 
@@ -82,10 +91,10 @@ function subjectOf({ on, reason }: Pick<Notification, 'on' | 'reason'>): string 
 
 function recovered(
   all: readonly Notification[],
-  troubles: readonly Trouble[],
-  telling: Telling,
+  troubles: readonly ActiveAlert[],
+  notifyContext: NotifyContext,
 ): Notification[] {
-  const { uid, rule, named, nowMs } = telling;
+  const { uid, rule, named, nowMs } = notifyContext;
   const isOpen = (each: Notification): boolean =>
     each.receiver === named.key &&
     each.on !== 'Recovered' &&
@@ -101,30 +110,30 @@ function recovered(
   const before = [...new Set(open.map(({ on }) => on))].join(', ');
   const still = troubles.map((trouble) => trouble.message || trouble.reason).join(', ');
   const message = still ? `recovered from: ${before}; still active: ${still}` : `recovered from: ${before}`;
-  return [...closed, entry({ id, on: 'Recovered', reason: 'WellAgain', message, since }, telling)];
+  return [...closed, entry({ id, on: 'Recovered', reason: 'WellAgain', message, since }, notifyContext)];
 }
 
-type News = Pick<Notification, 'id' | 'on' | 'reason' | 'message' | 'since' | 'job'>;
+type NotificationContent = Pick<Notification, 'id' | 'on' | 'reason' | 'message' | 'since' | 'job'>;
 
-function entry(news: News, { named, nowMs }: Telling): Notification {
+function entry(newNotifications: NotificationContent, { named, nowMs }: NotifyContext): Notification {
   return {
-    ...news,
-    message: news.message.slice(0, maxMessage),
-    to: wordsFor(named.receiver),
+    ...newNotifications,
+    message: newNotifications.message.slice(0, maxMessage),
+    to: receiverLabel(named.receiver),
     receiver: named.key,
     time: timestamp(nowMs),
     state: 'Pending',
   };
 }
 
-function isOver({ on, endTime }: Notification): boolean {
+function isResolved({ on, endTime }: Notification): boolean {
   return on === 'Recovered' || endTime !== undefined;
 }
 
 function withFewUnsent(all: readonly Notification[]): Notification[] {
   const surplus = surplusOf(
-    all.filter((each) => each.state === 'Pending' && isOver(each)),
-    mostUnsent,
+    all.filter((each) => each.state === 'Pending' && isResolved(each)),
+    maxUnsent,
   );
   const error = 'dropped because too many newer notifications are waiting for this receiver';
   return all.map((each) => (surplus.has(each) ? { ...each, state: 'GivenUp', error } : each));
@@ -134,21 +143,23 @@ function withoutOld(all: readonly Notification[], receivers: readonly string[]):
   /**
    * Whether a pending Recovered notification refers to this entry, and needs it to list the resolved alerts.
    */
-  const isToBeTold = ({ receiver, endTime }: Notification): boolean =>
+  const awaitsRecoveryMessage = ({ receiver, endTime }: Notification): boolean =>
     all.some(
       ({ state, on, since, ...each }) =>
         state === 'Pending' && on === 'Recovered' && since === endTime && each.receiver === receiver,
     );
   const isSettled = (each: Notification): boolean =>
-    each.state !== 'Pending' && (isOver(each) || !receivers.includes(each.receiver)) && !isToBeTold(each);
-  const surplus = new Set(all.filter(isSettled).slice(0, -mostSettled));
+    each.state !== 'Pending' &&
+    (isResolved(each) || !receivers.includes(each.receiver)) &&
+    !awaitsRecoveryMessage(each);
+  const surplus = new Set(all.filter(isSettled).slice(0, -maxResolved));
   // For an active alert, the latest entry per receiver and subject must stay: it records that the receiver
   // was notified.
   const last = new Map(all.map((each) => [`${each.receiver} ${subjectOf(each)}`, each]));
-  const isOutdone = (each: Notification): boolean =>
-    !isOver(each) && each.state !== 'Pending' && last.get(`${each.receiver} ${subjectOf(each)}`) !== each;
-  const outdone = surplusOf(all.filter(isOutdone), mostOutdone);
-  return all.filter((each) => !surplus.has(each) && !outdone.has(each));
+  const isSuperseded = (each: Notification): boolean =>
+    !isResolved(each) && each.state !== 'Pending' && last.get(`${each.receiver} ${subjectOf(each)}`) !== each;
+  const superseded = surplusOf(all.filter(isSuperseded), maxSuperseded);
+  return all.filter((each) => !surplus.has(each) && !superseded.has(each));
 }
 
 /** Returns all notifications except the last `most` of each receiver. */

@@ -4,16 +4,19 @@ import type { Job, Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
-import { NextMoment, type Standing, type Trouble } from './trouble.ts';
+import { NextDeadline, type ObjectHealth, type ActiveAlert } from './trouble.ts';
 
-export interface JobCircumstances {
+export interface JobHealthInput {
   tasks: readonly Task[];
   lateAfterSeconds?: number | undefined;
   nowMs: number;
 }
 
-export function standingOfJob(job: Job, { tasks, lateAfterSeconds, nowMs }: JobCircumstances): Standing {
-  const next = new NextMoment(nowMs);
+export function evaluateJobHealth(
+  job: Job,
+  { tasks, lateAfterSeconds, nowMs }: JobHealthInput,
+): ObjectHealth {
+  const next = new NextDeadline(nowMs);
   const { spec, status } = job;
   if (spec.suspend && !isFinished(job)) return { troubles: [], isWell: false };
   const current = tasks.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
@@ -28,7 +31,7 @@ export function standingOfJob(job: Job, { tasks, lateAfterSeconds, nowMs }: JobC
   return { troubles, isWell: troubles.length === 0 && isServing, changesAtMs: next.ms };
 }
 
-function failure({ status }: Job): Trouble[] {
+function failure({ status }: Job): ActiveAlert[] {
   const condition = conditionOf(status.conditions, 'Failed');
   if (condition?.status !== 'True') return [];
   const { reason = 'Failed', message = '', lastTransitionTime = '' } = condition;
@@ -36,20 +39,20 @@ function failure({ status }: Job): Trouble[] {
 }
 
 /** The number of restarts that counts as a crash loop. A single crash may be a one-off. */
-const fewestRestarts = 2;
+const minRestarts = 2;
 /**
  * A container that has not crashed for this long is no longer crash-looping. The node agent resets its
  * restart backoff after the same time.
  */
-const calmMs = 600_000;
+const crashLoopResetMs = 600_000;
 
-function crash(tasks: readonly Task[], next: NextMoment): Trouble[] {
+function crash(tasks: readonly Task[], next: NextDeadline): ActiveAlert[] {
   for (const task of tasks)
     for (const { name, restartCount, state, lastState } of task.status.containerStatuses ?? []) {
       const end = state.terminated ?? lastState?.terminated;
-      if (restartCount < fewestRestarts || !end || end.exitCode === 0) continue;
+      if (restartCount < minRestarts || !end || end.exitCode === 0) continue;
       const endMs = Date.parse(end.finishedAt ?? '') || 0;
-      if (next.isPast(endMs + calmMs)) continue;
+      if (next.isPast(endMs + crashLoopResetMs)) continue;
       const how = end.reason === undefined || end.reason === 'Error' ? '' : ` (${end.reason})`;
       const message = `container ${name} of task ${task.metadata.name} exited with code ${end.exitCode}${how} and has been restarted ${restartCount} times`;
       return [{ on: 'Failed', reason: 'CrashLoopBackOff', message, since: timestamp(endMs) }];
@@ -57,7 +60,7 @@ function crash(tasks: readonly Task[], next: NextMoment): Trouble[] {
   return [];
 }
 
-function stuck(job: Job, tasks: readonly Task[], next: NextMoment): Trouble[] {
+function stuck(job: Job, tasks: readonly Task[], next: NextDeadline): ActiveAlert[] {
   const progress = conditionOf(job.status.conditions, 'Progressing');
   if (progress?.status === 'False') {
     const { reason = 'ProgressDeadlineExceeded', message = '', lastTransitionTime = '' } = progress;
@@ -77,7 +80,7 @@ function stuck(job: Job, tasks: readonly Task[], next: NextMoment): Trouble[] {
   return [{ on: 'Stuck', reason: 'TaskPending', message, since: creationTimestamp }];
 }
 
-function late({ metadata, spec }: Job, seconds: number | undefined, next: NextMoment): Trouble[] {
+function late({ metadata, spec }: Job, seconds: number | undefined, next: NextDeadline): ActiveAlert[] {
   const { creationTimestamp = '' } = metadata;
   if (seconds === undefined || spec.type !== 'Batch') return [];
   if (!next.isPast(Date.parse(creationTimestamp) + seconds * 1000)) return [];

@@ -1,21 +1,22 @@
 /** Evaluates the health of a Probe's target from the Probe's status. Has no side effects. */
 import { budgetLeft, burnRate, percent } from '../../api/kinds/probes/availability.ts';
-import { stateOf } from '../../api/kinds/probes/probe-state.ts';
+import { currentProbeState } from '../../api/kinds/probes/probe-state.ts';
 import type { Probe } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
-import { NextMoment, type Standing, type Trouble } from './trouble.ts';
+import { NextDeadline, type ObjectHealth, type ActiveAlert } from './trouble.ts';
 
-export function standingOfProbe(probe: Probe, nowMs: number): Standing {
+export function evaluateProbeHealth(probe: Probe, nowMs: number): ObjectHealth {
   const { since = '', message = '' } = probe.status;
-  const next = new NextMoment(nowMs);
-  const state = stateOf(probe, nowMs);
-  const down: Trouble[] = state === 'Down' ? [{ on: 'Failed', reason: 'Down', message, since }] : [];
+  const next = new NextDeadline(nowMs);
+  const state = currentProbeState(probe, nowMs);
+  const down: ActiveAlert[] = state === 'Down' ? [{ on: 'Failed', reason: 'Down', message, since }] : [];
   // In the Unknown state no checks are being reported, so nothing can be concluded about the target.
-  const risks = state === 'Unknown' ? [] : [...certificateEnds(probe, next), ...budgetBurns(probe, nowMs)];
+  const risks =
+    state === 'Unknown' ? [] : [...certificateExpiryAlerts(probe, next), ...errorBudgetAlerts(probe, nowMs)];
   return { troubles: [...down, ...risks], isWell: state === 'Up', changesAtMs: next.ms };
 }
 
-function certificateEnds({ spec, status }: Probe, next: NextMoment): Trouble[] {
+function certificateExpiryAlerts({ spec, status }: Probe, next: NextDeadline): ActiveAlert[] {
   const { certificateEndTime: end } = status;
   const fromMs = Date.parse(end ?? '') - spec.certificateDays * 86_400_000;
   if (Number.isNaN(fromMs) || !next.isPast(fromMs)) return [];
@@ -29,7 +30,7 @@ function certificateEnds({ spec, status }: Probe, next: NextMoment): Trouble[] {
   ];
 }
 
-function budgetBurns({ spec, status }: Probe, nowMs: number): Trouble[] {
+function errorBudgetAlerts({ spec, status }: Probe, nowMs: number): ActiveAlert[] {
   const { history = {} } = status;
   const rate = spec.objective === undefined ? undefined : burnRate(history, spec.objective, nowMs);
   if (rate === undefined) return [];

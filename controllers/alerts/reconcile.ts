@@ -16,52 +16,54 @@ import {
   type Result,
 } from '../../client/controller.ts';
 import { isWritten } from '../ignoring-changes.ts';
-import { standingOfCron } from './cron-standing.ts';
-import { type Alarmed, decideNotifications } from './decide.ts';
-import { standingOfJob } from './job-standing.ts';
-import { standingOfProbe } from './probe-standing.ts';
-import type { Standing } from './trouble.ts';
+import { evaluateCronJobHealth } from './cron-standing.ts';
+import { type AlertingObject, decideNotifications } from './decide.ts';
+import { evaluateJobHealth } from './job-standing.ts';
+import { evaluateProbeHealth } from './probe-standing.ts';
+import type { ObjectHealth } from './trouble.ts';
 
-export const jobAlarmController: ControllerDefinition = controller(Job)
-  .when(tells)
-  .watches(Task, (task, caches) => tellingOwner(task, Job, caches))
+export const jobAlertController: ControllerDefinition = controller(Job)
+  .when(usesNotifications)
+  .watches(Task, (task, caches) => ownerWithNotifyRules(task, Job, caches))
   .options({ name: 'job-alarm', gatherMs: 100 })
   .reconcile((job, context) => {
     const { cache, clock } = context;
     const tasks = cache(Task).ownedBy(job);
-    return notice(job, { context, resource: Job }, ({ lateAfterSeconds }) =>
-      standingOfJob(job, { tasks, lateAfterSeconds, nowMs: clock.now() }),
+    return recordNotifications(job, { context, resource: Job }, ({ lateAfterSeconds }) =>
+      evaluateJobHealth(job, { tasks, lateAfterSeconds, nowMs: clock.now() }),
     );
   });
 
-export const cronAlarmController: ControllerDefinition = controller(CronJob)
-  .when(tells)
-  .watches(Job, (job, caches) => tellingOwner(job, CronJob, caches))
+export const cronJobAlertController: ControllerDefinition = controller(CronJob)
+  .when(usesNotifications)
+  .watches(Job, (job, caches) => ownerWithNotifyRules(job, CronJob, caches))
   .options({ name: 'cron-job-alarm', gatherMs: 100 })
   .reconcile((cronJob, context) => {
     const { cache, clock } = context;
     const jobs = cache(Job).ownedBy(cronJob);
-    return notice(cronJob, { context, resource: CronJob }, ({ lateAfterSeconds }) =>
-      standingOfCron(cronJob, { jobs, lateAfterSeconds, nowMs: clock.now() }),
+    return recordNotifications(cronJob, { context, resource: CronJob }, ({ lateAfterSeconds }) =>
+      evaluateCronJobHealth(cronJob, { jobs, lateAfterSeconds, nowMs: clock.now() }),
     );
   });
 
-export const probeAlarmController: ControllerDefinition = controller(Probe)
-  .when(tells)
+export const probeAlertController: ControllerDefinition = controller(Probe)
+  .when(usesNotifications)
   .options({ name: 'probe-alarm' })
   .reconcile((probe, context) =>
-    notice(probe, { context, resource: Probe }, () => standingOfProbe(probe, context.clock.now())),
+    recordNotifications(probe, { context, resource: Probe }, () =>
+      evaluateProbeHealth(probe, context.clock.now()),
+    ),
   );
 
 /**
  * Returns whether the object has notify rules or recorded notifications. Most objects have neither, and are
  * skipped.
  */
-function tells({ object }: Parameters<Predicate<Alarmed>>[0]): boolean {
+function usesNotifications({ object }: Parameters<Predicate<AlertingObject>>[0]): boolean {
   return object.spec.notify !== undefined || object.status.notifications !== undefined;
 }
 
-function tellingOwner<T extends Alarmed>(
+function ownerWithNotifyRules<T extends AlertingObject>(
   object: Task | Job,
   resource: Resource<T>,
   { cache }: Caches,
@@ -79,10 +81,10 @@ function tellingOwner<T extends Alarmed>(
  */
 const longestWaitMs = 600_000;
 
-export async function notice<T extends Alarmed>(
+export async function recordNotifications<T extends AlertingObject>(
   object: T,
   { context, resource }: { context: ReconcileContext; resource: Resource<T> },
-  standingOf: (rule: NotifyRule) => Standing,
+  evaluateHealth: (rule: NotifyRule) => ObjectHealth,
 ): Promise<Result | undefined> {
   if (object.metadata.deletionTimestamp !== undefined) return undefined;
   const nowMs = context.clock.now();
@@ -90,9 +92,9 @@ export async function notice<T extends Alarmed>(
   const notifications = decideNotifications(
     object,
     (rule) => {
-      const standing = standingOf(rule);
-      nextMs = Math.min(nextMs, standing.changesAtMs ?? nextMs);
-      return standing;
+      const health = evaluateHealth(rule);
+      nextMs = Math.min(nextMs, health.changesAtMs ?? nextMs);
+      return health;
     },
     nowMs,
   );

@@ -1,8 +1,8 @@
 /** Types shared by all kinds that raise alerts: Job, CronJob and Probe. */
-import type { AlarmType } from '../../api/kinds/alerts/alarm-types.ts';
+import type { AlertType } from '../../api/kinds/alerts/alarm-types.ts';
 
-export interface Trouble {
-  on: Exclude<AlarmType, 'Recovered'>;
+export interface ActiveAlert {
+  on: Exclude<AlertType, 'Recovered'>;
   /** A machine-readable reason in CamelCase. */
   reason: string;
   message: string;
@@ -13,8 +13,8 @@ export interface Trouble {
 }
 
 /** The health of an object, derived from its status and the objects that it owns. */
-export interface Standing {
-  troubles: Trouble[];
+export interface ObjectHealth {
+  troubles: ActiveAlert[];
   /**
    * Whether the object is confirmed healthy apart from the listed alerts. The mere absence of alerts is not
    * enough.
@@ -25,7 +25,7 @@ export interface Standing {
 }
 
 /** Checks deadlines against the current time, and remembers the earliest one that is still in the future. */
-export class NextMoment {
+export class NextDeadline {
   #firstMs = Number.POSITIVE_INFINITY;
   readonly #nowMs: number;
 

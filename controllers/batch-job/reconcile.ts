@@ -11,19 +11,19 @@ import { conditionOf } from '../../api/meta/conditions.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { deleteJob } from '../job/act.ts';
-import { keepJob } from '../workloads/owned.ts';
-import { changesHands, madeFor, madeForIndex, settlePods } from '../workloads/pod-ownership.ts';
-import { allGiveNetworks, ownersOfJob } from '../workloads/surroundings.ts';
-import { batchJobStatus, newsIn } from './status.ts';
+import { syncJob } from '../workloads/owned.ts';
+import { affectsOwnership, madeFor, madeForIndex, syncPodOwnership } from '../workloads/pod-ownership.ts';
+import { allNodesSupportNetworks, ownersOfJob } from '../workloads/surroundings.ts';
+import { batchJobStatus, eventsForStatusChange } from './status.ts';
 import { changedJobSpec, newJobSpec } from './wanted-job.ts';
 
-const usualManager = 'kubernetes.io/job-controller';
+const defaultManagedBy = 'kubernetes.io/job-controller';
 
 export const batchJobController = controller(BatchJob)
   .owns(Job)
   .reads(Node)
   .index(Task, madeForIndex, madeFor)
-  .watches(Task, ownersOfJob(BatchJob), changesHands)
+  .watches(Task, ownersOfJob(BatchJob), affectsOwnership)
   .options({ name: 'batch-job', gatherMs: 20 })
   .reconcile(reconcileBatchJob);
 
@@ -31,23 +31,23 @@ async function reconcileBatchJob(batchJob: BatchJob, context: ReconcileContext):
   const { cache, client, clock, events } = context;
   const { metadata, spec } = batchJob;
   if (metadata.deletionTimestamp !== undefined) return undefined;
-  if ((spec.managedBy ?? usualManager) !== usualManager) return undefined;
+  if ((spec.managedBy ?? defaultManagedBy) !== defaultManagedBy) return undefined;
   const [job] = cache(Job).ownedBy(batchJob);
   if (!isFinished(batchJob)) {
-    const haveNetworks = allGiveNetworks(cache(Node).list());
+    const haveNetworks = allNodesSupportNetworks(cache(Node).list());
     const wanted = job
       ? changedJobSpec(batchJob, job)
       : spec.suspend
         ? undefined
         : newJobSpec(batchJob, haveNetworks);
-    if (wanted) await keepJob(batchJob, { job, spec: wanted }, { client, events });
-    await settlePods(batchJob, job, context);
+    if (wanted) await syncJob(batchJob, { job, spec: wanted }, { client, events });
+    await syncPodOwnership(batchJob, job, context);
   }
   const status = batchJobStatus(batchJob, job?.status ?? {}, clock.now());
   if (!isDeepStrictEqual(status, batchJob.status))
     await ignoringChanges(async () => {
       await client.updateStatus(BatchJob, { ...batchJob, status });
-      for (const event of newsIn(status, batchJob.status)) events.record(batchJob, event);
+      for (const event of eventsForStatusChange(status, batchJob.status)) events.record(batchJob, event);
     });
   const leftMs = lifetimeLeftMs({ ...batchJob, status }, clock.now());
   if (leftMs !== undefined && leftMs <= 0) await deleteJob(batchJob, client, BatchJob);

@@ -49,7 +49,7 @@ function withPairs(ranges: string): string {
 }
 
 /** Returns the events to record for the conditions that changed between the old status and the new one. */
-export function newsIn({ conditions = [] }: Status, before: Status): Happening[] {
+export function eventsForStatusChange({ conditions = [] }: Status, before: Status): Happening[] {
   return conditions.flatMap((condition): Happening[] => {
     const { type, status, reason = type, message = '' } = condition;
     if (conditionOf(before.conditions, type)?.status === status) return [];
@@ -80,10 +80,10 @@ function conditionsOf(
   const end = ['Complete', 'Failed'].flatMap((type) => conditionOf(conditions, type) ?? [])[0];
   if (end) {
     const { reason = end.type, message = '' } = end;
-    const told = { status: 'True', reason, message: messages[reason] ?? message } as const;
-    set({ type: end.type === 'Complete' ? 'SuccessCriteriaMet' : 'FailureTarget', ...told });
+    const outcome = { status: 'True', reason, message: messages[reason] ?? message } as const;
+    set({ type: end.type === 'Complete' ? 'SuccessCriteriaMet' : 'FailureTarget', ...outcome });
     // Set Complete or Failed only once no pod is running or terminating.
-    if (replicas + terminating === 0) set({ type: end.type, ...told });
+    if (replicas + terminating === 0) set({ type: end.type, ...outcome });
   } else if (spec.suspend)
     set({ type: 'Suspended', status: 'True', reason: 'JobSuspended', message: 'Job suspended' });
   else if (isConditionTrue(known, 'Suspended'))

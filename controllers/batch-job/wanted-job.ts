@@ -18,7 +18,7 @@ export function newJobSpec(batchJob: BatchJob, haveNetworks: boolean): JobSpec {
   const hostname = completionMode === 'Indexed' && !metadata.name.includes('.') ? metadata.name : undefined;
   return {
     type: 'Batch',
-    ...changingFields(batchJob),
+    ...mutableFields(batchJob),
     completionMode,
     podFailurePolicy,
     podReplacementPolicy,
@@ -30,7 +30,7 @@ export function newJobSpec(batchJob: BatchJob, haveNetworks: boolean): JobSpec {
 
 /** Returns the updated spec for an existing Gantry Job, or undefined if the job is already up to date. */
 export function changedJobSpec(batchJob: BatchJob, { spec }: Job): JobSpec | undefined {
-  const wanted = { ...spec, ...changingFields(batchJob) };
+  const wanted = { ...spec, ...mutableFields(batchJob) };
   return isDeepStrictEqual(spec, withoutUnset(wanted)) ? undefined : (wanted as JobSpec);
 }
 
@@ -38,7 +38,7 @@ export function changedJobSpec(batchJob: BatchJob, { spec }: Job): JobSpec | und
  * Returns the fields that stay in sync after the Gantry Job is created; all other fields keep their initial
  * values. ttlSecondsAfterFinished is not copied, because it applies only to the batch/v1 Job.
  */
-function changingFields({ spec }: BatchJob) {
+function mutableFields({ spec }: BatchJob) {
   const { parallelism, completions, backoffLimit, maxFailedIndexes, suspend, activeDeadlineSeconds } = spec;
   const deadline = activeDeadlineSeconds === undefined ? undefined : Math.max(1, activeDeadlineSeconds);
   return {

@@ -9,7 +9,7 @@ import { controller, type ReconcileContext } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { parseRequest } from './authority.ts';
 import { decideApproval } from './decide-approval.ts';
-import { taskAskedFor } from './service-certificate.ts';
+import { getRequestedTask } from './service-certificate.ts';
 
 export const certificateApprover = controller(CertificateSigningRequest)
   .options({ name: 'certificate-approver' })
@@ -31,15 +31,15 @@ async function approve(
       conditions?.some((condition) => condition.type === 'Ready' && condition.status === status),
     );
   };
-  const verdict = decideApproval({
+  const decision = decideApproval({
     request,
     asked: parsed.asked,
     isLiving,
-    task: await taskAskedFor(request, parsed, client),
+    task: await getRequestedTask(request, parsed, client),
   });
-  if (!verdict) return;
+  if (!decision) return;
   const now = timestamp(clock.now());
-  const conditions = [{ ...verdict, status: 'True', lastUpdateTime: now, lastTransitionTime: now }];
+  const conditions = [{ ...decision, status: 'True', lastUpdateTime: now, lastTransitionTime: now }];
   const { name, resourceVersion } = request.metadata;
   const body = { metadata: { resourceVersion }, status: { conditions } };
   await ignoringChanges(() =>

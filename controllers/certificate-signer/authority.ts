@@ -10,7 +10,7 @@ import type {
   Pkcs10CertificateRequest,
   SubjectAlternativeNameExtension,
 } from '@peculiar/x509';
-import type { AskedCertificate } from '../../api/kinds/certificates/signers.ts';
+import type { RequestedCertificate } from '../../api/kinds/certificates/signers.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import {
   backdateMs,
@@ -22,25 +22,25 @@ import {
 import { loadX509, serialNumber, type X509 } from '../../api/meta/certificates/x509.ts';
 
 /** The paths of a CA's certificate and key, both PEM files. */
-export interface AuthorityFiles {
+export interface CaFiles {
   certificate: string;
   key: string;
 }
 
 /** A CA's certificate and key in PEM format. The certificate is followed by its chain. */
-export interface Authority {
+export interface CaKeyPair {
   certificate: string;
   key: string;
 }
 
-export interface Signing extends AuthorityFiles {
+export interface SignerConfig extends CaFiles {
   /** The maximum lifetime of an issued certificate. */
   mostSeconds: number;
   /** The etcd CA, if etcd has a separate CA and its files are on this machine. */
-  store?: AuthorityFiles | undefined;
+  store?: CaFiles | undefined;
 }
 
-export interface Issue {
+export interface IssueOptions {
   usages: readonly string[];
   seconds: number;
   nowMs: number;
@@ -53,7 +53,7 @@ const shortMs = 8 * 3_600_000;
 
 export interface ParsedRequest {
   request: Pick<Pkcs10CertificateRequest, 'subjectName' | 'publicKey'>;
-  asked: AskedCertificate;
+  asked: RequestedCertificate;
 }
 
 /**
@@ -90,7 +90,7 @@ export async function parseRequest(text: string): Promise<ParsedRequest> {
   };
 }
 
-function isKnown(name: JsonGeneralName): name is AskedCertificate['names'][number] {
+function isKnown(name: JsonGeneralName): name is RequestedCertificate['names'][number] {
   return ['dns', 'ip', 'email', 'url'].includes(name.type);
 }
 
@@ -100,8 +100,8 @@ function isKnown(name: JsonGeneralName): name is AskedCertificate['names'][numbe
  */
 export async function sign(
   { request, asked }: ParsedRequest,
-  { certificate: own, key: keyPem }: Authority,
-  { usages, seconds, nowMs, commonName }: Issue,
+  { certificate: own, key: keyPem }: CaKeyPair,
+  { usages, seconds, nowMs, commonName }: IssueOptions,
 ): Promise<string> {
   const x509 = await loadX509();
   const authority = new x509.X509Certificate(certificatesIn(own)[0] ?? '');
@@ -135,16 +135,16 @@ export async function sign(
 }
 
 /** Reads the CA from its files, then signs the request like `sign`. */
-export async function issue(parsed: ParsedRequest, files: AuthorityFiles, wish: Issue): Promise<string> {
+export async function issue(parsed: ParsedRequest, files: CaFiles, options: IssueOptions): Promise<string> {
   const [certificate, key] = [await readFile(files.certificate, 'utf8'), await readFile(files.key, 'utf8')];
-  return sign(parsed, { certificate, key }, wish);
+  return sign(parsed, { certificate, key }, options);
 }
 
 /**
  * A certificate for the name and key of another root CA, with its chain: through it, a client that trusts only `authority` also
  * trusts what `root` signs. Throws ApiError BadRequest when `authority` may have no CA under it.
  */
-export async function crossSign(root: string, authority: Authority, nowMs: number): Promise<string> {
+export async function crossSign(root: string, authority: CaKeyPair, nowMs: number): Promise<string> {
   const x509 = await loadX509();
   const asked = { commonName: '', organizations: [], names: [] };
   const request = new x509.X509Certificate(root);
@@ -167,7 +167,7 @@ function authorityExtensions(x509: X509): Extension[] {
   ];
 }
 
-function leafExtensions(x509: X509, asked: AskedCertificate, usages: readonly string[]): Extension[] {
+function leafExtensions(x509: X509, asked: RequestedCertificate, usages: readonly string[]): Extension[] {
   const { digitalSignature, keyEncipherment } = x509.KeyUsageFlags;
   const keyUsages =
     (usages.includes('digital signature') ? digitalSignature : 0) |
@@ -188,7 +188,7 @@ function leafExtensions(x509: X509, asked: AskedCertificate, usages: readonly st
 }
 
 /** Returns the expiry time of the first certificate in the PEM data, or undefined if it contains none. */
-export function endOf(pem: Buffer): number | undefined {
+export function certificateExpiryMs(pem: Buffer): number | undefined {
   try {
     return validityOf(readCertificate(pem)).untilMs;
   } catch {

@@ -10,7 +10,7 @@ import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-err
 import {
   backdateMs,
   certificatesIn,
-  isEnding,
+  isExpiringSoon,
   readCertificate,
   validityOf,
 } from '../../api/meta/certificates/certificate.ts';
@@ -22,11 +22,11 @@ import {
   signingAlgorithm,
 } from '../../api/meta/certificates/x509.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
-import type { Authority } from './authority.ts';
+import type { CaKeyPair } from './authority.ts';
 
 type Context = Pick<ReconcileContext, 'client' | 'clock'>;
 
-export interface AuthorityPlace {
+export interface CaLocation {
   /**
    * The ConfigMap that publishes the CA certificate. The key is in a Secret of the same name in kube-system,
    * which only the controllers read.
@@ -40,18 +40,18 @@ const dayMs = 86_400_000;
 const rootDays = 3650;
 
 /** Returns the CA. Creates it on first use, and replaces it before it expires. */
-export async function openAuthority(place: AuthorityPlace, { client, clock }: Context): Promise<Authority> {
+export async function ensureCa(place: CaLocation, { client, clock }: Context): Promise<CaKeyPair> {
   const key = { namespace: systemNamespace, name: place.record.name };
   const known = await client.get(Secret, key).catch(undefinedIfNotFound);
-  const found = known && authorityIn(known);
-  const isGood = found && !isEnding(validityOf(readCertificate(found.certificate)), clock.now());
-  const authority = isGood ? found : await replaceAuthority({ ...place, known }, { client, clock });
+  const found = known && readCa(known);
+  const isValid = found && !isExpiringSoon(validityOf(readCertificate(found.certificate)), clock.now());
+  const authority = isValid ? found : await replaceCa({ ...place, known }, { client, clock });
   await publish(authority.certificate, place, { client, clock });
   return authority;
 }
 
 /** Reads the CA from its Secret. Throws ApiError Conflict if the Secret holds something else. */
-function authorityIn({ type, metadata, data = {} }: Secret): Authority {
+function readCa({ type, metadata, data = {} }: Secret): CaKeyPair {
   const [certificate, key] = ['tls.crt', 'tls.key'].map((name) =>
     Buffer.from(data[name] ?? '', 'base64').toString(),
   );
@@ -62,10 +62,10 @@ function authorityIn({ type, metadata, data = {} }: Secret): Authority {
   );
 }
 
-async function replaceAuthority(
-  { record, title, known }: AuthorityPlace & { known: Secret | undefined },
+async function replaceCa(
+  { record, title, known }: CaLocation & { known: Secret | undefined },
   { client, clock }: Context,
-): Promise<Authority> {
+): Promise<CaKeyPair> {
   const made = await createRoot(title, clock.now());
   const data = tlsData(made);
   if (known) {
@@ -80,14 +80,14 @@ async function replaceAuthority(
   return made;
 }
 
-export function tlsData({ certificate, key }: Authority): Record<string, string> {
+export function tlsData({ certificate, key }: CaKeyPair): Record<string, string> {
   return {
     'tls.crt': Buffer.from(certificate).toString('base64'),
     'tls.key': Buffer.from(key).toString('base64'),
   };
 }
 
-async function createRoot(title: string, nowMs: number): Promise<Authority> {
+async function createRoot(title: string, nowMs: number): Promise<CaKeyPair> {
   const x509 = await loadX509();
   const keys = await generateKeys();
   const serial = serialNumber();
@@ -118,16 +118,16 @@ async function createRoot(title: string, nowMs: number): Promise<Authority> {
  */
 async function publish(
   certificate: string,
-  { record }: AuthorityPlace,
+  { record }: CaLocation,
   { client, clock }: Context,
 ): Promise<void> {
   const known = await client.get(ConfigMap, record).catch(undefinedIfNotFound);
   const before = known?.data?.['ca.crt'] ?? '';
   if (before.startsWith(certificate)) return;
-  const living = certificatesIn(before).filter(
+  const unexpired = certificatesIn(before).filter(
     (pem) => validityOf(readCertificate(pem)).untilMs > clock.now(),
   );
-  const data = { 'ca.crt': [certificate, ...living.map((pem) => `${pem}\n`)].join('') };
+  const data = { 'ca.crt': [certificate, ...unexpired.map((pem) => `${pem}\n`)].join('') };
   if (known) return void (await client.update(ConfigMap, { ...known, data }));
   await client.create(ConfigMap, { metadata: record, data }).catch((error: unknown) => {
     if (!hasReason(error, 'AlreadyExists')) throw error;

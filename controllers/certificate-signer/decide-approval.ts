@@ -4,12 +4,12 @@
  */
 import { bootstrapGroup, serversGroup } from '../../api/kinds/access/bootstrap-secret.ts';
 import {
-  type AskedCertificate,
-  almightyGroups,
+  type RequestedCertificate,
+  privilegedGroups,
   gantrySigners,
   kubernetesSigners,
   nodeUserPrefix,
-  vouchedHosts,
+  verifiedHosts,
   whyNotSigned,
 } from '../../api/kinds/certificates/signers.ts';
 import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';
@@ -17,32 +17,32 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { serviceSigner } from '../../api/kinds/tasks/service-identity.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 
-export interface Verdict {
+export interface ApprovalDecision {
   /** `Undecided` means that an administrator must review the request. The message explains why. */
   type: 'Approved' | 'Denied' | 'Undecided';
   reason: string;
   message: string;
 }
 
-export interface Asking {
+export interface ApprovalInput {
   request: SigningRequest;
-  asked: AskedCertificate;
+  asked: RequestedCertificate;
   /** Returns whether a node with this name exists and its agent is reporting status. */
   isLiving: (node: string) => boolean;
   /** The task that a task certificate is requested for. Undefined if there is no such task. */
   task?: Task | undefined;
 }
 
-export function decideApproval(asking: Asking): Verdict | undefined {
-  const { request, asked } = asking;
+export function decideApproval(input: ApprovalInput): ApprovalDecision | undefined {
+  const { request, asked } = input;
   const { signerName, usages = [] } = request.spec;
-  const verdict = decisions[signerName]?.(asking);
-  if (verdict?.type !== 'Approved') return verdict;
+  const decision = decisions[signerName]?.(input);
+  if (decision?.type !== 'Approved') return decision;
   const refusal = whyNotSigned(signerName, asked, usages);
-  return refusal === undefined ? verdict : denied('NotSignable', refusal);
+  return refusal === undefined ? decision : denied('NotSignable', refusal);
 }
 
-const decisions: Record<string, (asking: Asking) => Verdict | undefined> = {
+const decisions: Record<string, (input: ApprovalInput) => ApprovalDecision | undefined> = {
   [kubernetesSigners.nodeClient]: decideNodeClient,
   [kubernetesSigners.nodeServer]: decideNodeServer,
   [gantrySigners.authority]: decideAuthority,
@@ -50,7 +50,7 @@ const decisions: Record<string, (asking: Asking) => Verdict | undefined> = {
   [serviceSigner]: decideTask,
 };
 
-function decideNodeClient({ request, asked, isLiving }: Asking): Verdict | undefined {
+function decideNodeClient({ request, asked, isLiving }: ApprovalInput): ApprovalDecision | undefined {
   const [own, wanted] = [nodeOf(request), asked.commonName.slice(nodeUserPrefix.length)];
   if (own !== undefined)
     return own === wanted
@@ -69,12 +69,12 @@ function decideNodeClient({ request, asked, isLiving }: Asking): Verdict | undef
  * Decides on a node's serving certificate. Only verified hosts are approved, because a certificate from the
  * cluster CA lets its holder impersonate the API server at that address.
  */
-function decideNodeServer({ request, asked }: Asking): Verdict | undefined {
+function decideNodeServer({ request, asked }: ApprovalInput): ApprovalDecision | undefined {
   const own = nodeOf(request);
   if (own === undefined) return undefined;
   if (asked.commonName !== `${nodeUserPrefix}${own}`)
     return denied('OtherNode', `node ${own} may not request a certificate for ${asked.commonName}`);
-  const vouched = vouchedHosts(request.metadata);
+  const vouched = verifiedHosts(request.metadata);
   const foreign = asked.names.map(({ value }) => value).filter((host) => !vouched.includes(host));
   return foreign.length === 0
     ? approved(
@@ -88,8 +88,8 @@ function decideNodeServer({ request, asked }: Asking): Verdict | undefined {
       };
 }
 
-function decideAuthority({ request }: Asking): Verdict | undefined {
-  return isOneOf(request, [serversGroup, ...almightyGroups])
+function decideAuthority({ request }: ApprovalInput): ApprovalDecision | undefined {
+  return isOneOf(request, [serversGroup, ...privilegedGroups])
     ? approved('Server', 'approved automatically: a control plane server requested an intermediate CA')
     : denied(
         'NoServer',
@@ -101,7 +101,7 @@ function decideAuthority({ request }: Asking): Verdict | undefined {
  * Decides on a task certificate. The requested names need no check, because the signer determines the task's
  * identity itself.
  */
-function decideTask({ request, task }: Asking): Verdict {
+function decideTask({ request, task }: ApprovalInput): ApprovalDecision {
   const own = nodeOf(request);
   const isOwn = own !== undefined && task?.spec.nodeName === own && !isTerminal(task.status.phase);
   return isOwn
@@ -119,5 +119,9 @@ function nodeOf({ spec: { username = '', groups = [] } }: SigningRequest): strin
   return isNode ? username.slice(nodeUserPrefix.length) : undefined;
 }
 
-const approved = (reason: string, message: string): Verdict => ({ type: 'Approved', reason, message });
-const denied = (reason: string, message: string): Verdict => ({ type: 'Denied', reason, message });
+const approved = (reason: string, message: string): ApprovalDecision => ({
+  type: 'Approved',
+  reason,
+  message,
+});
+const denied = (reason: string, message: string): ApprovalDecision => ({ type: 'Denied', reason, message });

@@ -9,8 +9,8 @@ const hourMs = 3_600_000;
  * How long an issued or denied request is retained, as in kube-controller-manager. This gives the client time
  * to read the result.
  */
-const answeredMs = hourMs;
-const openMs = 24 * hourMs;
+const completedRetentionMs = hourMs;
+const pendingRetentionMs = 24 * hourMs;
 
 const ownSigners: readonly string[] = [
   ...Object.values(kubernetesSigners),
@@ -36,14 +36,17 @@ export function isToBeSigned({ spec, status }: SigningRequest): boolean {
  * Returns when the request should be deleted. `certificateEndsMs` is the expiry time of the issued
  * certificate, if it could be parsed.
  */
-export function endOfRequestMs({ metadata, status }: SigningRequest, certificateEndsMs?: number): number {
+export function requestExpiryMs({ metadata, status }: SigningRequest, certificateEndsMs?: number): number {
   const { certificate, conditions = [] } = status;
   const createdMs = Date.parse(metadata.creationTimestamp ?? '');
   const answers = conditions.filter(({ type }) => (type === 'Approved' ? certificate : true));
   const answeredAtMs = answers.map((each) =>
     Date.parse(each.lastUpdateTime ?? metadata.creationTimestamp ?? ''),
   );
-  const endMs = answeredAtMs.length > 0 ? Math.min(...answeredAtMs) + answeredMs : createdMs + openMs;
+  const endMs =
+    answeredAtMs.length > 0
+      ? Math.min(...answeredAtMs) + completedRetentionMs
+      : createdMs + pendingRetentionMs;
   return Math.min(endMs, certificateEndsMs ?? Number.POSITIVE_INFINITY);
 }
 
@@ -51,6 +54,9 @@ export function endOfRequestMs({ metadata, status }: SigningRequest, certificate
  * Returns the certificate's lifetime in seconds: the requested duration, but at least ten minutes and at most
  * the signer's maximum.
  */
-export function secondsOf({ expirationSeconds }: SigningRequest['spec'], mostSeconds: number): number {
+export function certificateLifetimeSeconds(
+  { expirationSeconds }: SigningRequest['spec'],
+  mostSeconds: number,
+): number {
   return Math.min(mostSeconds, Math.max(600, expirationSeconds ?? mostSeconds));
 }

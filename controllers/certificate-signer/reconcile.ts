@@ -11,29 +11,37 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { endOf, issue, type ParsedRequest, parseRequest, type Signing } from './authority.ts';
-import { endOfRequestMs, isToBeSigned, secondsOf } from './decide.ts';
+import {
+  certificateExpiryMs,
+  issue,
+  type ParsedRequest,
+  parseRequest,
+  type SignerConfig,
+} from './authority.ts';
+import { requestExpiryMs, isToBeSigned, certificateLifetimeSeconds } from './decide.ts';
 import { serviceCertificate } from './service-certificate.ts';
 
 type Context = Pick<ReconcileContext, 'client' | 'clock'>;
 
-export const certificateSigner = (signing?: Signing) =>
+export const certificateSigner = (signing?: SignerConfig) =>
   controller(CertificateSigningRequest)
     .options({ name: 'certificate-signer' })
     .reconcile(async (request, context) => {
       if (request.spec.signerName === serviceSigner && isToBeSigned(request)) {
-        await answer(request, context, (parsed) => serviceCertificate(parsed, request, context));
+        await signAndUpdateStatus(request, context, (parsed) => serviceCertificate(parsed, request, context));
         return undefined;
       }
       const isForStore = request.spec.signerName === gantrySigners.storeAuthority;
       const files = isForStore ? signing?.store : signing;
-      if (!signing || !files || !isToBeSigned(request)) return keep(request, context);
+      if (!signing || !files || !isToBeSigned(request)) return deleteWhenExpired(request, context);
       const own = { ...signing, ...files };
-      await answer(request, context, (parsed) => certificateOf(parsed, request, own, context.clock.now()));
+      await signAndUpdateStatus(request, context, (parsed) =>
+        certificateOf(parsed, request, own, context.clock.now()),
+      );
       return undefined;
     });
 
-async function answer(
+async function signAndUpdateStatus(
   request: SigningRequest,
   { client, clock }: Context,
   sign: (parsed: ParsedRequest) => Promise<string>,
@@ -59,12 +67,12 @@ async function answer(
 function certificateOf(
   parsed: ParsedRequest,
   { spec }: SigningRequest,
-  files: Signing,
+  files: SignerConfig,
   nowMs: number,
 ): Promise<string> {
   return issue(parsed, files, {
     usages: spec.usages ?? [],
-    seconds: secondsOf(spec, files.mostSeconds),
+    seconds: certificateLifetimeSeconds(spec, files.mostSeconds),
     nowMs,
   });
 }
@@ -81,10 +89,13 @@ function failure(message: string, now: string) {
   };
 }
 
-async function keep(request: SigningRequest, { client, clock }: Context): Promise<Result | undefined> {
+async function deleteWhenExpired(
+  request: SigningRequest,
+  { client, clock }: Context,
+): Promise<Result | undefined> {
   const { certificate } = request.status;
-  const ends = certificate ? endOf(Buffer.from(certificate, 'base64')) : undefined;
-  const leftMs = endOfRequestMs(request, ends) - clock.now();
+  const ends = certificate ? certificateExpiryMs(Buffer.from(certificate, 'base64')) : undefined;
+  const leftMs = requestExpiryMs(request, ends) - clock.now();
   if (leftMs > 0) return { requeueAfterMs: leftMs };
   const { name, uid = '' } = request.metadata;
   return ignoringChanges(() =>

@@ -3,11 +3,11 @@
  * specifies only the task. This module determines the task's identity: the Services that select it, and its
  * service account.
  */
-import { serviceAuthority } from '../../api/kinds/certificates/certificate-names.ts';
+import { serviceCaConfigMap } from '../../api/kinds/certificates/certificate-names.ts';
 import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';
 import { Service, Task } from '../../api/kinds/resources.ts';
 import {
-  identityOf,
+  taskSpiffeId,
   serviceHosts,
   serviceSigner,
   taskOfHost,
@@ -15,8 +15,8 @@ import {
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import { type ParsedRequest, sign } from './authority.ts';
-import { openAuthority } from './cluster-authority.ts';
-import { secondsOf } from './decide.ts';
+import { ensureCa } from './cluster-authority.ts';
+import { certificateLifetimeSeconds } from './decide.ts';
 
 type Context = Pick<ReconcileContext, 'client' | 'clock'>;
 
@@ -27,7 +27,7 @@ const longestCommonName = 64;
  * Returns the task that the request is for, or undefined for requests to other signers. Reads from the API
  * server instead of the cache, because the task may have just been bound.
  */
-export async function taskAskedFor(
+export async function getRequestedTask(
   { spec }: SigningRequest,
   { asked }: Pick<ParsedRequest, 'asked'>,
   client: Context['client'],
@@ -42,7 +42,7 @@ export async function serviceCertificate(
   request: SigningRequest,
   { client, clock }: Context,
 ): Promise<string> {
-  const task = await taskAskedFor(request, parsed, client);
+  const task = await getRequestedTask(request, parsed, client);
   if (!task)
     throw new ApiError('BadRequest', 'the task that the certificate was requested for no longer exists');
   const { namespace, name } = task.metadata;
@@ -50,15 +50,15 @@ export async function serviceCertificate(
   const hosts = serviceHosts(task, items);
   const names = [
     ...hosts.map((value) => ({ type: 'dns' as const, value })),
-    { type: 'url' as const, value: identityOf(task) },
+    { type: 'url' as const, value: taskSpiffeId(task) },
   ];
-  const authority = await openAuthority(
-    { record: serviceAuthority, title: 'Gantry services' },
+  const authority = await ensureCa(
+    { record: serviceCaConfigMap, title: 'Gantry services' },
     { client, clock },
   );
   return sign({ ...parsed, asked: { ...parsed.asked, names } }, authority, {
     usages: request.spec.usages ?? [],
-    seconds: secondsOf(request.spec, mostSeconds),
+    seconds: certificateLifetimeSeconds(request.spec, mostSeconds),
     nowMs: clock.now(),
     commonName: name.slice(0, longestCommonName),
   });

@@ -26,7 +26,7 @@ interface Account {
   told: string;
 }
 
-export class Accounts {
+export class AcmeAccounts {
   /**
    * The account load in progress. Concurrent certificate orders share it, so that only one account is
    * created.
@@ -47,7 +47,7 @@ export class Accounts {
    */
   async registered(settings: AcmeSettings, context: Context): Promise<AcmeClient> {
     const account = await this.#open(settings, context);
-    const told = toldOf(settings);
+    const told = serializeRegistration(settings);
     const client = clientOf(account, settings, context);
     if (account.url && account.told === told) return client;
     const { email, agreesToTerms, bindingKeyId } = settings;
@@ -115,7 +115,7 @@ async function save(account: Account, client: Context['client']): Promise<void> 
   });
 }
 
-const toldOf = ({ email = '', agreesToTerms, bindingKeyId = '' }: AcmeSettings): string =>
+const serializeRegistration = ({ email = '', agreesToTerms, bindingKeyId = '' }: AcmeSettings): string =>
   JSON.stringify([email, agreesToTerms, bindingKeyId]);
 
 async function bindingKey(client: Context['client']): Promise<string> {

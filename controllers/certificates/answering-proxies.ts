@@ -12,14 +12,14 @@ import { isProxy } from '../ingress/proxy-job.ts';
 
 type Context = Pick<ReconcileContext, 'cache' | 'clock' | 'signal'>;
 
-export interface Question {
+export interface SelfCheck {
   hosts: readonly string[];
   thumbprint: string;
   /** The HTTP port of the ingress proxies. */
   port: number;
 }
 
-const patienceMs = 20_000;
+const selfCheckTimeoutMs = 20_000;
 const pauseMs = 250;
 const timeoutMs = 5_000;
 const token = 'is-it-you';
@@ -28,19 +28,19 @@ const token = 'is-it-you';
  * Waits until all ready proxies respond to the challenge, and returns an error message if none does. After
  * the timeout one responding proxy is enough, so that a broken node cannot block issuance forever.
  */
-export async function whyNotAnswering(question: Question, context: Context): Promise<string | undefined> {
+export async function checkProxiesRespond(check: SelfCheck, context: Context): Promise<string | undefined> {
   const { clock, signal } = context;
-  const endMs = clock.monotonicMs() + patienceMs;
+  const endMs = clock.monotonicMs() + selfCheckTimeoutMs;
   for (;;) {
     const addresses = readyProxies(context);
-    const answers = await Promise.all(addresses.map((address) => answersAt(address, question, clock)));
-    const silent = addresses.filter((_, index) => !answers[index]);
-    if (addresses.length > 0 && silent.length === 0) return undefined;
+    const answers = await Promise.all(addresses.map((address) => respondsAt(address, check, clock)));
+    const unresponsive = addresses.filter((_, index) => !answers[index]);
+    if (addresses.length > 0 && unresponsive.length === 0) return undefined;
     if (clock.monotonicMs() > endMs || signal.aborted) {
-      if (silent.length < addresses.length) return undefined;
+      if (unresponsive.length < addresses.length) return undefined;
       return addresses.length === 0
         ? 'no ingress proxy is ready yet'
-        : `no ingress proxy responds to the HTTP-01 challenge on port ${question.port} of ${addresses.slice(0, 3).join(', ')}`;
+        : `no ingress proxy responds to the HTTP-01 challenge on port ${check.port} of ${addresses.slice(0, 3).join(', ')}`;
     }
     await sleep(clock, pauseMs, signal);
   }
@@ -56,18 +56,18 @@ function readyProxies({ cache }: Pick<Context, 'cache'>): string[] {
     .flatMap(({ status }) => status.hostIP ?? []);
 }
 
-async function answersAt(
+async function respondsAt(
   address: string,
-  { hosts, thumbprint, port }: Question,
+  { hosts, thumbprint, port }: SelfCheck,
   clock: Clock,
 ): Promise<boolean> {
   for (const host of hosts)
-    if ((await ask({ address, host, port }, clock)) !== `${token}.${thumbprint}`) return false;
+    if ((await fetchChallenge({ address, host, port }, clock)) !== `${token}.${thumbprint}`) return false;
   return true;
 }
 
 /** Requests the test challenge from one proxy. Returns the response body, or an empty string on failure. */
-function ask(
+function fetchChallenge(
   { address, host, port }: { address: string; host: string; port: number },
   clock: Clock,
 ): Promise<string> {

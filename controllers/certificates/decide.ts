@@ -17,7 +17,7 @@ export const issuerAnnotation = 'gantry.dev/issued-by';
  */
 export const ownIssuer = 'cluster ';
 
-export type Verdict =
+export type CertificateDecision =
   /** The Secret is user-managed. `untilMs` is the expiry time of its certificate, if it has one. */
   | { type: 'theirs'; untilMs?: number }
   | { type: 'good'; untilMs: number; renewMs: number; signedBy: string }
@@ -28,7 +28,7 @@ export type Verdict =
   | { type: 'wait'; tryMs: number; message: string; untilMs?: number }
   | { type: 'obtain'; untilMs?: number };
 
-export interface Asked {
+export interface CertificateInput {
   hosts: readonly string[];
   issuer: string;
   secret: Secret | undefined;
@@ -36,7 +36,13 @@ export interface Asked {
   nowMs: number;
 }
 
-export function decideCertificate({ hosts, issuer, secret, attempt, nowMs }: Asked): Verdict {
+export function decideCertificate({
+  hosts,
+  issuer,
+  secret,
+  attempt,
+  nowMs,
+}: CertificateInput): CertificateDecision {
   const read = secret && certificateIn(secret);
   const certificate = read && 'certificate' in read ? read.certificate : undefined;
   const ends = certificate ? { untilMs: validityOf(certificate).untilMs } : {};
@@ -45,13 +51,13 @@ export function decideCertificate({ hosts, issuer, secret, attempt, nowMs }: Ask
   if (
     certificate &&
     signedBy !== undefined &&
-    isStillRight(signedBy, issuer) &&
+    isIssuerAcceptable(signedBy, issuer) &&
     hosts.every((host) => isFor(certificate, host))
   ) {
     const renewMs = renewalOf(certificate);
     if (nowMs < renewMs) return { type: 'good', untilMs: validityOf(certificate).untilMs, renewMs, signedBy };
   }
-  if (!attempt || !isSame(attempt, { hosts, issuer })) return { type: 'obtain', ...ends };
+  if (!attempt || !isSameRequest(attempt, { hosts, issuer })) return { type: 'obtain', ...ends };
   const tryMs = attempt.triedMs + attempt.pauseMs;
   // Also retry if the last attempt is in the future: after the clock was set back, the wait would be too
   // long.
@@ -63,12 +69,15 @@ export function decideCertificate({ hosts, issuer, secret, attempt, nowMs }: Ask
  * Returns whether the existing certificate's issuer is still acceptable. Removing the ACME configuration does
  * not replace ACME certificates early, because clients may not trust the cluster's own CA.
  */
-function isStillRight(signedBy: string, issuer: string): boolean {
+function isIssuerAcceptable(signedBy: string, issuer: string): boolean {
   return signedBy === issuer || (issuer.startsWith(ownIssuer) && !signedBy.startsWith(ownIssuer));
 }
 
 /** Returns whether the attempt was for the same hosts and issuer. If not, its backoff does not apply. */
-export function isSame(attempt: Attempt, { hosts, issuer }: Pick<Asked, 'hosts' | 'issuer'>): boolean {
+export function isSameRequest(
+  attempt: Attempt,
+  { hosts, issuer }: Pick<CertificateInput, 'hosts' | 'issuer'>,
+): boolean {
   return attempt.issuer === issuer && [...attempt.hosts].sort().join() === [...hosts].sort().join();
 }
 

@@ -5,15 +5,15 @@
 import { challengeAnnotation } from '../../api/kinds/certificates/certificate-names.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import { messageOf } from '../../lib/errors.ts';
-import type { Accounts } from './account.ts';
-import { type Challenge, obtainByOrder, type Prover } from './acme/order.ts';
-import { Refusal } from './acme/refusal.ts';
-import { whyNotAnswering } from './answering-proxies.ts';
+import type { AcmeAccounts } from './account.ts';
+import { type Challenge, obtainByOrder, type ChallengeSolver } from './acme/order.ts';
+import { AcmeError } from './acme/refusal.ts';
+import { checkProxiesRespond } from './answering-proxies.ts';
 import { type Attempt, writeAttempt } from './attempt.ts';
 import { changeRecord, dnsProgramProblem } from './dns-program.ts';
 import type { AcmeSettings } from './settings.ts';
 import { requestFor } from './signing-request.ts';
-import type { Asker } from './wanted-certificate.ts';
+import type { CertificateRequester } from './wanted-certificate.ts';
 
 export interface CertificateOptions {
   /** The directory of the programs that may set DNS-01 TXT records. If unset, no program is run. */
@@ -22,12 +22,12 @@ export interface CertificateOptions {
   httpPort?: number;
 }
 
-export interface AcmeWork extends CertificateOptions {
+export interface AcmeRequest extends CertificateOptions {
   /** The `namespace/name` of the Secret that will hold the certificate. */
   secret: string;
-  asker: Asker;
+  asker: CertificateRequester;
   settings: AcmeSettings;
-  accounts: Accounts;
+  accounts: AcmeAccounts;
 }
 
 const isWildcard = (host: string): boolean => host.startsWith('*.');
@@ -36,9 +36,9 @@ const isWildcard = (host: string): boolean => host.startsWith('*.');
  * Checks, without contacting the ACME server, whether the challenges for the hosts can succeed. Returns the
  * problem, or undefined if none was found.
  */
-export async function whyNotProvable(
+export async function checkChallengePreconditions(
   hosts: readonly string[],
-  { settings, accounts, asker, dnsPrograms, httpPort = 80 }: AcmeWork,
+  { settings, accounts, asker, dnsPrograms, httpPort = 80 }: AcmeRequest,
   context: ReconcileContext,
 ): Promise<string | undefined> {
   const { challenge, dnsProgram } = settings;
@@ -52,7 +52,7 @@ export async function whyNotProvable(
   if (byHttp.length === 0) return undefined;
   const thumbprint = await (await accounts.clientFor(settings, context)).thumbprint();
   await announce(thumbprint, asker, context);
-  return whyNotAnswering({ hosts: byHttp, thumbprint, port: httpPort }, context);
+  return checkProxiesRespond({ hosts: byHttp, thumbprint, port: httpPort }, context);
 }
 
 /**
@@ -61,7 +61,7 @@ export async function whyNotProvable(
  */
 async function announce(
   thumbprint: string,
-  { resource, object }: Asker,
+  { resource, object }: CertificateRequester,
   { client }: ReconcileContext,
 ): Promise<void> {
   const { namespace, name, annotations } = object.metadata;
@@ -73,7 +73,7 @@ async function announce(
 /** Runs the ACME order, and returns the certificate as PEM. Throws AcmeError or ApiError. */
 export async function obtainByAcme(
   attempt: Attempt,
-  work: AcmeWork,
+  work: AcmeRequest,
   context: ReconcileContext,
 ): Promise<string> {
   const { settings, accounts, secret } = work;
@@ -85,20 +85,20 @@ export async function obtainByAcme(
       request: await requestFor(attempt.hosts, attempt.key),
       known: attempt.order,
       onOrder: (order) => writeAttempt(client, secret, { ...attempt, order }),
-      prover: proverFor(work, context),
+      prover: challengeSolverFor(work, context),
       clock,
       signal,
     });
   } catch (error) {
-    if (error instanceof Refusal && error.kind === 'accountDoesNotExist') await accounts.forget(context);
+    if (error instanceof AcmeError && error.kind === 'accountDoesNotExist') await accounts.forget(context);
     throw error;
   }
 }
 
-function proverFor(
-  { settings, dnsPrograms: directory }: AcmeWork,
+function challengeSolverFor(
+  { settings, dnsPrograms: directory }: AcmeRequest,
   { logger, signal }: ReconcileContext,
-): Prover {
+): ChallengeSolver {
   const program = { directory, program: settings.dnsProgram ?? '', signal };
   const records = (challenges: readonly Challenge[]) => challenges.filter(({ type }) => type === 'dns-01');
   return {

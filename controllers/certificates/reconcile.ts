@@ -15,9 +15,9 @@ import { type Caches, controller, type ReconcileContext, type Result } from '../
 import { messageOf } from '../../lib/errors.ts';
 import { tlsData } from '../certificate-signer/cluster-authority.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { isAutomatic, secretsOf, servedIngresses } from '../ingress/decide-routes.ts';
-import { Accounts } from './account.ts';
-import { Refusal } from './acme/refusal.ts';
+import { usesAutomaticCertificate, secretsOf, servedIngresses } from '../ingress/decide-routes.ts';
+import { AcmeAccounts } from './account.ts';
+import { AcmeError } from './acme/refusal.ts';
 import {
   type Attempt,
   attemptKey,
@@ -27,16 +27,38 @@ import {
   readAttempt,
   writeAttempt,
 } from './attempt.ts';
-import { decideCertificate, isSame, issuerAnnotation, ownIssuer, type Verdict } from './decide.ts';
-import { type AcmeWork, type CertificateOptions, obtainByAcme, whyNotProvable } from './obtain.ts';
-import { type OwnAuthority, openOwnAuthority, signForHosts } from './own-authority.ts';
-import { type AcmeSettings, settingsIn } from './settings.ts';
+import {
+  decideCertificate,
+  isSameRequest,
+  issuerAnnotation,
+  ownIssuer,
+  type CertificateDecision,
+} from './decide.ts';
+import {
+  type AcmeRequest,
+  type CertificateOptions,
+  obtainByAcme,
+  checkChallengePreconditions,
+} from './obtain.ts';
+import { type IngressCa, ensureIngressCa, signForHosts } from './own-authority.ts';
+import { type AcmeSettings, parseAcmeSettings } from './settings.ts';
 import { newKey, requestFor } from './signing-request.ts';
-import { dayOf, type Standing, standingOf, textOf, writeStanding } from './standing.ts';
-import { type Asker, unknownWish, type WantedCertificate, wantedCertificate } from './wanted-certificate.ts';
+import {
+  dayOf,
+  type CertificateStatus,
+  pendingCertificateStatus,
+  formatCertificateStatuses,
+  writeCertificateStatus,
+} from './standing.ts';
+import {
+  type CertificateRequester,
+  certificateAnnotationError,
+  type DesiredCertificate,
+  desiredCertificate,
+} from './wanted-certificate.ts';
 
 /** The maximum requeue delay. Longer delays are not reliable, because the wall clock may jump. */
-const longestLookMs = 3_600_000;
+const maxRequeueMs = 3_600_000;
 const soonMs = 10_000;
 /**
  * The requeue delay when no host is usable. A conflicting Ingress or Secret may be deleted in the meantime.
@@ -44,10 +66,10 @@ const soonMs = 10_000;
 const laterMs = 60_000;
 
 export const certificatesController = (options: CertificateOptions = {}) => {
-  const keeper = new CertificateKeeper(options);
+  const reconciler = new CertificateReconciler(options);
   const everyKey = (_object: unknown, { cache }: Caches) =>
-    cache(Ingress).list().filter(isAutomatic).flatMap(secretsOf);
-  const isTold = ({ metadata }: Ingress): boolean =>
+    cache(Ingress).list().filter(usesAutomaticCertificate).flatMap(secretsOf);
+  const hasStatusAnnotation = ({ metadata }: Ingress): boolean =>
     metadata.annotations?.[certificateStatusAnnotation] !== undefined;
   return controller(Secret)
     .when(({ object: { type } }) => type === 'kubernetes.io/tls')
@@ -58,37 +80,37 @@ export const certificatesController = (options: CertificateOptions = {}) => {
     )
     .watches(Ingress, secretsOf, (change) =>
       [change.object, ...(change.type === 'updated' ? [change.old] : [])].some(
-        (each) => isAutomatic(each) || isTold(each),
+        (each) => usesAutomaticCertificate(each) || hasStatusAnnotation(each),
       ),
     )
     .watches(IngressClass, everyKey)
     .watches(ConfigMap, everyKey, ({ object }) => keyOf(object) === keyOf({ metadata: acmeRecord }))
     .reads(Task)
     .options({ name: 'certificates', concurrency: 8, timeoutMs: 15 * 60_000, gatherMs: 100 })
-    .reconcileKey((key, context) => keeper.keep(key, context));
+    .reconcileKey((key, context) => reconciler.keep(key, context));
 };
 
 /**
  * The issuer of a certificate: the cluster's own CA or an ACME server. `id` is the value recorded on the
  * Secret.
  */
-type Issuer = { id: string; own: OwnAuthority } | { id: string; settings: AcmeSettings };
+type Issuer = { id: string; own: IngressCa } | { id: string; settings: AcmeSettings };
 
-interface Job {
+interface CertificateWork {
   key: string;
-  wanted: WantedCertificate;
+  wanted: DesiredCertificate;
   issuer: Issuer;
   context: ReconcileContext;
 }
 
-class CertificateKeeper {
+class CertificateReconciler {
   readonly #options: CertificateOptions;
-  readonly #accounts = new Accounts();
+  readonly #accounts = new AcmeAccounts();
   /**
    * The last reported status of each Secret. An Ingress's annotation combines the statuses of all its
    * Secrets.
    */
-  readonly #standings = new Map<string, Standing>();
+  readonly #statuses = new Map<string, CertificateStatus>();
 
   constructor(options: CertificateOptions) {
     this.#options = options;
@@ -97,22 +119,22 @@ class CertificateKeeper {
   async keep(key: string, context: ReconcileContext): Promise<Result | undefined> {
     const { cache } = context;
     const served = servedIngresses({ ingresses: cache(Ingress).list(), classes: cache(IngressClass).list() });
-    const wanted = wantedCertificate(key, served);
-    if (!wanted) return this.#letGo(key, context);
+    const wanted = desiredCertificate(key, served);
+    if (!wanted) return this.#cleanUp(key, context);
     const { asker, hosts, problem } = wanted;
-    if (problem) await this.#complain(key, { asker, reason: 'CertificateWaits', message: problem }, context);
+    if (problem) await this.#warn(key, { asker, reason: 'CertificateWaits', message: problem }, context);
     if (hosts.length === 0) return { requeueAfterMs: laterMs };
-    const settings = settingsIn(cache(ConfigMap).get(keyOf({ metadata: acmeRecord })));
+    const settings = parseAcmeSettings(cache(ConfigMap).get(keyOf({ metadata: acmeRecord })));
     if (settings && 'problem' in settings) {
-      await this.#complain(key, { asker, reason: 'CertificateWaits', message: settings.problem }, context);
-      return { requeueAfterMs: longestLookMs };
+      await this.#warn(key, { asker, reason: 'CertificateWaits', message: settings.problem }, context);
+      return { requeueAfterMs: maxRequeueMs };
     }
-    const own = settings ? undefined : await openOwnAuthority(context);
+    const own = settings ? undefined : await ensureIngressCa(context);
     const issuer: Issuer = own ? { id: own.id, own } : { id: settings!.directory, settings: settings! };
-    return this.#bring({ key, wanted, issuer, context });
+    return this.#ensure({ key, wanted, issuer, context });
   }
 
-  async #bring(job: Job): Promise<Result | undefined> {
+  async #ensure(job: CertificateWork): Promise<Result | undefined> {
     const { key, context } = job;
     const { cache, client } = context;
     const [secretKey, orderKey] = [splitKey(key), attemptKey(key)];
@@ -120,18 +142,18 @@ class CertificateKeeper {
       secret: cache(Secret).get(key),
       attempt: readAttempt(cache(Secret).get(orderKey)),
     });
-    if (known.type !== 'obtain') return this.#tell(job, known);
+    if (known.type !== 'obtain') return this.#report(job, known);
     // Read from the API server before ordering: the cache may miss the last attempt, and ACME servers enforce
     // rate limits.
     const read = (at: ObjectKey) => client.get(Secret, at).catch(undefinedIfNotFound);
     const [secret, attempt] = [await read(secretKey), readAttempt(await read(orderKey))];
-    const verdict = decide(job, { secret, attempt });
-    if (verdict.type !== 'obtain') return this.#tell(job, verdict);
-    return this.#obtain(job, { secret, attempt, untilMs: verdict.untilMs });
+    const decision = decide(job, { secret, attempt });
+    if (decision.type !== 'obtain') return this.#report(job, decision);
+    return this.#obtain(job, { secret, attempt, untilMs: decision.untilMs });
   }
 
   async #obtain(
-    job: Job,
+    job: CertificateWork,
     {
       secret,
       attempt,
@@ -146,19 +168,19 @@ class CertificateKeeper {
       const certificate = await signForHosts(await requestFor(hosts, keyPem), issuer.own, clock.now());
       return this.#store(job, { secret, certificate, keyPem });
     }
-    const work: AcmeWork = {
+    const work: AcmeRequest = {
       ...this.#options,
       secret: key,
       asker,
       accounts: this.#accounts,
       settings: issuer.settings,
     };
-    const obstacle = await whyNotProvable(hosts, work, context);
+    const obstacle = await checkChallengePreconditions(hosts, work, context);
     if (obstacle) {
-      await this.#complain(key, { asker, reason: 'CertificateWaits', message: obstacle, untilMs }, context);
+      await this.#warn(key, { asker, reason: 'CertificateWaits', message: obstacle, untilMs }, context);
       return { requeueAfterMs: soonMs };
     }
-    const before = attempt && isSame(attempt, { hosts, issuer: issuer.id }) ? attempt : undefined;
+    const before = attempt && isSameRequest(attempt, { hosts, issuer: issuer.id }) ? attempt : undefined;
     const failures = (before?.failures ?? 0) + 1;
     const begun: Attempt = {
       hosts,
@@ -173,14 +195,14 @@ class CertificateKeeper {
     const asking = `requesting a certificate for ${hosts.join(', ')} from ${new URL(issuer.id).host}`;
     await this.#show(
       key,
-      { asker, ...standingOf('waiting', asking, { untilMs, nowMs: clock.now() }) },
+      { asker, ...pendingCertificateStatus('waiting', asking, { untilMs, nowMs: clock.now() }) },
       context,
     );
     try {
       const certificate = await obtainByAcme(begun, work, context);
       return await this.#store(job, { secret, certificate, keyPem: begun.key });
     } catch (error) {
-      const pauseMs = pauseAfter(failures, error instanceof Refusal ? error.retryAfterMs : undefined);
+      const pauseMs = pauseAfter(failures, error instanceof AcmeError ? error.retryAfterMs : undefined);
       const message = `${new URL(issuer.id).host}: ${messageOf(error)}`;
       const { order: _ended, ...rest } = begun;
       await writeAttempt(client, key, { ...rest, pauseMs, message });
@@ -190,7 +212,7 @@ class CertificateKeeper {
         reason: 'CertificateFailed',
         message: `failed to obtain certificate ${nameOf(key)} for ${hosts.join(', ')}: ${message}; retrying at ${again} (delete Secret ${attemptKey(key).name} to retry now)`,
       });
-      return this.#tell(job, {
+      return this.#report(job, {
         type: 'wait',
         tryMs: begun.triedMs + pauseMs,
         message,
@@ -200,7 +222,7 @@ class CertificateKeeper {
   }
 
   async #store(
-    job: Job,
+    job: CertificateWork,
     { secret, certificate, keyPem }: { secret: Secret | undefined; certificate: string; keyPem: string },
   ): Promise<Result | undefined> {
     const { key, issuer, context, wanted } = job;
@@ -216,93 +238,99 @@ class CertificateKeeper {
           data,
         });
     await ignoringChanges(() => client.delete(Secret, attemptKey(key)));
-    const verdict = decide(job, { secret: made, attempt: undefined });
+    const decision = decide(job, { secret: made, attempt: undefined });
     const ends =
-      'untilMs' in verdict && verdict.untilMs !== undefined ? `, valid until ${dayOf(verdict.untilMs)}` : '';
+      'untilMs' in decision && decision.untilMs !== undefined
+        ? `, valid until ${dayOf(decision.untilMs)}`
+        : '';
     const hint = 'own' in issuer ? ' (see "gantry certificate root")' : '';
     events.record(wanted.asker.object, {
       type: 'Normal',
       reason: 'CertificateIssued',
       message: `Secret ${name} now has a certificate for ${wanted.hosts.join(', ')}, issued by ${signerOf(issuer.id)}${hint}${ends}`,
     });
-    return this.#tell(job, verdict);
+    return this.#report(job, decision);
   }
 
   /** Reports the certificate's status on the Ingress, and returns when to reconcile again. */
-  async #tell({ key, wanted, context }: Job, verdict: Verdict): Promise<Result | undefined> {
+  async #report(
+    { key, wanted, context }: CertificateWork,
+    decision: CertificateDecision,
+  ): Promise<Result | undefined> {
     const { asker, problem } = wanted;
     const nowMs = context.clock.now();
     const name = nameOf(key);
-    if (verdict.type === 'obtain') return { requeueAfterMs: soonMs };
-    if (verdict.type === 'theirs') {
+    if (decision.type === 'obtain') return { requeueAfterMs: soonMs };
+    if (decision.type === 'theirs') {
       const message = `Secret ${name} is not managed by Gantry and will not be overwritten; to get an automatic certificate, delete it or use another secretName`;
-      await this.#complain(
-        key,
-        { asker, reason: 'SecretExists', message, untilMs: verdict.untilMs },
-        context,
-      );
-      return { requeueAfterMs: longestLookMs };
+      await this.#warn(key, { asker, reason: 'SecretExists', message, untilMs: decision.untilMs }, context);
+      return { requeueAfterMs: maxRequeueMs };
     }
-    if (verdict.type === 'good') {
-      const message = `${name} issued by ${signerOf(verdict.signedBy)}, renewal due ${dayOf(verdict.renewMs)}${problem ? `; ${problem}` : ''}`;
-      await this.#show(key, { asker, short: `until ${dayOf(verdict.untilMs)}`, message }, context);
-      return { requeueAfterMs: Math.min(longestLookMs, verdict.renewMs - nowMs) };
+    if (decision.type === 'good') {
+      const message = `${name} issued by ${signerOf(decision.signedBy)}, renewal due ${dayOf(decision.renewMs)}${problem ? `; ${problem}` : ''}`;
+      await this.#show(key, { asker, short: `until ${dayOf(decision.untilMs)}`, message }, context);
+      return { requeueAfterMs: Math.min(maxRequeueMs, decision.renewMs - nowMs) };
     }
-    const message = `${name}: ${verdict.message}; retrying at ${timestamp(verdict.tryMs)}`;
+    const message = `${name}: ${decision.message}; retrying at ${timestamp(decision.tryMs)}`;
     await this.#show(
       key,
-      { asker, ...standingOf('failed', message, { untilMs: verdict.untilMs, nowMs }) },
+      { asker, ...pendingCertificateStatus('failed', message, { untilMs: decision.untilMs, nowMs }) },
       context,
     );
-    return { requeueAfterMs: Math.max(1, Math.min(longestLookMs, verdict.tryMs - nowMs)) };
+    return { requeueAfterMs: Math.max(1, Math.min(maxRequeueMs, decision.tryMs - nowMs)) };
   }
 
   /**
    * Reports a problem in the Ingress's status annotation, and records a Warning event unless the message is
    * unchanged.
    */
-  async #complain(
+  async #warn(
     key: string,
     {
       asker,
       reason,
       message,
       untilMs,
-    }: { asker: Asker; reason: string; message: string; untilMs?: number | undefined },
+    }: { asker: CertificateRequester; reason: string; message: string; untilMs?: number | undefined },
     context: ReconcileContext,
   ): Promise<void> {
-    const standing = standingOf('waiting', message, { untilMs, nowMs: context.clock.now() });
-    if (this.#standings.get(key)?.message !== standing.message)
+    const standing = pendingCertificateStatus('waiting', message, { untilMs, nowMs: context.clock.now() });
+    if (this.#statuses.get(key)?.message !== standing.message)
       context.events.record(asker.object, { type: 'Warning', reason, message });
     await this.#show(key, { asker, ...standing }, context);
   }
 
   async #show(
     key: string,
-    { asker, ...standing }: { asker: Asker } & Standing,
+    { asker, ...standing }: { asker: CertificateRequester } & CertificateStatus,
     context: ReconcileContext,
   ): Promise<void> {
-    this.#standings.set(key, standing);
+    this.#statuses.set(key, standing);
     const ingress = context.cache(Ingress).get(keyOf(asker.object)) ?? (asker.object as Ingress);
-    const standings = [...new Set(secretsOf(ingress))].map((each) => this.#standings.get(each));
+    const standings = [...new Set(secretsOf(ingress))].map((each) => this.#statuses.get(each));
     // After a restart, wait until the Ingress's other Secrets have been reconciled too, which happens
     // shortly.
     if (standings.every((each) => each !== undefined))
-      await writeStanding({ ...asker, object: ingress }, textOf(standings), context);
+      await writeCertificateStatus(
+        { ...asker, object: ingress },
+        formatCertificateStatuses(standings),
+        context,
+      );
   }
 
   /**
    * Cleans up when no Ingress needs the certificate any more. The Secret is retained, so that a recreated
    * Ingress can use it immediately.
    */
-  async #letGo(key: string, context: ReconcileContext): Promise<Result | undefined> {
+  async #cleanUp(key: string, context: ReconcileContext): Promise<Result | undefined> {
     const { cache, client, clock, events } = context;
-    this.#standings.delete(key);
+    this.#statuses.delete(key);
     for (const object of cache(Ingress).list(splitKey(key).namespace)) {
-      if (isAutomatic(object) || !secretsOf(object).includes(key)) continue;
-      const wish = unknownWish(object);
-      if (wish) events.record(object, { type: 'Warning', reason: 'BadAnnotation', message: wish });
-      await writeStanding({ resource: Ingress, object }, undefined, context);
+      if (usesAutomaticCertificate(object) || !secretsOf(object).includes(key)) continue;
+      const annotationError = certificateAnnotationError(object);
+      if (annotationError)
+        events.record(object, { type: 'Warning', reason: 'BadAnnotation', message: annotationError });
+      await writeCertificateStatus({ resource: Ingress, object }, undefined, context);
     }
     const orderKey = attemptKey(key);
     const attempt = readAttempt(cache(Secret).get(orderKey));
@@ -314,9 +342,9 @@ class CertificateKeeper {
 }
 
 function decide(
-  { wanted, issuer, context }: Job,
+  { wanted, issuer, context }: CertificateWork,
   found: { secret: Secret | undefined; attempt: Attempt | undefined },
-): Verdict {
+): CertificateDecision {
   return decideCertificate({ hosts: wanted.hosts, issuer: issuer.id, ...found, nowMs: context.clock.now() });
 }
 

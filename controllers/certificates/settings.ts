@@ -26,7 +26,7 @@ export interface AcmeSettings {
  * Returns the ACME settings, or a `problem` that names the invalid key. Returns undefined if the ConfigMap
  * does not exist, in which case the cluster's own CA is used.
  */
-export function settingsIn(
+export function parseAcmeSettings(
   record: Pick<ConfigMap, 'data'> | undefined,
 ): AcmeSettings | { problem: string } | undefined {
   if (!record) return undefined;

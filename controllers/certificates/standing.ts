@@ -6,9 +6,9 @@ import { certificateStatusAnnotation } from '../../api/kinds/certificates/certif
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import type { Asker } from './wanted-certificate.ts';
+import type { CertificateRequester } from './wanted-certificate.ts';
 
-export interface Standing {
+export interface CertificateStatus {
   /** The short form: `until 2027-03-24`, `waiting` or `failed`. */
   short: string;
   message: string;
@@ -20,15 +20,15 @@ export const dayOf = (ms: number): string => timestamp(ms).slice(0, 10);
  * Returns the status of a certificate that could not be issued yet. While the old certificate is valid, the
  * short form shows its expiry date and only the message shows the problem.
  */
-export function standingOf(
+export function pendingCertificateStatus(
   state: 'waiting' | 'failed',
   message: string,
   { untilMs, nowMs }: { untilMs?: number | undefined; nowMs: number },
-): Standing {
-  const isGood = untilMs !== undefined && untilMs > nowMs;
+): CertificateStatus {
+  const isValid = untilMs !== undefined && untilMs > nowMs;
   return {
-    short: isGood ? `until ${dayOf(untilMs)}` : state,
-    message: isGood ? `not renewed: ${message}` : message,
+    short: isValid ? `until ${dayOf(untilMs)}` : state,
+    message: isValid ? `not renewed: ${message}` : message,
   };
 }
 
@@ -36,15 +36,15 @@ export function standingOf(
  * Formats the statuses as the annotation value. Only the first fits in a table column, so failures sort
  * first, then waiting certificates, then the earliest expiry.
  */
-export function textOf(standings: readonly Standing[]): string {
-  const rank = ({ short }: Standing): string => ({ failed: '0', waiting: '1' })[short] ?? short;
-  const sorted = [...standings].sort((left, right) => (rank(left) < rank(right) ? -1 : 1));
+export function formatCertificateStatuses(statuses: readonly CertificateStatus[]): string {
+  const rank = ({ short }: CertificateStatus): string => ({ failed: '0', waiting: '1' })[short] ?? short;
+  const sorted = [...statuses].sort((left, right) => (rank(left) < rank(right) ? -1 : 1));
   return `${sorted[0]?.short}: ${sorted.map(({ message }) => message).join('; ')}`;
 }
 
 /** Writes the status annotation, or removes it if `text` is undefined. */
-export async function writeStanding(
-  { resource, object }: Asker,
+export async function writeCertificateStatus(
+  { resource, object }: CertificateRequester,
   text: string | undefined,
   { client }: Pick<ReconcileContext, 'client'>,
 ): Promise<void> {

@@ -8,17 +8,17 @@ import { Ingress, type Resource } from '../../api/kinds/resources.ts';
 import { dnsSubdomainError } from '../../api/meta/names.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import { byAge } from '../by-age.ts';
-import { isAutomatic } from '../ingress/decide-routes.ts';
+import { usesAutomaticCertificate } from '../ingress/decide-routes.ts';
 import { HostOwners } from '../ingress/host-owners.ts';
 
 /** The object that requested a certificate. It receives the events and the status annotation. */
-export interface Asker {
+export interface CertificateRequester {
   resource: Resource<KubeObject>;
   object: KubeObject;
 }
 
-export interface WantedCertificate {
-  asker: Asker;
+export interface DesiredCertificate {
+  asker: CertificateRequester;
   hosts: readonly string[];
   /** Why some of the listed hosts cannot be included in the certificate. */
   problem?: string;
@@ -34,15 +34,18 @@ interface Named {
  * Returns the desired certificate for the Secret, or undefined if no Ingress requests an automatic one.
  * `served` holds all Ingresses of Gantry's ingress classes.
  */
-export function wantedCertificate(secret: string, served: readonly Ingress[]): WantedCertificate | undefined {
-  const askers = served.filter(
-    (ingress) => isAutomatic(ingress) && namedBy(ingress).some((each) => each.secret === secret),
+export function desiredCertificate(
+  secret: string,
+  served: readonly Ingress[],
+): DesiredCertificate | undefined {
+  const requesters = served.filter(
+    (ingress) => usesAutomaticCertificate(ingress) && namedBy(ingress).some((each) => each.secret === secret),
   );
-  const [ingress] = askers.sort(byAge);
+  const [ingress] = requesters.sort(byAge);
   if (!ingress) return undefined;
-  const asker: Asker = { resource: Ingress, object: ingress };
+  const asker: CertificateRequester = { resource: Ingress, object: ingress };
   const asked = [
-    ...new Set(askers.flatMap(namedBy).flatMap((each) => (each.secret === secret ? each.hosts : []))),
+    ...new Set(requesters.flatMap(namedBy).flatMap((each) => (each.secret === secret ? each.hosts : []))),
   ];
   const [hosts, problems]: [string[], string[]] = [[], []];
   const owners = new HostOwners(served);
@@ -76,9 +79,9 @@ function problemOf(
 ): string | undefined {
   if (dnsSubdomainError(host.replace(/^\*\./, '')) !== undefined)
     return `${JSON.stringify(host)} is not a valid host name`;
-  const rival = owners.rivalOf(ingress, host);
-  if (rival)
-    return `host ${host} belongs to the namespace of Ingress ${keyOf(rival.ingress)}, which claimed it first`;
+  const conflict = owners.rivalOf(ingress, host);
+  if (conflict)
+    return `host ${host} belongs to the namespace of Ingress ${keyOf(conflict.ingress)}, which claimed it first`;
   const covered = host.startsWith('*.') ? owners.olderHostUnder(host) : undefined;
   if (covered)
     return `a certificate for ${host} would also be valid for ${covered.host}, which Ingress ${keyOf(covered.ingress)} claimed first: list the hosts by name in spec.tls`;
@@ -93,9 +96,9 @@ function problemOf(
 }
 
 /** Returns an error message if the Ingress's certificate annotation has an unsupported value. */
-export function unknownWish({ metadata }: Ingress): string | undefined {
-  const wish = metadata.annotations?.[certificateAnnotation];
-  return wish === undefined || wish === automatic
+export function certificateAnnotationError({ metadata }: Ingress): string | undefined {
+  const value = metadata.annotations?.[certificateAnnotation];
+  return value === undefined || value === automatic
     ? undefined
-    : `annotation ${certificateAnnotation} has the unsupported value ${JSON.stringify(wish)}; set it to "${automatic}"`;
+    : `annotation ${certificateAnnotation} has the unsupported value ${JSON.stringify(value)}; set it to "${automatic}"`;
 }

@@ -13,13 +13,13 @@ import { type Condition, conditionOf, isConditionTrue } from '../../api/meta/con
 import { type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
 
 /** The fields that a gantry.dev CronJob and a batch/v1 CronJob have in common. */
-export interface Scheduled extends KubeObject {
+export interface AnyCronJob extends KubeObject {
   spec: Omit<BatchCronJob['spec'], 'jobTemplate'>;
-  status: Omit<BatchCronJob['status'], 'active'> & { lastFailure?: Failure };
+  status: Omit<BatchCronJob['status'], 'active'> & { lastFailure?: CronJobFailure };
 }
 
 /** Describes a scheduled job that failed or was never started. */
-export interface Failure {
+export interface CronJobFailure {
   job: string;
   time: string;
   reason: string;
@@ -30,11 +30,11 @@ export interface Failure {
 export const missReason = 'MissSchedule';
 
 /** A job that a CronJob created. */
-export interface Started extends KubeObject {
+export interface ScheduledJob extends KubeObject {
   status: { conditions?: Condition[]; completionTime?: string };
 }
 
-export interface CronDecision<J extends Started> {
+export interface CronDecision<J extends ScheduledJob> {
   /** The scheduled time to start a job for, in milliseconds since the epoch. */
   startMs?: number;
   /** Set if a job is due but is not being started; explains why. */
@@ -46,16 +46,16 @@ export interface CronDecision<J extends Started> {
   /** The unfinished jobs, before this decision starts or deletes any. */
   active: readonly J[];
   /** The last schedule time and last success time, before this decision is applied. */
-  times: Scheduled['status'];
+  times: AnyCronJob['status'];
   /** The most recent job that failed or missed its starting deadline, if any. */
-  failure?: Failure;
+  failure?: CronJobFailure;
   /** The time when the next job is due, in milliseconds since the epoch. */
   nextMs?: number;
 }
 
 /** Decides what to do for a CronJob at `nowMs`. `jobs` are the jobs that the CronJob owns. */
-export function decideCron<J extends Started>(
-  cronJob: Scheduled,
+export function decideCron<J extends ScheduledJob>(
+  cronJob: AnyCronJob,
   jobs: readonly J[],
   nowMs: number,
 ): CronDecision<J> {
@@ -86,13 +86,13 @@ export function jobNameAt({ metadata }: KubeObject, scheduledMs: number): string
   return `${metadata.name}-${Math.floor(scheduledMs / 60_000)}`;
 }
 
-export function scheduleOf({ metadata, spec: { schedule, timeZone } }: Scheduled): Schedule {
+export function scheduleOf({ metadata, spec: { schedule, timeZone } }: AnyCronJob): Schedule {
   const sinceMs = Date.parse(metadata.creationTimestamp ?? '') || 0;
   return { schedule, ...(timeZone === undefined ? {} : { timeZone }), sinceMs };
 }
 
-function whatIsDue<J extends Started>(
-  cronJob: Scheduled,
+function whatIsDue<J extends ScheduledJob>(
+  cronJob: AnyCronJob,
   jobs: readonly J[],
   nowMs: number,
 ): Pick<CronDecision<J>, 'startMs' | 'skipped' | 'replaced'> {
@@ -116,7 +116,7 @@ function whatIsDue<J extends Started>(
   return { startMs: dueMs, replaced: concurrencyPolicy === 'Replace' ? active : [] };
 }
 
-function outdatedOf<J extends Started>({ spec }: Scheduled, jobs: readonly J[]): J[] {
+function outdatedOf<J extends ScheduledJob>({ spec }: AnyCronJob, jobs: readonly J[]): J[] {
   const beyond = (type: 'Complete' | 'Failed', limit: number): J[] =>
     jobs
       .filter(({ status }) => isConditionTrue(status.conditions, type))
@@ -132,44 +132,47 @@ function outdatedOf<J extends Started>({ spec }: Scheduled, jobs: readonly J[]):
  * Sorts jobs newest first by the scheduled time in their names. Used as a tiebreaker when two jobs finish in
  * the same second.
  */
-function laterFirst({ metadata: left }: Started, { metadata: right }: Started): number {
+function laterFirst({ metadata: left }: ScheduledJob, { metadata: right }: ScheduledJob): number {
   return right.name.localeCompare(left.name, 'en', { numeric: true });
 }
 
 function lastSuccess(
-  { lastSuccessfulTime }: Scheduled['status'],
-  jobs: readonly Started[],
-): Pick<Scheduled['status'], 'lastSuccessfulTime'> {
+  { lastSuccessfulTime }: AnyCronJob['status'],
+  jobs: readonly ScheduledJob[],
+): Pick<AnyCronJob['status'], 'lastSuccessfulTime'> {
   const ends = jobs.filter(({ status }) => isConditionTrue(status.conditions, 'Complete')).map(endOf);
   const lastMs = Math.max(Date.parse(lastSuccessfulTime ?? '') || 0, ...ends);
   return lastMs === 0 ? {} : { lastSuccessfulTime: timestamp(lastMs) };
 }
 
 function lastFailure(
-  cronJob: Scheduled,
-  jobs: readonly Started[],
-  skipped: CronDecision<Started>['skipped'],
-): Failure | undefined {
-  const failed = jobs.flatMap(({ metadata: { name: job }, status }): Failure[] => {
+  cronJob: AnyCronJob,
+  jobs: readonly ScheduledJob[],
+  skipped: CronDecision<ScheduledJob>['skipped'],
+): CronJobFailure | undefined {
+  const failed = jobs.flatMap(({ metadata: { name: job }, status }): CronJobFailure[] => {
     const condition = conditionOf(status.conditions, 'Failed');
     if (condition?.status !== 'True') return [];
     const { lastTransitionTime: time = '', reason = 'Failed', message = '' } = condition;
     return [{ job, time, reason, message }];
   });
-  const missed: Failure[] =
+  const missed: CronJobFailure[] =
     skipped?.reason === missReason
       ? [{ ...skipped, job: jobNameAt(cronJob, skipped.dueMs), time: timestamp(skipped.dueMs) }]
       : [];
   const known = cronJob.status.lastFailure;
   return [...(known ? [known] : []), ...failed, ...missed]
     .map(({ job, time, reason, message }) => ({ job, time, reason, message }))
-    .reduce<Failure | undefined>((last, next) => (last && last.time >= next.time ? last : next), undefined);
+    .reduce<CronJobFailure | undefined>(
+      (last, next) => (last && last.time >= next.time ? last : next),
+      undefined,
+    );
 }
 
 /**
  * Returns the time when a job finished. A failed batch/v1 Job has no completionTime, so its Failed condition
  * is used instead.
  */
-function endOf({ status: { completionTime, conditions } }: Started): number {
+function endOf({ status: { completionTime, conditions } }: ScheduledJob): number {
   return Date.parse(completionTime ?? conditionOf(conditions, 'Failed')?.lastTransitionTime ?? '') || 0;
 }

@@ -20,7 +20,7 @@ import {
 import { messageOf } from '../../lib/errors.ts';
 import { isWritten } from '../ignoring-changes.ts';
 import { deleteJob } from '../job/act.ts';
-import { type CronDecision, decideCron, jobNameAt, type Scheduled, type Started } from './decide.ts';
+import { type CronDecision, decideCron, jobNameAt, type AnyCronJob, type ScheduledJob } from './decide.ts';
 
 /**
  * The maximum delay between reconciles. It is bounded because the system clock may be adjusted during a long
@@ -32,7 +32,7 @@ const longestWaitMs = 600_000;
  * Pairs a CronJob kind with the Job kind it creates, and defines how to build those jobs and the CronJob's
  * status.
  */
-interface Pair<C extends Scheduled, J extends Started> {
+interface CronJobKind<C extends AnyCronJob, J extends ScheduledJob> {
   name: string;
   cronJobs: Resource<C>;
   jobs: Resource<J>;
@@ -72,24 +72,26 @@ function referenceTo({ apiVersion, kind, metadata: { name, namespace = '', uid =
   return { apiVersion, kind, name, namespace, uid };
 }
 
-function controllerOf<C extends Scheduled, J extends Started>(pair: Pair<C, J>): ControllerDefinition {
+function controllerOf<C extends AnyCronJob, J extends ScheduledJob>(
+  pair: CronJobKind<C, J>,
+): ControllerDefinition {
   /**
    * Filters out job updates that only report pod progress. A CronJob only needs to know when a job finishes.
    */
-  const whenItEnds: Predicate<J> = (change) =>
+  const whenJobFinishes: Predicate<J> = (change) =>
     change.type !== 'updated' || isFinished(change.old) !== isFinished(change.object);
   return controller(pair.cronJobs)
-    .owns(pair.jobs, whenItEnds)
+    .owns(pair.jobs, whenJobFinishes)
     .options({ name: pair.name })
     .reconcile((cronJob, context) => reconcileCron(cronJob, context, pair));
 }
 
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'events'>;
 
-async function reconcileCron<C extends Scheduled, J extends Started>(
+async function reconcileCron<C extends AnyCronJob, J extends ScheduledJob>(
   cronJob: C,
   context: Context,
-  pair: Pair<C, J>,
+  pair: CronJobKind<C, J>,
 ): Promise<Result | undefined> {
   const { cache, client, clock, events } = context;
   if (cronJob.metadata.deletionTimestamp !== undefined) return undefined;
@@ -114,10 +116,10 @@ async function reconcileCron<C extends Scheduled, J extends Started>(
 }
 
 /** Creates the job and updates lastScheduleTime in one transaction, so that no scheduled run starts twice. */
-async function start<C extends Scheduled, J extends Started>(
+async function start<C extends AnyCronJob, J extends ScheduledJob>(
   cronJob: C,
   scheduledMs: number,
-  { client, events, pair }: Context & { pair: Pair<C, J> },
+  { client, events, pair }: Context & { pair: CronJobKind<C, J> },
 ): Promise<void> {
   const name = jobNameAt(cronJob, scheduledMs);
   const draft = pair.draftOf(cronJob, scheduledMs);

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { ControllerRevision, DaemonSet, type Job } from '../../api/kinds/resources.ts';
 import type { Draft } from '../../client/client.ts';
 import { jobSpecOf, revisionLabel } from '../workloads/job-of.ts';
-import { keepJob } from '../workloads/owned.ts';
+import { syncJob } from '../workloads/owned.ts';
 import { dropOldRevisions, newestRevision } from '../workloads/revisions.ts';
 import { type WorkloadContext, workloadController } from '../workloads/workload-controller.ts';
 import { daemonSetStatus } from './status.ts';
@@ -30,8 +30,8 @@ async function reconcileDaemonSet(
   // The watch event for the ControllerRevision that was just written triggers another reconcile.
   if (!current) return undefined;
   const hash = current.metadata.labels?.[revisionLabel] ?? '';
-  const spec = wantedJobSpec(set, hash, { job, haveNetworks });
-  if (spec) await keepJob(set, { job, spec }, { client, events });
+  const spec = desiredJobSpec(set, hash, { job, haveNetworks });
+  if (spec) await syncJob(set, { job, spec }, { client, events });
   const facts = podFacts();
   const inUse = new Set([hash, ...facts.map(({ task }) => task.metadata.labels?.[revisionLabel])]);
   const unused = revisions.filter(({ metadata }) => !inUse.has(metadata.labels?.[revisionLabel]));
@@ -40,7 +40,7 @@ async function reconcileDaemonSet(
 }
 
 /** Returns the desired spec of the DaemonSet's Gantry Job, or undefined if the job is already up to date. */
-function wantedJobSpec(
+function desiredJobSpec(
   set: DaemonSet,
   hash: string,
   { job, haveNetworks }: { job: Job | undefined; haveNetworks: boolean },

@@ -1,6 +1,6 @@
 /** Computes the status of a DaemonSet from its pods and the cluster's nodes. Pure functions. */
 import type { DaemonSet, Node } from '../../api/kinds/resources.ts';
-import { homeOf, nodeFit } from '../job/node-fit.ts';
+import { targetNodeOf, nodeFit } from '../job/node-fit.ts';
 import type { TaskFacts } from '../job/task-facts.ts';
 import { revisionLabel } from '../workloads/job-of.ts';
 
@@ -18,7 +18,9 @@ export function daemonSetStatus(
   const fitOf = nodeFit(spec.template.spec);
   const wanted = new Set(nodes.filter((node) => fitOf(node) === 'wanted').map((node) => node.metadata.name));
   const nodesWith = (counts: (fact: TaskFacts) => boolean): string[] => [
-    ...new Set(facts.filter((fact) => fact.live && counts(fact)).flatMap(({ task }) => homeOf(task) ?? [])),
+    ...new Set(
+      facts.filter((fact) => fact.live && counts(fact)).flatMap(({ task }) => targetNodeOf(task) ?? []),
+    ),
   ];
   const wantedWith = (counts: (fact: TaskFacts) => boolean): number =>
     nodesWith(counts).filter((node) => wanted.has(node)).length;

@@ -40,24 +40,27 @@ export async function adoptPods(
     .ownedBy(set)
     .filter(({ spec }) => spec.job === undefined);
   const orphans = cache(Task).by(orphansIndex, set.metadata.namespace ?? '');
-  const give = async (task: Task, ownerReferences: Task['metadata']['ownerReferences']): Promise<void> => {
+  const setOwners = async (
+    task: Task,
+    ownerReferences: Task['metadata']['ownerReferences'],
+  ): Promise<void> => {
     const { resourceVersion } = task.metadata;
     const body = { metadata: { resourceVersion, ownerReferences } };
     await ignoringChanges(() => client.patch(Task, task.metadata, { type: 'merge', body }));
   };
   for (const task of own.filter(({ metadata }) => !selects(metadata.labels)))
-    await give(
+    await setOwners(
       task,
       task.metadata.ownerReferences?.filter(({ uid }) => uid !== set.metadata.uid),
     );
   const adopted = orphans.filter((task) => isActive(task) && selects(task.metadata.labels));
   for (const task of adopted)
-    await give(task, [...(task.metadata.ownerReferences ?? []), ownerReference(set)]);
+    await setOwners(task, [...(task.metadata.ownerReferences ?? []), ownerReference(set)]);
   return [...own.filter((task) => isActive(task) && selects(task.metadata.labels)), ...adopted];
 }
 
 /** Deletes pods until at most `most` remain: unready pods first, then the newest. */
-export async function endSurplus(
+export async function deleteSurplusPods(
   pods: readonly Task[],
   most: number,
   { client }: Pick<ReconcileContext, 'client'>,

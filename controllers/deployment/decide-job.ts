@@ -10,7 +10,7 @@ import { hashOf } from './versions.ts';
 type JobSpec = NonNullable<Draft<Job>['spec']>;
 
 /** Returns the job spec to write, or undefined if the job is up to date or should not be created yet. */
-export function wantedJobSpec(
+export function desiredJobSpec(
   deployment: Deployment,
   current: ReplicaSet | undefined,
   { job, haveNetworks }: { job: Job | undefined; haveNetworks: boolean },

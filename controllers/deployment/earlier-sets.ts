@@ -48,7 +48,7 @@ export async function adoptSets(
  * Returns whether the ReplicaSet was adopted, meaning that its pods are not created by the Deployment's own
  * Gantry Job.
  */
-export function isEarlier(set: ReplicaSet, { cache }: Caches): boolean {
+export function isAdoptedSet(set: ReplicaSet, { cache }: Caches): boolean {
   return hashOf(set) === '' || cache(Job).ownedBy(set).length > 0;
 }
 
@@ -66,7 +66,7 @@ export interface Sizes {
  * Returns the replica counts for the Deployment's own job and for each adopted ReplicaSet at this step of the
  * rollout. Together they respect maxSurge and maxUnavailable. Has no side effects.
  */
-export function sizesDuring(
+export function rolloutSizes(
   { spec: { replicas, strategy, paused } }: Deployment,
   earlier: readonly ReplicaSet[],
   { replicas: own, availableReplicas }: PodCounts,

@@ -36,7 +36,11 @@ interface Versions {
   job: Job | undefined;
 }
 
-export async function keepVersions(deployment: Deployment, state: Versions, client: Client): Promise<void> {
+export async function syncReplicaSets(
+  deployment: Deployment,
+  state: Versions,
+  client: Client,
+): Promise<void> {
   const { versions, current, counts, job } = state;
   const old = versions.filter((version) => version !== current);
   const outdated = outdatedVersions(deployment, old, (version) => counts.has(hashOf(version)));
@@ -45,7 +49,7 @@ export async function keepVersions(deployment: Deployment, state: Versions, clie
       await ignoringChanges(() => client.delete(ReplicaSet, version.metadata));
       continue;
     }
-    const wanted = wantedVersion(deployment, version, state);
+    const wanted = desiredReplicaSet(deployment, version, state);
     if (!isDeepStrictEqual(wanted, version)) {
       await ignoringChanges(() => client.update(ReplicaSet, wanted));
       // The watch event for this update triggers another reconcile, which writes the status.
@@ -58,7 +62,7 @@ export async function keepVersions(deployment: Deployment, state: Versions, clie
   }
 }
 
-function wantedVersion(
+function desiredReplicaSet(
   deployment: Deployment,
   version: ReplicaSet,
   { current, revision, counts }: Versions,

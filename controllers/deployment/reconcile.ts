@@ -8,12 +8,12 @@ import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { KeyMapping } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { createOwned, keepJob } from '../workloads/owned.ts';
+import { createOwned, syncJob } from '../workloads/owned.ts';
 import { countPods, sumOf } from '../workloads/pod-counts.ts';
 import { type WorkloadContext, workloadController } from '../workloads/workload-controller.ts';
-import { wantedJobSpec } from './decide-job.ts';
-import { adoptSets, deploymentsFor, isEarlier, isEmptied, resize, sizesDuring } from './earlier-sets.ts';
-import { countsByVersion, keepVersions } from './keep-versions.ts';
+import { desiredJobSpec } from './decide-job.ts';
+import { adoptSets, deploymentsFor, isAdoptedSet, isEmptied, resize, rolloutSizes } from './earlier-sets.ts';
+import { countsByVersion, syncReplicaSets } from './keep-versions.ts';
 import { deploymentStatus } from './status.ts';
 import { currentVersion, hashOf, newVersion, revisionAnnotation, revisionFor } from './versions.ts';
 
@@ -32,10 +32,10 @@ async function reconcileDeployment(
   const { cache, client, clock, job, haveNetworks, podFacts } = context;
   if (await adoptSets(deployment, context)) return undefined;
   const all = cache(ReplicaSet).ownedBy(deployment);
-  const earlier = all.filter((set) => isEarlier(set, context) && !isEmptied(set));
+  const earlier = all.filter((set) => isAdoptedSet(set, context) && !isEmptied(set));
   const current = currentVersion(
     deployment,
-    all.filter((set) => !isEarlier(set, context)),
+    all.filter((set) => !isAdoptedSet(set, context)),
   );
   if (!current && !(deployment.spec.paused && (job || earlier.length > 0))) {
     // The watch event for the new ReplicaSet triggers another reconcile.
@@ -49,15 +49,15 @@ async function reconcileDeployment(
   const ofCurrent = (current && counts.get(hashOf(current))) ?? countPods([]);
   let replicas = deployment.spec.replicas;
   if (earlier.length > 0) {
-    const sizes = sizesDuring(deployment, earlier, ofCurrent);
+    const sizes = rolloutSizes(deployment, earlier, ofCurrent);
     await resize(sizes.earlier, context);
     replicas = sizes.own;
   }
   const sized = { ...deployment, spec: { ...deployment.spec, replicas } };
-  const spec = wantedJobSpec(sized, current, { job, haveNetworks });
-  if (spec) await keepJob(deployment, { job, spec }, context);
+  const spec = desiredJobSpec(sized, current, { job, haveNetworks });
+  if (spec) await syncJob(deployment, { job, spec }, context);
   const versions = all.filter((set) => !earlier.includes(set));
-  await keepVersions(deployment, { versions, current, revision, counts, job }, client);
+  await syncReplicaSets(deployment, { versions, current, revision, counts, job }, client);
   return deploymentStatus({
     deployment,
     current,

@@ -7,10 +7,10 @@ import { Job, ReplicaSet, ReplicationController, type Resource } from '../../api
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import type { ControllerDefinition } from '../../client/controller.ts';
 import { jobNamesOf, jobSpecOf, podHashLabel } from '../workloads/job-of.ts';
-import { keepJob } from '../workloads/owned.ts';
+import { syncJob } from '../workloads/owned.ts';
 import { countPods } from '../workloads/pod-counts.ts';
 import { type WorkloadContext, workloadController } from '../workloads/workload-controller.ts';
-import { adoptersOf, adoptPods, endSurplus, withAdopted } from './adopted-pods.ts';
+import { adoptersOf, adoptPods, deleteSurplusPods, withAdopted } from './adopted-pods.ts';
 import { replicaSetStatus } from './status.ts';
 
 type Replicated = ReplicaSet | ReplicationController;
@@ -29,7 +29,7 @@ function controllerFor<T extends Replicated>(resource: Resource<T>, name: string
  * with orphan propagation. That job still runs the pods, and a new Deployment with the same name can adopt
  * it.
  */
-function isLeftWith({ metadata }: Replicated): (job: Job) => boolean {
+function isOrphanedDeploymentJob({ metadata }: Replicated): (job: Job) => boolean {
   const hash = metadata.labels?.[podHashLabel];
   if (hash === undefined || !metadata.name.endsWith(`-${hash}`)) return () => false;
   const jobNames = jobNamesOf({
@@ -47,20 +47,20 @@ async function reconcileReplicas(
   const { cache, job, haveNetworks, podFacts } = context;
   // A ReplicaSet created by a Deployment gets its pods from the Deployment's Gantry Job.
   if (controllerOf(set) && !job) return undefined;
-  if (!job && cache(Job).list(set.metadata.namespace).some(isLeftWith(set))) return undefined;
+  if (!job && cache(Job).list(set.metadata.namespace).some(isOrphanedDeploymentJob(set))) return undefined;
   const { replicas: wanted, template, minReadySeconds = 0 } = set.spec;
   const adopted = await adoptPods(set, context);
-  if (adopted.length > wanted) await endSurplus(adopted, wanted, context);
+  if (adopted.length > wanted) await deleteSurplusPods(adopted, wanted, context);
   const replicas = Math.max(0, wanted - adopted.length);
   const update = { minReadySeconds };
   if (!job)
-    await keepJob(
+    await syncJob(
       set,
       { job, spec: jobSpecOf({ workload: set, replicas, update, template, haveNetworks }) },
       context,
     );
   else if (job.spec.replicas !== replicas)
     // Change only the replica count. As in Kubernetes, a template change does not affect existing pods.
-    await keepJob(set, { job, spec: { ...job.spec, replicas } }, context);
+    await syncJob(set, { job, spec: { ...job.spec, replicas } }, context);
   return replicaSetStatus(set, withAdopted(countPods(podFacts()), adopted), job);
 }

@@ -73,8 +73,8 @@ type NewCondition = Pick<Condition, 'type' | 'status' | 'reason' | 'message'>;
 
 function available({ deployment: { spec }, job, all }: Observed): NewCondition {
   const isRolling = spec.strategy.type === 'RollingUpdate' && job !== undefined;
-  const mayBeAway = isRolling ? updateLimits(job, spec.replicas).maxUnavailable : 0;
-  return all.availableReplicas >= spec.replicas - mayBeAway
+  const allowedUnavailable = isRolling ? updateLimits(job, spec.replicas).maxUnavailable : 0;
+  return all.availableReplicas >= spec.replicas - allowedUnavailable
     ? {
         type: 'Available',
         status: 'True',
@@ -106,7 +106,7 @@ function progressing({ deployment, current, job, all, ofCurrent }: Observed): Ne
   const isRolledOut =
     all.replicas === ofCurrent.replicas &&
     conditionOf(deployment.status.conditions, type)?.message === `${name}${progressed}`;
-  if ((isComplete || isRolledOut) && isOf(job, current))
+  if ((isComplete || isRolledOut) && runsRevision(job, current))
     return {
       type,
       status: 'True',
@@ -115,11 +115,11 @@ function progressing({ deployment, current, job, all, ofCurrent }: Observed): Ne
     };
   const isSeen = job?.status.observedGeneration === job?.metadata.generation;
   const { status = 'True', reason } = conditionOf(job?.status.conditions, type) ?? {};
-  if (status === 'False' && reason === 'ProgressDeadlineExceeded' && isSeen && isOf(job, current))
+  if (status === 'False' && reason === 'ProgressDeadlineExceeded' && isSeen && runsRevision(job, current))
     return { type, status, reason, message: `${name} has timed out progressing.` };
   return { type, status: 'True', reason: 'ReplicaSetUpdated', message: `${name} is progressing.` };
 }
 
-function isOf(job: Job | undefined, current: ReplicaSet | undefined): boolean {
+function runsRevision(job: Job | undefined, current: ReplicaSet | undefined): boolean {
   return current !== undefined && job?.spec.template.metadata.labels?.[podHashLabel] === hashOf(current);
 }

@@ -1,7 +1,7 @@
 /**
  * Computes the status of a PodDisruptionBudget from the tasks that it selects and their jobs. Pure functions.
  */
-import { keptByJob, podBudgetCounts } from '../../api/kinds/disruptions/pod-budget-counts.ts';
+import { jobAsTaskController, podBudgetCounts } from '../../api/kinds/disruptions/pod-budget-counts.ts';
 import type { Job, PodDisruptionBudget, Task } from '../../api/kinds/resources.ts';
 import { type Condition, withCondition } from '../../api/meta/conditions.ts';
 
@@ -13,7 +13,7 @@ export function decideStatus(
   { tasks, jobOf, nowMs }: { tasks: readonly Task[]; jobOf: (task: Task) => Job | undefined; nowMs: number },
 ): Status {
   const { status, metadata } = budget;
-  const counts = podBudgetCounts(budget, tasks, (task) => keptByJob(jobOf(task)));
+  const counts = podBudgetCounts(budget, tasks, (task) => jobAsTaskController(jobOf(task)));
   const { generation } = metadata;
   return {
     ...status,

@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { coversLabels } from '../../api/kinds/disruptions/pod-budget-counts.ts';
-import { wantedAtOnce } from '../../api/kinds/jobs/job-state.ts';
+import { desiredConcurrency } from '../../api/kinds/jobs/job-state.ts';
 import { Job, PodDisruptionBudget, Task } from '../../api/kinds/resources.ts';
 import { isServing, isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
@@ -16,12 +16,12 @@ import { decideStatus } from './decide.ts';
 const whenFactsChange: Predicate<Task> = (change) =>
   change.type !== 'updated' || !isDeepStrictEqual(factsOf(change.old), factsOf(change.object));
 
-const whenWantedChanges: Predicate<Job> = (change) =>
-  change.type !== 'updated' || wantedAtOnce(change.old) !== wantedAtOnce(change.object);
+const whenDesiredCountChanges: Predicate<Job> = (change) =>
+  change.type !== 'updated' || desiredConcurrency(change.old) !== desiredConcurrency(change.object);
 
 export const disruptionController = controller(PodDisruptionBudget)
   .watches(Task, budgetsOver, whenFactsChange)
-  .watches(Job, budgetsOfNamespace, whenWantedChanges)
+  .watches(Job, budgetsOfNamespace, whenDesiredCountChanges)
   .options({ name: 'disruption' })
   .reconcile(reconcileBudget);
 

@@ -116,8 +116,8 @@ function* sliceNames(
 ): Generator<string> {
   // The hash omits the address type for IPv4, so that those slices keep the names they had before IPv6
   // support.
-  const said = addressType === 'IPv4' ? ports : [addressType, ports];
-  const hash = createHash('sha256').update(JSON.stringify(said)).digest('hex').slice(0, 8);
+  const hashInput = addressType === 'IPv4' ? ports : [addressType, ports];
+  const hash = createHash('sha256').update(JSON.stringify(hashInput)).digest('hex').slice(0, 8);
   const taken = new Set(slices.map((slice) => slice.metadata.name));
   for (let number = 0; ; number++) {
     const name = `${prefix}-${hash}-${number}`;

@@ -5,7 +5,7 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import { taskAddresses } from '../../api/kinds/tasks/task-address.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { areSamePort, taskHostPorts } from '../../api/kinds/tasks/task-request.ts';
+import { hostPortsConflict, taskHostPorts } from '../../api/kinds/tasks/task-request.ts';
 
 /** Returns the task's node as an index key, if the task uses the host network or host ports. */
 export function sharedNodeOf(task: Task): string[] {
@@ -25,7 +25,7 @@ export function isForeignPort(
   if (task.spec.hostNetwork === false) return false;
   const keys = taskAddresses(task).map((address) => `${protocol}/${port}@${address}`);
   const declares = ({ spec }: Task): boolean =>
-    taskHostPorts(spec).some((declared) => keys.some((key) => areSamePort(declared, key)));
+    taskHostPorts(spec).some((declared) => keys.some((key) => hostPortsConflict(declared, key)));
   if (declares(task)) return false;
   // A task that is pending because the port is in use must not take the port away from the task that listens
   // on it.

@@ -4,13 +4,13 @@
  * the DNS names of individual tasks.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { isMarked } from '../../api/kinds/disruptions/stand-in.ts';
+import { isMarkedLeaving } from '../../api/kinds/disruptions/stand-in.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { EndpointSlice, Endpoints, Job, Service, Task } from '../../api/kinds/resources.ts';
 import type { EndpointPort } from '../../api/kinds/services/endpoint-slice.ts';
 import {
   endpointsManager,
-  isWritten,
+  isUserManaged,
   managedByLabel,
   serviceNameLabel,
 } from '../../api/kinds/services/service-labels.ts';
@@ -22,10 +22,10 @@ import { type Caches, controller, type Predicate, type ReconcileContext } from '
 import { decideEndpoints } from './decide.ts';
 import { isForeignPort, sharedNodeOf } from './foreign-ports.ts';
 import { writeSlices } from './slice-writes.ts';
-import { isMember, wantedGroups, wantedGroupsOfJob, writtenGroups } from './wanted.ts';
+import { isMember, desiredEndpointGroups, desiredJobEndpointGroups, manualEndpointGroups } from './wanted.ts';
 
-const whenFactsChange: Predicate<Task> = (change) =>
-  change.type !== 'updated' || !isDeepStrictEqual(factsOf(change.old), factsOf(change.object));
+const whenEndpointFieldsChange: Predicate<Task> = (change) =>
+  change.type !== 'updated' || !isDeepStrictEqual(endpointFields(change.old), endpointFields(change.object));
 
 /**
  * How long to batch changes. A reconcile reads all tasks of the Service or job, and many of them may change
@@ -36,19 +36,19 @@ const bySharedNode = 'node whose network it uses';
 
 export const endpointsController = controller(Service)
   .owns(EndpointSlice)
-  .watches(Task, affectedServices, whenFactsChange)
+  .watches(Task, affectedServices, whenEndpointFieldsChange)
   .index(Task, bySharedNode, sharedNodeOf)
   .watches(
     Endpoints,
     (endpoints) => [keyOf(endpoints)],
-    ({ object }) => isWritten(object.metadata),
+    ({ object }) => isUserManaged(object.metadata),
   )
   .options({ name: 'endpoints', gatherMs })
   .reconcile(reconcileService);
 
 export const jobEndpointsController = controller(Job)
   .owns(EndpointSlice)
-  .owns(Task, whenFactsChange)
+  .owns(Task, whenEndpointFieldsChange)
   .options({ name: 'job-endpoints', gatherMs })
   .reconcile(reconcileJob);
 
@@ -72,7 +72,7 @@ function servicesOf(task: Task, caches: Caches): string[] {
 }
 
 /** Returns the task fields that affect endpoints. Changes to other fields do not trigger a reconcile. */
-function factsOf(task: Task): unknown {
+function endpointFields(task: Task): unknown {
   const { metadata, spec, status } = task;
   const isReady = isConditionTrue(status.conditions, 'Ready');
   return [
@@ -82,7 +82,7 @@ function factsOf(task: Task): unknown {
     status.phase,
     taskAddresses(task),
     isReady,
-    isMarked(task),
+    isMarkedLeaving(task),
   ];
 }
 
@@ -94,7 +94,7 @@ async function reconcileService(service: Service, { cache, client, events }: Con
   const labels = { [serviceNameLabel]: name, [managedByLabel]: endpointsManager };
   const written = cache(Endpoints).get(keyOf(service));
   const isLeft =
-    Object.keys(service.spec.selector ?? {}).length === 0 && written && isWritten(written.metadata);
+    Object.keys(service.spec.selector ?? {}).length === 0 && written && isUserManaged(written.metadata);
   let problem: string | undefined;
   const mayPublish = (task: Task, port: EndpointPort): boolean => {
     if (!isForeignPort(task, port, () => neighboursOf(task, { cache }))) return true;
@@ -102,8 +102,8 @@ async function reconcileService(service: Service, { cache, client, events }: Con
     return false;
   };
   const groups = isLeft
-    ? writtenGroups(written)
-    : wantedGroups(service, cache(Task).list(namespace), mayPublish);
+    ? manualEndpointGroups(written)
+    : desiredEndpointGroups(service, cache(Task).list(namespace), mayPublish);
   if (problem !== undefined)
     events.record(service, { type: 'Warning', reason: 'ForeignPort', message: problem });
   const slices = cache(EndpointSlice).list(namespace);
@@ -117,7 +117,7 @@ async function reconcileJob(job: Job, { cache, client }: Context): Promise<undef
   const labels = { [jobNameLabel]: name, [managedByLabel]: endpointsManager };
   const hasPorts = job.spec.template.spec.containers.some(({ ports = [] }) => ports.length > 0);
   const tasks = hasPorts ? cache(Task).ownedBy(job) : [];
-  const groups = wantedGroupsOfJob(tasks.filter((task) => controllerOf(task)?.uid === uid));
+  const groups = desiredJobEndpointGroups(tasks.filter((task) => controllerOf(task)?.uid === uid));
   const slices = cache(EndpointSlice).list(namespace);
   const actions = decideEndpoints({ uid, prefix: `${name}.tasks`, labels }, groups, slices);
   await writeSlices({ client, owner: job, labels }, actions);

@@ -7,7 +7,7 @@
  * - terminating: the task is being deleted.
  */
 
-import { relievedTasks } from '../../api/kinds/disruptions/stand-in.ts';
+import { tasksWithReadyReplacement } from '../../api/kinds/disruptions/stand-in.ts';
 import type { EndpointSlice, Endpoints, Service, Task } from '../../api/kinds/resources.ts';
 import type { Endpoint, EndpointPort } from '../../api/kinds/services/endpoint-slice.ts';
 import type { EndpointAddress } from '../../api/kinds/services/endpoints.ts';
@@ -29,7 +29,7 @@ export interface EndpointGroup {
  * Returns the Service's endpoints, sorted by task name and grouped by port numbers. Each task appears once
  * for each IP family of the Service. `mayPublish` returns false for a port that belongs to another task.
  */
-export function wantedGroups(
+export function desiredEndpointGroups(
   service: Service,
   tasks: readonly Task[],
   mayPublish: (task: Task, port: EndpointPort) => boolean = () => true,
@@ -52,7 +52,7 @@ const bothFamilies: readonly Family[] = [4, 6];
  * Returns the endpoints of a job's tasks, with the task index as hostname and the container ports. DNS names
  * such as `0.web.default.task.…` resolve to them.
  */
-export function wantedGroupsOfJob(tasks: readonly Task[]): EndpointGroup[] {
+export function desiredJobEndpointGroups(tasks: readonly Task[]): EndpointGroup[] {
   return bothFamilies.flatMap((family) =>
     grouped(tasks, family, (task, address) => ({
       ports: ownPortsOf(task),
@@ -65,7 +65,7 @@ type Describe = (task: Task, address: string) => { ports: EndpointPort[]; endpoi
 
 function grouped(tasks: readonly Task[], family: Family, describe: Describe): EndpointGroup[] {
   const groups = new Map<string, EndpointGroup>();
-  const relieved = relievedTasks(tasks, isReady);
+  const relieved = tasksWithReadyReplacement(tasks, isReady);
   for (const task of [...tasks].sort((left, right) => (left.metadata.name < right.metadata.name ? -1 : 1))) {
     const address = taskAddress(task, family);
     if (address === undefined || isTerminal(task.status.phase)) continue;
@@ -90,11 +90,11 @@ function isReady({ metadata, status }: Task): boolean {
  * Converts the manually managed Endpoints object of a Service without a selector. Ready and not-ready
  * addresses share a group, as they do in an EndpointSlice.
  */
-export function writtenGroups({ subsets = [] }: Endpoints): EndpointGroup[] {
+export function manualEndpointGroups({ subsets = [] }: Endpoints): EndpointGroup[] {
   return subsets.flatMap(({ addresses = [], notReadyAddresses = [], ports = [] }) => {
     const all = [
-      ...addresses.map((address) => writtenEndpoint(address, true)),
-      ...notReadyAddresses.map((address) => writtenEndpoint(address, false)),
+      ...addresses.map((address) => manualEndpoint(address, true)),
+      ...notReadyAddresses.map((address) => manualEndpoint(address, false)),
     ];
     return bothFamilies.flatMap((family) => {
       const endpoints = all.filter((endpoint) => familyOf(endpoint.addresses[0] ?? '') === family);
@@ -111,7 +111,7 @@ export function writtenGroups({ subsets = [] }: Endpoints): EndpointGroup[] {
   });
 }
 
-function writtenEndpoint({ ip, ...about }: EndpointAddress, ready: boolean): Endpoint {
+function manualEndpoint({ ip, ...about }: EndpointAddress, ready: boolean): Endpoint {
   return { addresses: [ip], conditions: { ready, serving: ready, terminating: false }, ...about };
 }
 

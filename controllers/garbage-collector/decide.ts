@@ -20,7 +20,7 @@ export const orphanFinalizer = 'orphan';
 
 export type OwnerState = 'present' | 'absent' | 'unknown';
 
-export type Verdict =
+export type CollectionAction =
   | { type: 'keep' }
   | { type: 'delete' }
   /** Remove the references to these deleted owners. The object has other owners that still exist. */
@@ -33,7 +33,7 @@ export type Verdict =
 export function decideChild(
   { metadata }: KubeObject,
   stateOf: (owner: OwnerReference) => OwnerState,
-): Verdict {
+): CollectionAction {
   const owners = metadata.ownerReferences ?? [];
   if (owners.length === 0 || metadata.deletionTimestamp !== undefined) return { type: 'keep' };
   const gone = owners.filter((owner) => stateOf(owner) === 'absent');
@@ -46,12 +46,16 @@ export function decideChild(
  * Returns the foreground or orphan finalizer that blocks a terminating object's deletion, or undefined if
  * there is none.
  */
-export function heldBy({ metadata }: KubeObject): string | undefined {
+export function blockingFinalizer({ metadata }: KubeObject): string | undefined {
   if (metadata.deletionTimestamp === undefined) return undefined;
   return metadata.finalizers?.find((name) => name === foregroundFinalizer || name === orphanFinalizer);
 }
 
-export function decideOwner(finalizer: string, dependents: readonly KubeObject[], uid: string): Verdict {
+export function decideOwner(
+  finalizer: string,
+  dependents: readonly KubeObject[],
+  uid: string,
+): CollectionAction {
   if (finalizer === orphanFinalizer) {
     return dependents.length > 0 ? { type: 'orphanDependents', dependents } : { type: 'release', finalizer };
   }

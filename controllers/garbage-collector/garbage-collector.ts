@@ -20,9 +20,9 @@ import {
   decideChild,
   decideOwner,
   foregroundFinalizer,
-  heldBy,
+  blockingFinalizer,
   type OwnerState,
-  type Verdict,
+  type CollectionAction,
   withoutFinalizer,
   withoutOwner,
 } from './decide.ts';
@@ -58,20 +58,20 @@ function collectorOf(collector: Collector): ControllerDefinition {
     .options({ name: `garbage-collector-${resource.plural}`, concurrency: 8 })
     .reconcile((object, context) => collect(object, { ...collector, context }));
   const forgetOnList: Source = (informers) => informers.informer(resource).onList(() => owners.forget());
-  const wakeFamily: Source = (informers, caches, enqueue) => {
+  const enqueueRelated: Source = (informers, caches, enqueue) => {
     queues.set(resource, enqueue);
     informers.informer(resource).onChange((change) => {
       if (!concernsOwnership(change)) return;
-      if (change.type === 'deleted') wakeDependents(change.object, collector, caches);
+      if (change.type === 'deleted') enqueueDependents(change.object, collector, caches);
       else enqueue(keyOf(change.object));
-      if (change.type === 'updated') wakeGoingOwners(change.old, collector, caches);
-      wakeGoingOwners(change.object, collector, caches);
+      if (change.type === 'updated') enqueueTerminatingOwners(change.old, collector, caches);
+      enqueueTerminatingOwners(change.object, collector, caches);
     });
   };
-  return { ...definition, sources: [forgetOnList, wakeFamily], resources: collected };
+  return { ...definition, sources: [forgetOnList, enqueueRelated], resources: collected };
 }
 
-function wakeDependents(owner: KubeObject, { collected, queues }: Collector, caches: Caches): void {
+function enqueueDependents(owner: KubeObject, { collected, queues }: Collector, caches: Caches): void {
   for (const resource of collected)
     for (const child of caches.cache(resource).ownedBy(owner)) queues.get(resource)?.(keyOf(child));
 }
@@ -80,7 +80,7 @@ function wakeDependents(owner: KubeObject, { collected, queues }: Collector, cac
  * Enqueues the child's terminating owners, which may be waiting for it. An owner that is deleted later is
  * enqueued by its own update.
  */
-function wakeGoingOwners(child: KubeObject, { collected, queues }: Collector, caches: Caches): void {
+function enqueueTerminatingOwners(child: KubeObject, { collected, queues }: Collector, caches: Caches): void {
   for (const owner of child.metadata.ownerReferences ?? []) {
     const resource = resourceOf(owner, collected);
     if (!resource) continue;
@@ -112,12 +112,12 @@ interface Collection extends Collector {
 const retryMs = 50;
 
 async function collect(object: KubeObject, collection: Collection): Promise<Result | undefined> {
-  const finalizer = heldBy(object);
+  const finalizer = blockingFinalizer(object);
   try {
-    const verdict = finalizer
-      ? await judgeOwner(object, finalizer, collection)
-      : await judgeChild(object, collection);
-    await carryOut(verdict, object, collection);
+    const action = finalizer
+      ? await evaluateOwner(object, finalizer, collection)
+      : await evaluateDependent(object, collection);
+    await applyAction(action, object, collection);
     return undefined;
   } catch (error) {
     if (hasReason(error, 'Conflict')) return { requeueAfterMs: retryMs };
@@ -125,7 +125,10 @@ async function collect(object: KubeObject, collection: Collection): Promise<Resu
   }
 }
 
-async function judgeChild(object: KubeObject, { owners, context }: Collection): Promise<Verdict> {
+async function evaluateDependent(
+  object: KubeObject,
+  { owners, context }: Collection,
+): Promise<CollectionAction> {
   const states = new Map<string, OwnerState>();
   const lookup = { client: context.client, caches: context };
   for (const owner of object.metadata.ownerReferences ?? []) {
@@ -139,16 +142,20 @@ async function judgeChild(object: KubeObject, { owners, context }: Collection): 
  * Decides what to do with a terminating owner. Finds dependents in the caches, and confirms with a live list
  * from the API server before the finalizer is removed.
  */
-async function judgeOwner(object: KubeObject, finalizer: string, collection: Collection): Promise<Verdict> {
+async function evaluateOwner(
+  object: KubeObject,
+  finalizer: string,
+  collection: Collection,
+): Promise<CollectionAction> {
   const uid = object.metadata.uid ?? '';
-  const decide = (dependents: readonly KubeObject[]): Verdict =>
+  const decide = (dependents: readonly KubeObject[]): CollectionAction =>
     decideOwner(
       finalizer,
-      dependents.filter((dependent) => !isWaitingInACircle(dependent, object, collection)),
+      dependents.filter((dependent) => !isInOwnershipCycle(dependent, object, collection)),
       uid,
     );
-  const verdict = decide(cachedDependents(object, collection));
-  if (verdict.type !== 'release') return verdict;
+  const action = decide(cachedDependents(object, collection));
+  if (action.type !== 'release') return action;
   return decide(await liveDependents(object, collection));
 }
 
@@ -156,12 +163,12 @@ async function judgeOwner(object: KubeObject, finalizer: string, collection: Col
  * Detects an ownership cycle. Two objects under foreground deletion that own each other, directly or
  * indirectly, would otherwise wait for each other forever.
  */
-function isWaitingInACircle(
+function isInOwnershipCycle(
   dependent: KubeObject,
   owner: KubeObject,
   { owners, context }: Collection,
 ): boolean {
-  return heldBy(dependent) === foregroundFinalizer && owners.isOwnedBy(owner, dependent, context);
+  return blockingFinalizer(dependent) === foregroundFinalizer && owners.isOwnedBy(owner, dependent, context);
 }
 
 function cachedDependents(owner: KubeObject, { collected, context }: Collection): KubeObject[] {
@@ -182,31 +189,37 @@ async function liveDependents(
     .filter((item) => item.metadata.ownerReferences?.some((owner) => owner.uid === uid));
 }
 
-async function carryOut(verdict: Verdict, object: KubeObject, collection: Collection): Promise<void> {
+async function applyAction(
+  action: CollectionAction,
+  object: KubeObject,
+  collection: Collection,
+): Promise<void> {
   const { resource, collected, context } = collection;
   const { client } = context;
   const forEachDependent = forEachOf(collected);
-  switch (verdict.type) {
+  switch (action.type) {
     case 'keep':
       return;
     case 'delete':
-      return unlessGone(() => deleteObject(resource, object, client));
+      return ignoreNotFound(() => deleteObject(resource, object, client));
     case 'forget':
-      return unlessGone(async () => {
+      return ignoreNotFound(async () => {
         await client.update(
           resource,
-          verdict.owners.reduce((rest, { uid }) => withoutOwner(rest, uid), object),
+          action.owners.reduce((rest, { uid }) => withoutOwner(rest, uid), object),
         );
       });
     case 'deleteDependents':
-      return forEachDependent(verdict.dependents, (kind, child) => letGo(child, kind, object, collection));
+      return forEachDependent(action.dependents, (kind, child) =>
+        deleteOrDetachDependent(child, kind, object, collection),
+      );
     case 'orphanDependents':
-      return forEachDependent(verdict.dependents, async (kind, child) => {
+      return forEachDependent(action.dependents, async (kind, child) => {
         await client.update(kind, withoutOwner(child, object.metadata.uid ?? ''));
       });
     case 'release':
-      return unlessGone(async () => {
-        await client.update(resource, withoutFinalizer(object, verdict.finalizer));
+      return ignoreNotFound(async () => {
+        await client.update(resource, withoutFinalizer(object, action.finalizer));
       });
   }
 }
@@ -217,7 +230,7 @@ function forEachOf(collected: readonly Resource<KubeObject>[]) {
   return async (dependents: readonly KubeObject[], act: Act): Promise<void> => {
     for (const child of dependents) {
       const resource = resourceOf(child, collected);
-      if (resource) await unlessGone(() => act(resource, child));
+      if (resource) await ignoreNotFound(() => act(resource, child));
     }
   };
 }
@@ -227,7 +240,7 @@ function forEachOf(collected: readonly Resource<KubeObject>[]) {
  * reference is removed. Otherwise the dependent is deleted, in the foreground if it has dependents of its
  * own.
  */
-async function letGo(
+async function deleteOrDetachDependent(
   child: KubeObject,
   kind: Resource<KubeObject>,
   owner: KubeObject,
@@ -235,7 +248,7 @@ async function letGo(
 ): Promise<void> {
   const { client } = collection.context;
   const rest = withoutOwner(child, owner.metadata.uid ?? '');
-  if (rest.metadata.ownerReferences && (await judgeChild(rest, collection)).type !== 'delete') {
+  if (rest.metadata.ownerReferences && (await evaluateDependent(rest, collection)).type !== 'delete') {
     await client.update(kind, rest);
     return;
   }
@@ -261,7 +274,7 @@ async function deleteObject(
   await client.delete(resource, metadata, { propagationPolicy, preconditions });
 }
 
-async function unlessGone(act: () => Promise<void>): Promise<void> {
+async function ignoreNotFound(act: () => Promise<void>): Promise<void> {
   try {
     await act();
   } catch (error) {

@@ -5,13 +5,13 @@ import type { Gateway } from '../../api/kinds/resources.ts';
 import { matchesLabels, requirementsOf } from '../../api/meta/label-selector.ts';
 import type { Problem } from '../ingress/routes.ts';
 import { commonHosts } from './hostnames.ts';
-import type { JudgedListener } from './listeners.ts';
-import type { GatewayWorld, Route } from './world.ts';
+import type { ValidatedListener } from './listeners.ts';
+import type { GatewayClusterState, Route } from './world.ts';
 
 export interface Attachment {
   route: Route;
   parent: ParentReference;
-  listeners: readonly { listener: JudgedListener; hosts: readonly string[] }[];
+  listeners: readonly { listener: ValidatedListener; hosts: readonly string[] }[];
   /** Why the route attaches to no listener. Set only if `listeners` is empty. */
   problem?: Problem;
 }
@@ -23,7 +23,7 @@ export function attachmentsOf(
     gateway,
     listeners,
     labels,
-  }: { gateway: Gateway; listeners: readonly JudgedListener[]; labels: GatewayWorld['labels'] },
+  }: { gateway: Gateway; listeners: readonly ValidatedListener[]; labels: GatewayClusterState['labels'] },
 ): Attachment[] {
   const { metadata, spec } = route.object;
   const namespace = metadata.namespace ?? '';
@@ -75,9 +75,9 @@ export function attachmentsOf(
 }
 
 function isAllowed(
-  { allowed }: JudgedListener,
+  { allowed }: ValidatedListener,
   namespace: string,
-  { gateway, labels }: { gateway: Gateway; labels: GatewayWorld['labels'] },
+  { gateway, labels }: { gateway: Gateway; labels: GatewayClusterState['labels'] },
 ): boolean {
   const { from, selector } = allowed.namespaces;
   if (from === 'All') return true;

@@ -1,18 +1,18 @@
 /** Resolves a route rule's backendRefs and request mirrors to weighted proxy backends. Pure functions. */
 import { isIPv6 } from 'node:net';
-import { mayName } from '../../api/kinds/gateways/granted.ts';
+import { isReferenceAllowed } from '../../api/kinds/gateways/granted.ts';
 import type { BackendReference } from '../../api/kinds/gateways/reference-shapes.ts';
 import type { HttpFilter } from '../../api/kinds/gateways/route-filters.ts';
-import { backendOf } from '../ingress/backend.ts';
-import type { Copies, Share } from '../ingress/plans.ts';
+import { resolveBackend } from '../ingress/backend.ts';
+import type { RequestMirror, WeightedBackend } from '../ingress/plans.ts';
 import { broken, type Problem, type Retry, type Server, unavailable } from '../ingress/routes.ts';
 import { retryName } from './retry.ts';
-import type { GatewayWorld, Route } from './world.ts';
+import type { GatewayClusterState, Route } from './world.ts';
 
 type Mirror = NonNullable<HttpFilter['requestMirror']>;
 
-export interface FoundShare {
-  share: Share;
+export interface ResolvedBackendRef {
+  share: WeightedBackend;
   /** The Service port as `namespace/name:port`. `isReady` is true if it has at least one endpoint. */
   service: string;
   isReady: boolean;
@@ -20,15 +20,15 @@ export interface FoundShare {
 }
 
 /** The default backend protocol for each route kind, used if the Service port sets no appProtocol. */
-const usualProtocol: Readonly<Record<Route['kind'], 'http' | 'h2c' | 'tcp'>> = {
+const defaultProtocol: Readonly<Record<Route['kind'], 'http' | 'h2c' | 'tcp'>> = {
   HTTPRoute: 'http',
   GRPCRoute: 'h2c',
   TLSRoute: 'tcp',
   TCPRoute: 'tcp',
 };
 
-interface Gathered {
-  world: GatewayWorld;
+interface ResolveContext {
+  world: GatewayClusterState;
   backends: Map<string, ReadonlyMap<string, Server>>;
   retry?: Retry | undefined;
 }
@@ -37,14 +37,14 @@ interface Gathered {
  * Resolves a backendRef and adds its backend to `backends`. HAProxy configures retries per backend, so a
  * Service gets a separate backend for each retry policy.
  */
-export function shareOf(
+export function resolveBackendRef(
   route: Route,
   { group, kind, name, port, weight, ...reference }: BackendReference,
-  { world, backends, retry }: Gathered,
-): FoundShare {
+  { world, backends, retry }: ResolveContext,
+): ResolvedBackendRef {
   // gRPC clients map HTTP 503 to UNAVAILABLE, but have no specific status for 500.
   const missing = route.kind === 'GRPCRoute' ? unavailable : broken;
-  const without = (reason: string, message: string): FoundShare => ({
+  const without = (reason: string, message: string): ResolvedBackendRef => ({
     share: { backend: missing, weight },
     service: `${key}:${port}`,
     isReady: false,
@@ -58,7 +58,7 @@ export function shareOf(
       'InvalidKind',
       `backendRef ${kind}${group && `.${group}`} ${name} has an unsupported kind; only Services are supported`,
     );
-  if (!mayName(world.grants, from, { group, kind, namespace, name }))
+  if (!isReferenceAllowed(world.grants, from, { group, kind, namespace, name }))
     return without(
       'RefNotPermitted',
       `no ReferenceGrant in namespace ${namespace} allows this route to reference Service ${key}`,
@@ -66,10 +66,10 @@ export function shareOf(
   if (port === undefined)
     return without('BackendNotFound', `the backendRef to Service ${key} must specify a port`);
   const wanted = { name: key, port: { number: port } };
-  const found = backendOf(world.service(key), wanted, () => world.slices(key));
+  const found = resolveBackend(world.service(key), wanted, () => world.slices(key));
   if (found.port === undefined)
     return without('BackendNotFound', found.problem?.message ?? `Service ${key} cannot be reached`);
-  const usual = usualProtocol[route.kind];
+  const usual = defaultProtocol[route.kind];
   const isOther =
     usual === 'tcp' ||
     (usual === 'h2c' && [...found.servers.values()].some(({ protocol }) => protocol === 'http'));
@@ -90,13 +90,13 @@ export function shareOf(
 }
 
 /** Resolves a RequestMirror filter to the endpoints that receive the mirrored requests. */
-export function copiesFor(
+export function resolveMirror(
   route: Route,
   { backendRef, percent, fraction }: Mirror,
-  world: GatewayWorld,
-): { copies?: Copies; problem?: Problem } {
+  world: GatewayClusterState,
+): { copies?: RequestMirror; problem?: Problem } {
   const found = new Map<string, ReadonlyMap<string, Server>>();
-  const { problem } = shareOf(route, { ...backendRef, weight: 1 }, { world, backends: found });
+  const { problem } = resolveBackendRef(route, { ...backendRef, weight: 1 }, { world, backends: found });
   if (problem) return { problem };
   const servers = [...found.values()].flatMap((each) => [...each.values()]);
   if (servers.some(({ protocol }) => protocol !== 'http'))
@@ -110,7 +110,7 @@ export function copiesFor(
   return {
     copies: {
       servers: servers
-        .slice(0, maxCopied)
+        .slice(0, maxMirrorEndpoints)
         .map(({ address, port }) => `${isIPv6(address) ? `[${address}]` : address}:${port}`),
       share: Math.round((numerator / denominator) * 1_000_000),
     },
@@ -121,4 +121,4 @@ export function copiesFor(
  * The maximum number of mirror endpoints. This is enough to spread one proxy's mirrored requests, and keeps
  * the map entry short.
  */
-const maxCopied = 16;
+const maxMirrorEndpoints = 16;

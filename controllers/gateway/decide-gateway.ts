@@ -11,7 +11,7 @@ import { creationMs, recordedClaims, routeClaim } from '../../api/kinds/networki
 import type { Gateway } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { byAge } from '../by-age.ts';
-import { type Plan, planName, type Share } from '../ingress/plans.ts';
+import { type Plan, planName, type WeightedBackend } from '../ingress/plans.ts';
 import {
   type Certificate,
   type PortProtocol,
@@ -24,15 +24,15 @@ import {
 } from '../ingress/routes.ts';
 import { emptySummary, type Summary } from '../ingress/summary.ts';
 import { type Attachment, attachmentsOf } from './attachments.ts';
-import { copiesFor, type FoundShare, shareOf } from './backends.ts';
-import { closest, commonHosts, overlap } from './hostnames.ts';
-import { isServed, type JudgedListener, judgeListeners } from './listeners.ts';
-import { addPlaces, type Candidate } from './places.ts';
+import { resolveMirror, type ResolvedBackendRef, resolveBackendRef } from './backends.ts';
+import { mostSpecific, commonHosts, overlap } from './hostnames.ts';
+import { isServed, type ValidatedListener, validateListeners } from './listeners.ts';
+import { addPathEntries, type MatchCandidate } from './places.ts';
 import { retryOf } from './retry.ts';
 import { denyingRuleOf, type Rule, ruleOf } from './rules.ts';
-import { type GatewayWorld, type Route, routesIn } from './world.ts';
+import { type GatewayClusterState, type Route, routesIn } from './world.ts';
 
-export interface RouteVerdict {
+export interface RouteParentResult {
   route: Route;
   parent: ParentReference;
   /** Why the whole route was rejected. */
@@ -47,24 +47,24 @@ export interface RouteVerdict {
 
 export interface GatewayDecision {
   gateway: Gateway;
-  listeners: readonly (JudgedListener & { attachedRoutes: number })[];
-  verdicts: readonly RouteVerdict[];
+  listeners: readonly (ValidatedListener & { attachedRoutes: number })[];
+  verdicts: readonly RouteParentResult[];
   routes: Routes;
   summary: Summary;
 }
 
-export function decideGateway(gateway: Gateway, world: GatewayWorld): GatewayDecision {
-  const listeners = judgeListeners(gateway, world);
-  const draft = new Draft(listeners, world);
+export function decideGateway(gateway: Gateway, world: GatewayClusterState): GatewayDecision {
+  const listeners = validateListeners(gateway, world);
+  const builder = new GatewayRoutesBuilder(listeners, world);
   const attachments = routesIn(world)
     .sort((left, right) => byAge(left.object, right.object))
     .flatMap((route) => attachmentsOf(route, { gateway, listeners, labels: world.labels }));
-  draft.findKindConflicts(attachments);
-  for (const attachment of attachments) draft.add(attachment);
-  draft.finish();
+  builder.findKindConflicts(attachments);
+  for (const attachment of attachments) builder.add(attachment);
+  builder.finish();
   const attached = (name: string): number =>
     new Set(
-      draft.verdicts.flatMap(({ route, refusal }, index) =>
+      builder.verdicts.flatMap(({ route, refusal }, index) =>
         !refusal && attachments[index]?.listeners.some(({ listener }) => listener.name === name)
           ? [route.object]
           : [],
@@ -72,18 +72,18 @@ export function decideGateway(gateway: Gateway, world: GatewayWorld): GatewayDec
     ).size;
   return {
     gateway,
-    verdicts: draft.verdicts,
-    routes: draft.routes,
-    summary: draft.summary,
+    verdicts: builder.verdicts,
+    routes: builder.routes,
+    summary: builder.summary,
     listeners: listeners.map((listener) => ({ ...listener, attachedRoutes: attached(listener.name) })),
   };
 }
 
 /** A virtual host on a listener, with the route matches that apply to it. */
-interface Site {
-  listener: JudgedListener;
+interface VirtualHost {
+  listener: ValidatedListener;
   host: string;
-  candidates: Candidate[];
+  candidates: MatchCandidate[];
   /** For TLSRoutes and TCPRoutes, the backend or plan that receives the connections. */
   target?: string;
   /** When the route that set `target` claimed this host. */
@@ -91,13 +91,13 @@ interface Site {
 }
 
 /** A route's claim to a virtual host, with the time at which it was made. */
-interface SiteClaim {
-  site: Site;
+interface VirtualHostClaim {
+  site: VirtualHost;
   attachment: Attachment;
   claimedMs: number;
 }
 
-interface ReadRules {
+interface ParsedRules {
   rules: (Rule | Problem)[];
   /**
    * What is served for each rule index: the rule itself, a replacement that denies its requests, or undefined
@@ -108,8 +108,8 @@ interface ReadRules {
   passedOver: string[];
 }
 
-class Draft {
-  readonly verdicts: RouteVerdict[] = [];
+class GatewayRoutesBuilder {
+  readonly verdicts: RouteParentResult[] = [];
   readonly summary = emptySummary();
   readonly routes = {
     hosts: new Map<string, string>(),
@@ -123,19 +123,19 @@ class Draft {
     challenges: new Map<string, string>(),
     ports: new Map<number, PortProtocol>(),
   } satisfies Routes;
-  readonly #world: GatewayWorld;
-  readonly #listeners: readonly JudgedListener[];
-  readonly #sites = new Map<string, Site>();
-  readonly #rules = new Map<object, ReadRules>();
+  readonly #world: GatewayClusterState;
+  readonly #listeners: readonly ValidatedListener[];
+  readonly #sites = new Map<string, VirtualHost>();
+  readonly #rules = new Map<object, ParsedRules>();
   /**
    * Maps an attachment to the route of the other kind (HTTPRoute or GRPCRoute) that claimed one of its hosts
    * first.
    */
   readonly #conflicts = new Map<Attachment, Route>();
   /** The backends that each route references, keyed by route object. */
-  readonly #named = new Map<object, FoundShare[]>();
+  readonly #named = new Map<object, ResolvedBackendRef[]>();
 
-  constructor(listeners: readonly JudgedListener[], world: GatewayWorld) {
+  constructor(listeners: readonly ValidatedListener[], world: GatewayClusterState) {
     this.#world = world;
     this.#listeners = listeners.filter(isServed);
     for (const listener of this.#listeners) {
@@ -156,7 +156,7 @@ class Draft {
       .filter(({ route }) => hasRules(route) && this.#read(route).served.some(Boolean))
       .flatMap((attachment) => this.#claimsOf(attachment))
       .sort((left, right) => left.claimedMs - right.claimedMs);
-    const held = { HTTPRoute: [] as SiteClaim[], GRPCRoute: [] as SiteClaim[] };
+    const held = { HTTPRoute: [] as VirtualHostClaim[], GRPCRoute: [] as VirtualHostClaim[] };
     for (const claim of claims) {
       const { site, attachment } = claim;
       const [own, others] =
@@ -176,14 +176,14 @@ class Draft {
 
   add(attachment: Attachment): void {
     const { route, parent, problem } = attachment;
-    const verdict: RouteVerdict = { route, parent, ...(problem ? { refusal: problem } : {}) };
-    this.verdicts.push(verdict);
+    const result: RouteParentResult = { route, parent, ...(problem ? { refusal: problem } : {}) };
+    this.verdicts.push(result);
     const { unresolved, ...found } = hasRules(route)
       ? this.#addRules(route, attachment)
       : this.#addConnections(route, attachment);
-    if (unresolved) verdict.unresolved = unresolved;
-    if (!problem) Object.assign(verdict, found);
-    if (verdict.refusal) return;
+    if (unresolved) result.unresolved = unresolved;
+    if (!problem) Object.assign(result, found);
+    if (result.refusal) return;
     for (const { service, isReady } of this.#named.get(route.object) ?? [])
       this.summary.backends.set(service, isReady);
   }
@@ -200,7 +200,7 @@ class Draft {
       }
       this.routes.hosts.set(`${port}/${host.replace(/^\*/, '')}`, name);
       if (host.startsWith('*')) this.routes.hosts.set(`${port}/*`, name);
-      addPlaces(name, candidates, this.routes);
+      addPathEntries(name, candidates, this.routes);
       if (this.routes.ports.get(port) !== 'tls') continue;
       // Select the first hop by SNI: a frontend that terminates TLS or, for passthrough, the backend itself.
       if (protocol === 'HTTPS') this.routes.exact.set(name, `https-${port}`);
@@ -212,7 +212,7 @@ class Draft {
     }
   }
 
-  #siteOf(listener: JudgedListener, host: string): Site {
+  #siteOf(listener: ValidatedListener, host: string): VirtualHost {
     const name = `${listener.port}/${host || '*'}`;
     const site = this.#sites.get(name) ?? { listener, host, candidates: [] };
     this.#sites.set(name, site);
@@ -222,22 +222,22 @@ class Draft {
   /**
    * Returns the attachment's claims, except for hosts that a more specific listener on the same port covers.
    */
-  #claimsOf(attachment: Attachment): SiteClaim[] {
+  #claimsOf(attachment: Attachment): VirtualHostClaim[] {
     const { listeners, parent } = attachment;
     const { object } = attachment.route;
     const recorded = recordedClaims(object);
     const written =
       'hostnames' in object.spec && object.spec.hostnames?.length ? object.spec.hostnames : [''];
-    const claimedMsOf = (listener: JudgedListener, host: string): number =>
+    const claimedMsOf = (listener: ValidatedListener, host: string): number =>
       Math.min(
         ...written
           .filter((hostname) => commonHosts(listener.hostname, [hostname]).includes(host))
           .map((hostname) => recorded.get(routeClaim(object, parent, hostname)) ?? creationMs(object)),
       );
     return listeners.flatMap(({ listener, hosts }) => {
-      const beside = this.#listeners.filter(({ port }) => port === listener.port);
+      const samePort = this.#listeners.filter(({ port }) => port === listener.port);
       return hosts
-        .filter((host) => closest(beside, ({ hostname }) => hostname, host) === listener)
+        .filter((host) => mostSpecific(samePort, ({ hostname }) => hostname, host) === listener)
         .map((host) => ({
           site: this.#siteOf(listener, host),
           attachment,
@@ -246,7 +246,7 @@ class Draft {
     });
   }
 
-  #addPort({ port, protocol }: JudgedListener): void {
+  #addPort({ port, protocol }: ValidatedListener): void {
     const known = this.routes.ports.get(port);
     const own =
       protocol === 'TLS' ? 'tls' : protocol === 'HTTPS' ? 'https' : protocol === 'HTTP' ? 'http' : 'tcp';
@@ -257,11 +257,11 @@ class Draft {
    * Assigns the listener's certificates to hosts. TLS clients identify only the host (SNI), so each host gets
    * a certificate of the most specific listener: the first one that covers the host.
    */
-  #addCertificates({ certificates, hostname }: JudgedListener): void {
+  #addCertificates({ certificates, hostname }: ValidatedListener): void {
     const taken = new Set([...this.routes.certificates.values()].flatMap(({ hosts }) => hosts));
     const showing = this.#listeners.filter((each) => each.certificates.length > 0);
     const isNext = (host: string): boolean =>
-      !taken.has(host) && closest(showing, (each) => each.hostname, host)?.hostname === hostname;
+      !taken.has(host) && mostSpecific(showing, (each) => each.hostname, host)?.hostname === hostname;
     for (const { key, pem, hosts, certificate } of certificates) {
       this.summary.certificates.push(certificate);
       const known = this.routes.certificates.get(key);
@@ -279,10 +279,12 @@ class Draft {
   #addRules(
     route: Extract<Route, { kind: 'HTTPRoute' | 'GRPCRoute' }>,
     attachment: Attachment,
-  ): Omit<RouteVerdict, 'route' | 'parent'> {
+  ): Omit<RouteParentResult, 'route' | 'parent'> {
     const { rules, served, unresolved, passedOver } = this.#read(route);
     const about = unresolved ? { unresolved } : {};
-    const odd = rules.flatMap((rule, index) => ('reason' in rule ? [`rule ${index} ${rule.message}`] : []));
+    const unsupported = rules.flatMap((rule, index) =>
+      'reason' in rule ? [`rule ${index} ${rule.message}`] : [],
+    );
     const reason = 'UnsupportedValue';
     const other = this.#conflicts.get(attachment);
     if (other) {
@@ -297,24 +299,26 @@ class Draft {
           site.candidates.push({ route, rule, match, at: [index, at], entrance, claimedMs });
       }
     }
-    if (odd.length > 0 && odd.length === rules.length)
-      return { ...about, refusal: { reason, message: odd.join('; ') } };
+    if (unsupported.length > 0 && unsupported.length === rules.length)
+      return { ...about, refusal: { reason, message: unsupported.join('; ') } };
     return {
       ...about,
-      ...(odd.length > 0 ? { partly: { reason, message: `Dropped Rule: ${odd.join('; ')}` } } : {}),
+      ...(unsupported.length > 0
+        ? { partly: { reason, message: `Dropped Rule: ${unsupported.join('; ')}` } }
+        : {}),
       ...(passedOver.length > 0 ? { passedOver: { reason, message: passedOver.join('; ') } } : {}),
     };
   }
 
   /** Parses a route's rules. The result is cached, so a route with several parentRefs is parsed once. */
-  #read(route: Extract<Route, { kind: 'HTTPRoute' | 'GRPCRoute' }>): ReadRules {
+  #read(route: Extract<Route, { kind: 'HTTPRoute' | 'GRPCRoute' }>): ParsedRules {
     const known = this.#rules.get(route.object);
     if (known) return known;
     let unresolved: Problem | undefined;
     const passedOver: string[] = [];
     const rules = (route.object.spec.rules ?? []).map((rule, index) => {
-      const { retry, passedOver: words } = retryOf(rule);
-      passedOver.push(...words.map((each) => `rule ${index} ${each}`));
+      const { retry, passedOver: ignored } = retryOf(rule);
+      passedOver.push(...ignored.map((each) => `rule ${index} ${each}`));
       const shares = (rule.backendRefs ?? []).map((reference) => {
         const found = this.#shareOf(route, reference, retry);
         unresolved ??= found.problem;
@@ -322,13 +326,13 @@ class Draft {
       });
       const copies = (rule.filters ?? []).flatMap(({ requestMirror }) => {
         if (!requestMirror) return [];
-        const found = copiesFor(route, requestMirror, this.#world);
+        const found = resolveMirror(route, requestMirror, this.#world);
         unresolved ??= found.problem;
         return found.copies ?? [];
       });
-      const isNobodys = shares.every(({ weight }) => weight === 0);
+      const hasNoBackend = shares.every(({ weight }) => weight === 0);
       const isGrpc = route.kind === 'GRPCRoute';
-      return ruleOf(route, rule, { shares: isGrpc && isNobodys ? [nobody] : shares, copies });
+      return ruleOf(route, rule, { shares: isGrpc && hasNoBackend ? [unavailableBackend] : shares, copies });
     });
     const served = (route.object.spec.rules ?? []).map((rule, index) => {
       const found = rules[index];
@@ -339,9 +343,9 @@ class Draft {
     return read;
   }
 
-  #shareOf(route: Route, reference: BackendReference, retry?: Retry): FoundShare {
+  #shareOf(route: Route, reference: BackendReference, retry?: Retry): ResolvedBackendRef {
     const { backends, retries } = this.routes;
-    const found = shareOf(route, reference, { world: this.#world, backends, retry });
+    const found = resolveBackendRef(route, reference, { world: this.#world, backends, retry });
     if (retry && !found.problem) retries.set(found.share.backend, retry);
     this.#named.set(route.object, [...(this.#named.get(route.object) ?? []), found]);
     return found;
@@ -351,9 +355,9 @@ class Draft {
   #addConnections(
     route: Extract<Route, { kind: 'TLSRoute' | 'TCPRoute' }>,
     attachment: Attachment,
-  ): Omit<RouteVerdict, 'route' | 'parent'> {
+  ): Omit<RouteParentResult, 'route' | 'parent'> {
     let unresolved: Problem | undefined;
-    const shares = (route.object.spec.rules[0]?.backendRefs ?? []).map((reference): Share => {
+    const shares = (route.object.spec.rules[0]?.backendRefs ?? []).map((reference): WeightedBackend => {
       const found = this.#shareOf(route, reference);
       unresolved ??= found.problem;
       return found.problem ? { ...found.share, backend: refused } : found.share;
@@ -377,4 +381,4 @@ function hasRules(route: Route): route is Extract<Route, { kind: 'HTTPRoute' | '
 }
 
 /** The backend for a gRPC rule without usable backends. Callers get UNAVAILABLE. */
-const nobody: Share = { backend: unavailable, weight: 1 };
+const unavailableBackend: WeightedBackend = { backend: unavailable, weight: 1 };

@@ -30,7 +30,7 @@ export function overlap(left: string, right: string): boolean {
  * Returns the candidate with the most specific pattern that covers the host. An exact name beats a wildcard,
  * and a longer wildcard beats a shorter one.
  */
-export function closest<T>(
+export function mostSpecific<T>(
   candidates: readonly T[],
   patternOf: (candidate: T) => string,
   host: string,

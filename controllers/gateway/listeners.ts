@@ -2,14 +2,14 @@
  * Validates the listeners of a Gateway, both individually and for conflicts with each other. Pure functions.
  */
 import type { X509Certificate } from 'node:crypto';
-import { mayName } from '../../api/kinds/gateways/granted.ts';
+import { isReferenceAllowed } from '../../api/kinds/gateways/granted.ts';
 import { names } from '../../api/kinds/names.ts';
 import type { Gateway, ReferenceGrant } from '../../api/kinds/resources.ts';
 import { certificateIn, namesOf } from '../ingress/certificate.ts';
 import { proxyPorts } from '../ingress/proxy-job.ts';
 import type { Problem } from '../ingress/routes.ts';
 import { covers, overlap } from './hostnames.ts';
-import type { GatewayWorld, Route } from './world.ts';
+import type { GatewayClusterState, Route } from './world.ts';
 
 type Listener = Gateway['spec']['listeners'][number];
 export type Protocol = 'HTTP' | 'HTTPS' | 'TLS' | 'TCP';
@@ -22,7 +22,7 @@ export interface ServedCertificate {
   hosts: readonly string[];
 }
 
-export interface JudgedListener {
+export interface ValidatedListener {
   name: string;
   port: number;
   /** The listener's hostname. The empty string matches all hosts. */
@@ -59,19 +59,19 @@ export const isServed = ({
   protocol,
   certificates,
   isPassedOn,
-}: JudgedListener): boolean =>
+}: ValidatedListener): boolean =>
   !conflict && !refusal && (!hasCertificates(protocol) || isPassedOn || certificates.length > 0);
 
 const hasCertificates = (protocol: Protocol | undefined): boolean =>
   protocol === 'HTTPS' || protocol === 'TLS';
 
-export function judgeListeners(gateway: Gateway, world: GatewayWorld): JudgedListener[] {
-  const alone = gateway.spec.listeners.map((listener) => judgeAlone(gateway, listener, world));
+export function validateListeners(gateway: Gateway, world: GatewayClusterState): ValidatedListener[] {
+  const alone = gateway.spec.listeners.map((listener) => validateListener(gateway, listener, world));
   return alone.map((listener) => {
     const others = alone.filter(
       (other) => other !== listener && other.port === listener.port && other.protocol,
     );
-    const isTls = (each: JudgedListener): boolean => hasCertificates(each.protocol);
+    const isTls = (each: ValidatedListener): boolean => hasCertificates(each.protocol);
     return {
       ...listener,
       conflict: listener.protocol && conflictWith(listener, others),
@@ -81,7 +81,11 @@ export function judgeListeners(gateway: Gateway, world: GatewayWorld): JudgedLis
   });
 }
 
-function judgeAlone(gateway: Gateway, listener: Listener, world: GatewayWorld): JudgedListener {
+function validateListener(
+  gateway: Gateway,
+  listener: Listener,
+  world: GatewayClusterState,
+): ValidatedListener {
   const { name, port, hostname = '', tls, allowedRoutes } = listener;
   const written = listener.protocol.toUpperCase();
   const protocol = Object.hasOwn(kindsFor, written) ? (written as Protocol) : undefined;
@@ -155,8 +159,11 @@ function requiresClientCertificates({ spec }: Gateway, port: number): boolean {
  * Returns a conflict with another listener on the same port. Every connection must match exactly one
  * listener.
  */
-function conflictWith(listener: JudgedListener, others: readonly JudgedListener[]): Problem | undefined {
-  const familyOf = ({ protocol }: JudgedListener): string =>
+function conflictWith(
+  listener: ValidatedListener,
+  others: readonly ValidatedListener[],
+): Problem | undefined {
+  const familyOf = ({ protocol }: ValidatedListener): string =>
     protocol === 'HTTPS' ? 'TLS' : String(protocol);
   const odd = others.find((other) => familyOf(other) !== familyOf(listener));
   if (odd)
@@ -176,7 +183,7 @@ function conflictWith(listener: JudgedListener, others: readonly JudgedListener[
 function certificatesOf(
   { metadata }: Gateway,
   { hostname, tls }: Listener,
-  { grants, secret }: { grants: readonly ReferenceGrant[]; secret: GatewayWorld['secret'] },
+  { grants, secret }: { grants: readonly ReferenceGrant[]; secret: GatewayClusterState['secret'] },
 ): { certificates: ServedCertificate[]; problem?: Problem } {
   const namespace = metadata.namespace ?? '';
   const certificates: (ServedCertificate & { hosts: string[] })[] = [];
@@ -192,7 +199,7 @@ function certificatesOf(
       invalid(`certificateRef ${kind} ${name} has an unsupported kind; only Secrets are supported`);
       continue;
     }
-    if (!mayName(grants, { kind: names.Gateway.kind, namespace }, to)) {
+    if (!isReferenceAllowed(grants, { kind: names.Gateway.kind, namespace }, to)) {
       problem ??= {
         reason: 'RefNotPermitted',
         message: `no ReferenceGrant in namespace ${to.namespace} allows this Gateway to reference Secret ${key}`,

@@ -9,21 +9,21 @@ import { byAge } from '../by-age.ts';
 import { type Plan, planName } from '../ingress/plans.ts';
 import { asPrefix } from '../ingress/request-path.ts';
 import { ruleName } from '../ingress/routes.ts';
-import type { Entrance, Match, Rule } from './rules.ts';
+import type { ListenerPort, Match, Rule } from './rules.ts';
 import type { Route } from './world.ts';
 
-export interface Candidate {
+export interface MatchCandidate {
   route: Route;
   rule: Rule;
   match: Match;
   /** The indexes of the rule and the match within the route. */
   at: readonly [rule: number, match: number];
-  entrance: Entrance;
+  entrance: ListenerPort;
   /** When the route first claimed the host. */
   claimedMs: number;
 }
 
-export interface Places {
+export interface PathMaps {
   exact: Map<string, string>;
   prefixes: Map<string, string>;
   rules: Map<string, string>;
@@ -37,11 +37,14 @@ interface Target {
 }
 
 /** Adds the map entries for one virtual host. `site` is the host's key prefix in the maps. */
-export function addPlaces(site: string, candidates: readonly Candidate[], places: Places): void {
-  const [whole, beginnings] = [new Map<string, Candidate[]>(), new Map<string, Candidate[]>()];
+export function addPathEntries(site: string, candidates: readonly MatchCandidate[], places: PathMaps): void {
+  const [exactMatches, prefixMatches] = [
+    new Map<string, MatchCandidate[]>(),
+    new Map<string, MatchCandidate[]>(),
+  ];
   for (const candidate of candidates) {
     const { path, isExact } = candidate.match;
-    const [group, place] = isExact ? [whole, path] : [beginnings, asPrefix(path)];
+    const [group, place] = isExact ? [exactMatches, path] : [prefixMatches, asPrefix(path)];
     group.set(place, [...(group.get(place) ?? []), candidate]);
   }
   const targets = new Map<string, Target>();
@@ -52,13 +55,13 @@ export function addPlaces(site: string, candidates: readonly Candidate[], places
     }
     return undefined;
   };
-  for (const place of [...beginnings.keys()].sort((left, right) => left.length - right.length)) {
-    const target = chain(site, beginnings.get(place) ?? [], { next: beyond(place), places });
+  for (const place of [...prefixMatches.keys()].sort((left, right) => left.length - right.length)) {
+    const target = chain(site, prefixMatches.get(place) ?? [], { next: beyond(place), places });
     targets.set(place, target);
     places.prefixes.set(`${site}${place}`, target.name);
     if (target.rule) places.rules.set(`${site}${place}`, target.rule);
   }
-  for (const [path, group] of whole) {
+  for (const [path, group] of exactMatches) {
     const target = chain(site, group, { next: beyond(asPrefix(path)), places });
     places.exact.set(`${site}${path}`, target.name);
     if (target.rule) places.rules.set(`=${site}${path}`, target.rule);
@@ -71,8 +74,8 @@ export function addPlaces(site: string, candidates: readonly Candidate[], places
  */
 function chain(
   site: string,
-  group: readonly Candidate[],
-  { next, places }: { next: Target | undefined; places: Places },
+  group: readonly MatchCandidate[],
+  { next, places }: { next: Target | undefined; places: PathMaps },
 ): Target {
   const sorted = [...group].sort(byPrecedence);
   const last = sorted.findIndex(({ match }) => Object.keys(match.when).length === 0);
@@ -82,8 +85,8 @@ function chain(
   return target ?? { name: '' };
 }
 
-function byPrecedence(left: Candidate, right: Candidate): number {
-  const rankOf = ({ match: { when } }: Candidate): number[] => [
+function byPrecedence(left: MatchCandidate, right: MatchCandidate): number {
+  const rankOf = ({ match: { when } }: MatchCandidate): number[] => [
     when.method === undefined ? 0 : 1,
     when.headers?.length ?? 0,
     when.query?.length ?? 0,
@@ -102,8 +105,8 @@ function byPrecedence(left: Candidate, right: Candidate): number {
  */
 function targetOf(
   site: string,
-  { route, rule, match, at, entrance }: Candidate,
-  { next, places }: { next: Target | undefined; places: Places },
+  { route, rule, match, at, entrance }: MatchCandidate,
+  { next, places }: { next: Target | undefined; places: PathMaps },
 ): Target {
   const plan = rule.plan(match, entrance);
   const called = ruleName(route.kind, route.object, rule.name ?? String(at[0]));

@@ -24,7 +24,7 @@ export function isProxy({ metadata }: Task): boolean {
  * Returns the name, namespace and label of a Gateway's job and Service. Needs only the Gateway's key, so it
  * also works after the Gateway is deleted.
  */
-export function identityOf(gateway: string): { name: string; namespace: string; label: string } {
+export function gatewayProxyIdentity(gateway: string): { name: string; namespace: string; label: string } {
   const label = createHash('sha256').update(gateway).digest('hex').slice(0, 10);
   const readable = gateway
     .replace(/[^a-z0-9]+/g, '-')
@@ -34,7 +34,7 @@ export function identityOf(gateway: string): { name: string; namespace: string; 
 }
 
 function metadataOf(gateway: Gateway) {
-  const { name, label } = identityOf(keyOf(gateway));
+  const { name, label } = gatewayProxyIdentity(keyOf(gateway));
   return {
     name,
     namespace,
@@ -65,7 +65,7 @@ export function jobFor(gateway: Gateway, queue?: string): Draft<Job> {
 /** Returns the Gateway's LoadBalancer Service. `ports` holds the listener ports, and must not be empty. */
 export function serviceFor(gateway: Gateway, ports: readonly number[]): Draft<Service> {
   const metadata = metadataOf(gateway);
-  const address = wantedAddress(gateway);
+  const address = requestedAddress(gateway);
   return {
     metadata,
     spec: {
@@ -80,6 +80,6 @@ export function serviceFor(gateway: Gateway, ports: readonly number[]): Draft<Se
   };
 }
 
-export function wantedAddress({ spec }: Gateway): string | undefined {
+export function requestedAddress({ spec }: Gateway): string | undefined {
   return spec.addresses?.find(({ value }) => value)?.value;
 }

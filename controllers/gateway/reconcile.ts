@@ -34,54 +34,54 @@ import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { byLabel } from '../../client/object-cache.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { ignoringChanges, isRefusal } from '../ignoring-changes.ts';
+import { ignoringChanges, isApiRejection } from '../ignoring-changes.ts';
 import { ensureMetricsToken, metricsSecretKey } from '../ingress/metrics-token.ts';
 import type { Problem } from '../ingress/routes.ts';
 import { changedAnnotations } from '../ingress/summary.ts';
-import { decideGateway, type GatewayDecision, type RouteVerdict } from './decide-gateway.ts';
-import { identityOf, isProxy, jobFor, serviceFor, wantedAddress } from './proxies.ts';
-import { classStatus, gatewayStatus, parentStatus, type Reach } from './statuses.ts';
-import { type GatewayWorld, type Route, routesIn, servedGateways } from './world.ts';
+import { decideGateway, type GatewayDecision, type RouteParentResult } from './decide-gateway.ts';
+import { gatewayProxyIdentity, isProxy, jobFor, serviceFor, requestedAddress } from './proxies.ts';
+import { classStatus, gatewayStatus, parentStatus, type GatewayReachability } from './statuses.ts';
+import { type GatewayClusterState, type Route, routesIn, servedGateways } from './world.ts';
 
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock'>;
 
 /**
  * The only reconcile key. A route can attach to several Gateways, so all Gateways are reconciled together.
  */
-const together = ['all'];
+const allGatewaysKey = ['all'];
 const isOurs = ({ metadata }: KubeObject): boolean =>
   metadata.namespace === ingressProxy.namespace && metadata.labels?.[gatewayLabel] !== undefined;
 
 export const gatewayController = () =>
   controller(Gateway)
     .when(() => false)
-    .watches(Gateway, () => together)
-    .watches(GatewayClass, () => together)
-    .watches(HTTPRoute, () => together)
-    .watches(GRPCRoute, () => together)
-    .watches(TLSRoute, () => together)
-    .watches(TCPRoute, () => together)
-    .watches(ReferenceGrant, () => together)
-    .watches(Namespace, () => together)
-    .watches(Service, () => together)
-    .watches(EndpointSlice, (_slice, { cache }) => (cache(Gateway).list().length > 0 ? together : []))
+    .watches(Gateway, () => allGatewaysKey)
+    .watches(GatewayClass, () => allGatewaysKey)
+    .watches(HTTPRoute, () => allGatewaysKey)
+    .watches(GRPCRoute, () => allGatewaysKey)
+    .watches(TLSRoute, () => allGatewaysKey)
+    .watches(TCPRoute, () => allGatewaysKey)
+    .watches(ReferenceGrant, () => allGatewaysKey)
+    .watches(Namespace, () => allGatewaysKey)
+    .watches(Service, () => allGatewaysKey)
+    .watches(EndpointSlice, (_slice, { cache }) => (cache(Gateway).list().length > 0 ? allGatewaysKey : []))
     .watches(
       Secret,
-      () => together,
+      () => allGatewaysKey,
       ({ object }) => object.type === 'kubernetes.io/tls' || keyOf(object) === metricsSecretKey,
     )
     .watches(
       Job,
-      () => together,
+      () => allGatewaysKey,
       ({ object }) => isOurs(object),
     )
     .watches(
       Task,
-      () => together,
+      () => allGatewaysKey,
       ({ object }) => isProxy(object),
     )
     .watches(ResourceQuota, (_quota, { cache }) =>
-      cache(Gateway).list().some(lacksResources) ? together : [],
+      cache(Gateway).list().some(lacksResources) ? allGatewaysKey : [],
     )
     .index(EndpointSlice, 'service-name', byLabel(serviceNameLabel))
     .options({ name: 'gateway', concurrency: 1, gatherMs: 100 })
@@ -94,28 +94,31 @@ const lacksResources = ({ status }: Gateway): boolean =>
  * How long to wait before retrying a rejected write. No watch event signals when, for example, a webhook
  * stops rejecting it.
  */
-const refusedAgainMs = 60_000;
+const rejectedRetryMs = 60_000;
 
 async function reconcileAll(context: Context): Promise<Result | undefined> {
   const { cache, clock } = context;
-  const world = worldOf(context);
+  const world = clusterStateOf(context);
   for (const each of world.classes)
     if (each.spec.controllerName === controllerName)
-      await say(GatewayClass, each, { status: classStatus(each, clock.now()), context });
+      await writeStatus(GatewayClass, each, { status: classStatus(each, clock.now()), context });
   const decisions = servedGateways(world).map((gateway) => decideGateway(gateway, world));
   if (decisions.length > 0) await ensureMetricsToken(context);
   let isRefused = false;
   for (const decision of decisions) {
-    const refusal = await keepProxies(decision, context).catch((error: unknown): Problem => {
-      if (!isRefusal(error)) throw error;
+    const refusal = await ensureProxies(decision, context).catch((error: unknown): Problem => {
+      if (!isApiRejection(error)) throw error;
       return { reason: 'NoResources', message: messageOf(error) };
     });
     isRefused ||= refusal !== undefined;
     const reach = { ...reachOf(decision, context), ...(refusal ? { problem: refusal } : {}) };
-    await say(Gateway, decision.gateway, { status: gatewayStatus(decision, reach, clock.now()), context });
+    await writeStatus(Gateway, decision.gateway, {
+      status: gatewayStatus(decision, reach, clock.now()),
+      context,
+    });
     await summarize(decision, context);
   }
-  await tellRoutes(
+  await updateRouteStatuses(
     world,
     decisions.flatMap(({ verdicts }) => verdicts),
     context,
@@ -125,10 +128,10 @@ async function reconcileAll(context: Context): Promise<Result | undefined> {
     for (const left of cache(resource).list(ingressProxy.namespace))
       if (isOurs(left) && !wanted.has(left.metadata.annotations?.[gatewayAnnotation] ?? ''))
         await remove(resource, left, context);
-  return isRefused ? { requeueAfterMs: refusedAgainMs } : undefined;
+  return isRefused ? { requeueAfterMs: rejectedRetryMs } : undefined;
 }
 
-function worldOf({ cache }: Context): GatewayWorld {
+function clusterStateOf({ cache }: Context): GatewayClusterState {
   return {
     classes: cache(GatewayClass).list(),
     gateways: cache(Gateway).list(),
@@ -153,7 +156,7 @@ function worldOf({ cache }: Context): GatewayWorld {
  * Patches the object's status if it changed. A rejected write is ignored, so that it does not block other
  * objects.
  */
-async function say<T extends KubeObject & { status: object }>(
+async function writeStatus<T extends KubeObject & { status: object }>(
   resource: Resource<T>,
   object: T,
   { status, context }: { status: T['status']; context: Context },
@@ -164,11 +167,11 @@ async function say<T extends KubeObject & { status: object }>(
   const body = { metadata: { resourceVersion }, status };
   await ignoringChanges(() =>
     context.client.patch(resource, place, { type: 'merge', body }, { subresource: 'status' }),
-  ).catch(unlessRefused);
+  ).catch(ignoreRejection);
 }
 
-function unlessRefused(error: unknown): void {
-  if (!isRefusal(error)) throw error;
+function ignoreRejection(error: unknown): void {
+  if (!isApiRejection(error)) throw error;
 }
 
 /**
@@ -181,7 +184,7 @@ async function summarize({ gateway, summary }: GatewayDecision, { client }: Cont
   const { namespace = '', name } = gateway.metadata;
   const body = { metadata: { annotations } };
   await ignoringChanges(() => client.patch(Gateway, { namespace, name }, { type: 'merge', body })).catch(
-    unlessRefused,
+    ignoreRejection,
   );
 }
 
@@ -198,13 +201,13 @@ async function remove(
  * Updates `status.parents` of every route. Entries of other controllers are preserved, and Gantry's entries
  * for removed parentRefs are dropped.
  */
-async function tellRoutes(
-  world: GatewayWorld,
-  verdicts: readonly RouteVerdict[],
+async function updateRouteStatuses(
+  world: GatewayClusterState,
+  verdicts: readonly RouteParentResult[],
   context: Context,
 ): Promise<void> {
   const nowMs = context.clock.now();
-  const byRoute = new Map<KubeObject, RouteVerdict[]>();
+  const byRoute = new Map<KubeObject, RouteParentResult[]>();
   for (const verdict of verdicts)
     byRoute.set(verdict.route.object, [...(byRoute.get(verdict.route.object) ?? []), verdict]);
   for (const { kind, object } of routesIn(world)) {
@@ -222,7 +225,7 @@ async function tellRoutes(
     const all = [...others.map((entry) => ({ at: parents.indexOf(entry), entry })), ...ours]
       .sort((left, right) => left.at - right.at)
       .map(({ entry }) => entry);
-    await say(resourceOf[kind], object, { status: { parents: all }, context });
+    await writeStatus(resourceOf[kind], object, { status: { parents: all }, context });
   }
 }
 
@@ -236,19 +239,19 @@ const resourceOf: Readonly<Record<Route['kind'], Resource<Route['object']>>> = {
 const portsOf = ({ routes }: GatewayDecision): number[] =>
   [...(routes.ports?.keys() ?? [])].sort((left, right) => left - right);
 
-async function keepProxies(decision: GatewayDecision, { cache, client }: Context): Promise<undefined> {
+async function ensureProxies(decision: GatewayDecision, { cache, client }: Context): Promise<undefined> {
   const { gateway } = decision;
   const ports = portsOf(decision);
   if (ports.length === 0) return;
-  const unlessThere = (error: unknown): void => {
+  const ignoreAlreadyExists = (error: unknown): void => {
     if (!hasReason(error, 'AlreadyExists')) throw error;
   };
-  const { name, namespace } = identityOf(keyOf(gateway));
+  const { name, namespace } = gatewayProxyIdentity(keyOf(gateway));
   const place = { namespace, name };
   const service = cache(Service).get(`${namespace}/${name}`);
   const wanted = serviceFor(gateway, ports);
-  if (!service) await client.create(Service, wanted).catch(unlessThere);
-  else if (isOurs(service) && !isAsWanted(service, wanted as Service)) {
+  if (!service) await client.create(Service, wanted).catch(ignoreAlreadyExists);
+  else if (isOurs(service) && !isUpToDate(service, wanted as Service)) {
     const { ports: list, ipFamilyPolicy, loadBalancerIP = null } = wanted.spec as Service['spec'];
     const body = { spec: { ports: list, ipFamilyPolicy, loadBalancerIP } };
     await ignoringChanges(() => client.patch(Service, place, { type: 'merge', body }));
@@ -256,15 +259,15 @@ async function keepProxies(decision: GatewayDecision, { cache, client }: Context
   // Create the proxy job only once the Service has an address. Addresses are finite, which limits how many
   // proxies users can start by creating Gateways.
   if (addressesOf(service).length === 0 || cache(Job).get(`${namespace}/${name}`)) return;
-  await client.create(ServiceAccount, { metadata: { ...ingressProxy } }).catch(unlessThere);
+  await client.create(ServiceAccount, { metadata: { ...ingressProxy } }).catch(ignoreAlreadyExists);
   const queue = cache(Namespace).get(gateway.metadata.namespace ?? '')?.metadata.labels?.[queueLabel];
-  await client.create(Job, jobFor(gateway, queue)).catch(unlessThere);
+  await client.create(Job, jobFor(gateway, queue)).catch(ignoreAlreadyExists);
 }
 
 const addressesOf = (service: Service | undefined): string[] =>
   (service?.status.loadBalancer?.ingress ?? []).flatMap(({ ip }) => ip ?? []);
 
-function isAsWanted({ spec }: Service, { spec: wanted }: Service): boolean {
+function isUpToDate({ spec }: Service, { spec: wanted }: Service): boolean {
   const numbersOf = ({ ports = [] }: Service['spec']): number[] => ports.map(({ port }) => port);
   return (
     isDeepStrictEqual(numbersOf(spec), numbersOf(wanted)) &&
@@ -273,18 +276,18 @@ function isAsWanted({ spec }: Service, { spec: wanted }: Service): boolean {
   );
 }
 
-function reachOf(decision: GatewayDecision, { cache }: Context): Reach {
+function reachOf(decision: GatewayDecision, { cache }: Context): GatewayReachability {
   if (portsOf(decision).length === 0) return { addresses: [] };
-  const { name, namespace } = identityOf(keyOf(decision.gateway));
+  const { name, namespace } = gatewayProxyIdentity(keyOf(decision.gateway));
   const addresses = addressesOf(cache(Service).get(`${namespace}/${name}`));
   if (addresses.length === 0) {
-    const wish = wantedAddress(decision.gateway);
+    const requested = requestedAddress(decision.gateway);
     return {
       addresses,
-      problem: wish
+      problem: requested
         ? {
             reason: 'AddressNotUsable',
-            message: `address ${wish} is already in use, or is outside the load balancer address ranges`,
+            message: `address ${requested} is already in use, or is outside the load balancer address ranges`,
           }
         : {
             reason: 'AddressNotAssigned',

@@ -8,11 +8,11 @@ import type { Retry } from '../ingress/routes.ts';
 
 /** The only status codes that HAProxy can retry on. */
 const knownCodes: readonly number[] = [401, 403, 404, 408, 425, 500, 501, 502, 503, 504];
-const usualAttempts = 3;
+const defaultAttempts = 3;
 /** Retries have no backoff and hit a Service that is already failing, so their number is capped. */
 const maxAttempts = 10;
 
-interface Written {
+interface RawRule {
   retry?: unknown;
   sessionPersistence?: unknown;
   timeouts?: { request?: string; backendRequest?: string };
@@ -22,21 +22,23 @@ interface Written {
  * Returns the rule's retry policy. Each entry of `passedOver` describes an ignored setting, and is worded to
  * follow "rule N".
  */
-export function retryOf(rule: Written): { retry?: Retry; passedOver: string[] } {
+export function retryOf(rule: RawRule): { retry?: Retry; passedOver: string[] } {
   const passedOver = rule.sessionPersistence ? ['sets sessionPersistence, which is not supported'] : [];
   if (!rule.retry) return { passedOver };
   const {
-    attempts: wish = usualAttempts,
+    attempts: requestedAttempts = defaultAttempts,
     codes: written = [],
     backoff,
     ...unknown
   } = rule.retry as Record<string, unknown>;
-  const isCount = typeof wish === 'number' && Number.isInteger(wish) && wish >= 0;
-  const attempts = isCount ? Math.min(wish, maxAttempts) : usualAttempts;
-  if (attempts !== wish) passedOver.push(`retries ${attempts} times instead of the requested ${shown(wish)}`);
-  const asked: unknown[] = [written].flat();
-  const codes = knownCodes.filter((code) => asked.includes(code));
-  const others = asked.filter((each) => !codes.some((code) => code === each));
+  const isCount =
+    typeof requestedAttempts === 'number' && Number.isInteger(requestedAttempts) && requestedAttempts >= 0;
+  const attempts = isCount ? Math.min(requestedAttempts, maxAttempts) : defaultAttempts;
+  if (attempts !== requestedAttempts)
+    passedOver.push(`retries ${attempts} times instead of the requested ${shown(requestedAttempts)}`);
+  const requestedCodes: unknown[] = [written].flat();
+  const codes = knownCodes.filter((code) => requestedCodes.includes(code));
+  const others = requestedCodes.filter((each) => !codes.some((code) => code === each));
   if (others.length > 0)
     passedOver.push(
       `cannot retry on status ${shown(others)}; the supported codes are ${knownCodes.join(', ')}`,

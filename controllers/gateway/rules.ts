@@ -6,14 +6,14 @@ import type { HeaderModifier, HttpFilter, PathModifier } from '../../api/kinds/g
 import type { GRPCRoute, HTTPRoute } from '../../api/kinds/resources.ts';
 import { sumDurationMs } from '../../lib/duration.ts';
 import type {
-  Changes,
-  Copies,
+  RequestModifiers,
+  RequestMirror,
   Header,
   HeaderChanges,
-  NewPath,
+  PathRewrite,
   Plan,
-  Share,
-  Sharing,
+  WeightedBackend,
+  CorsPolicy,
 } from '../ingress/plans.ts';
 import { planText } from '../ingress/proxy/plan-text.ts';
 import { canonicalPath, patternPrefixes } from '../ingress/request-path.ts';
@@ -27,7 +27,7 @@ export interface Match {
 }
 
 /** The listener that a request arrived on. A redirect without a port or scheme uses the listener's. */
-export interface Entrance {
+export interface ListenerPort {
   port: number;
   isTls: boolean;
 }
@@ -37,7 +37,7 @@ export interface Rule {
   name?: string | undefined;
   matches: readonly Match[];
   /** Returns the plan for handling requests that satisfy `match`. */
-  plan: (match: Match, entrance: Entrance) => Plan;
+  plan: (match: Match, entrance: ListenerPort) => Plan;
 }
 
 type HttpRule = HTTPRoute['spec']['rules'][number];
@@ -55,7 +55,7 @@ class Unsupported extends Error {}
 export function ruleOf(
   route: Route,
   rule: AnyRule,
-  { shares, copies }: { shares: readonly Share[]; copies: readonly Copies[] },
+  { shares, copies }: { shares: readonly WeightedBackend[]; copies: readonly RequestMirror[] },
 ): Rule | Problem {
   try {
     const matches =
@@ -183,14 +183,14 @@ function pathOf(written: string): string {
 
 const dayMs = 86_400_000;
 
-interface Place {
+interface PlanInput {
   match: Match;
-  entrance: Entrance;
-  shares: readonly Share[];
-  copies: readonly Copies[];
+  entrance: ListenerPort;
+  shares: readonly WeightedBackend[];
+  copies: readonly RequestMirror[];
 }
 
-function planOf(rule: AnyRule, place: Place): Plan {
+function planOf(rule: AnyRule, place: PlanInput): Plan {
   const { match, shares, copies } = place;
   const filters = (rule.filters ?? []) as Filters;
   const timeouts = 'timeouts' in rule ? Object.values(rule.timeouts ?? {}) : [];
@@ -200,12 +200,12 @@ function planOf(rule: AnyRule, place: Place): Plan {
     ...(Object.keys(match.when).length > 0 ? { when: match.when } : {}),
     ...(limits.length > 0 ? { timeoutMs: Math.min(...limits) } : {}),
     ...(copies.length > 0 ? { copies } : {}),
-    ...doneBy(
+    ...applyFilters(
       filters.filter(({ type }) => type !== 'RequestMirror'),
       place,
     ),
     shares: shares.map((share, index) => {
-      const { sharing, ...done } = doneBy((rule.backendRefs?.[index]?.filters ?? []) as Filters, place);
+      const { sharing, ...done } = applyFilters((rule.backendRefs?.[index]?.filters ?? []) as Filters, place);
       if (sharing)
         throw new Unsupported(
           'has a CORS filter on a backendRef, which is not supported; move the filter to the rule',
@@ -215,14 +215,14 @@ function planOf(rule: AnyRule, place: Place): Plan {
   };
 }
 
-type Done = Changes & Pick<Plan, 'redirect' | 'sharing'>;
+type FilterEffects = RequestModifiers & Pick<Plan, 'redirect' | 'sharing'>;
 
 /** Returns the combined effect of a list of filters. */
-function doneBy(filters: Filters, place: Place): Done {
-  return Object.assign({}, ...filters.map((filter) => doneByOne(filter, place)));
+function applyFilters(filters: Filters, place: PlanInput): FilterEffects {
+  return Object.assign({}, ...filters.map((filter) => applyFilter(filter, place)));
 }
 
-function doneByOne(filter: Partial<HttpFilter>, { match, entrance }: Place): Done {
+function applyFilter(filter: Partial<HttpFilter>, { match, entrance }: PlanInput): FilterEffects {
   const { type, requestHeaderModifier, responseHeaderModifier, urlRewrite, requestRedirect, cors } = filter;
   if (requestHeaderModifier) return { request: headerChanges(requestHeaderModifier) };
   if (responseHeaderModifier) return { answer: headerChanges(responseHeaderModifier) };
@@ -230,7 +230,7 @@ function doneByOne(filter: Partial<HttpFilter>, { match, entrance }: Place): Don
     const { hostname: host, path } = urlRewrite;
     return { ...(host ? { host } : {}), ...(path ? { path: newPath(path, match) } : {}) };
   }
-  if (cors) return { sharing: sharingOf(cors) };
+  if (cors) return { sharing: corsPolicyOf(cors) };
   if (!requestRedirect) throw new Unsupported(`has a filter of type ${type}, which is not supported`);
   const {
     scheme = entrance.isTls ? 'https' : 'http',
@@ -251,7 +251,7 @@ function doneByOne(filter: Partial<HttpFilter>, { match, entrance }: Place): Don
   };
 }
 
-function sharingOf(cors: NonNullable<HttpFilter['cors']>): Sharing {
+function corsPolicyOf(cors: NonNullable<HttpFilter['cors']>): CorsPolicy {
   const { allowOrigins = [], allowMethods = [], allowHeaders = [], exposeHeaders = [] } = cors;
   const odd = [...allowMethods, ...allowHeaders, ...exposeHeaders].find((name) => !token.test(name));
   if (odd !== undefined)
@@ -268,14 +268,14 @@ function sharingOf(cors: NonNullable<HttpFilter['cors']>): Sharing {
   };
 }
 
-function newPath({ replaceFullPath, replacePrefixMatch }: PathModifier, match: Match): NewPath {
+function newPath({ replaceFullPath, replacePrefixMatch }: PathModifier, match: Match): PathRewrite {
   if (replacePrefixMatch === undefined) return { path: pathOf(replaceFullPath || '/') };
   const path = replacePrefixMatch === '' ? '' : pathOf(replacePrefixMatch.replace(/^(?!\/)/, '/'));
   return { path, instead: match.path.replace(/\/$/, '') };
 }
 
 /** Headers that routes may not modify, because they control message framing and the connection. */
-const ownHeaders = [
+const reservedHeaders = [
   'connection',
   'content-length',
   'keep-alive',
@@ -289,7 +289,7 @@ const token = /^[A-Za-z0-9!#$%&'*+.^_`|~-]+$/;
 
 function headerChanges({ set = [], add = [], remove = [] }: HeaderModifier): HeaderChanges {
   for (const name of [...[...set, ...add].map((header) => header.name), ...remove])
-    if (!token.test(name) || ownHeaders.includes(name.toLowerCase()))
+    if (!token.test(name) || reservedHeaders.includes(name.toLowerCase()))
       throw new Unsupported(
         `modifies the header ${JSON.stringify(name)}, which is reserved or not a valid header name`,
       );

@@ -9,22 +9,22 @@ import type { Gateway, GatewayClass } from '../../api/kinds/resources.ts';
 import { type Condition, type NewCondition, withCondition } from '../../api/meta/conditions.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Problem } from '../ingress/routes.ts';
-import type { GatewayDecision, RouteVerdict } from './decide-gateway.ts';
+import type { GatewayDecision, RouteParentResult } from './decide-gateway.ts';
 import { supportedFeatures } from './features.ts';
-import { isServed, type JudgedListener } from './listeners.ts';
+import { isServed, type ValidatedListener } from './listeners.ts';
 
 /** The addresses of a Gateway, and the reason if it is not reachable. */
-export interface Reach {
+export interface GatewayReachability {
   addresses: readonly string[];
   problem?: Problem;
 }
 
-type Verdict = [type: string, problem: Problem | undefined, good?: string];
+type ConditionResult = [type: string, problem: Problem | undefined, good?: string];
 
 function conditions(
   { metadata }: KubeObject,
   before: readonly Condition[] | undefined,
-  { verdicts, nowMs }: { verdicts: readonly Verdict[]; nowMs: number },
+  { verdicts, nowMs }: { verdicts: readonly ConditionResult[]; nowMs: number },
 ): Condition[] {
   const observedGeneration = metadata.generation ?? 1;
   return verdicts.reduce<Condition[]>(
@@ -40,15 +40,15 @@ function conditions(
 
 export function gatewayStatus(
   { gateway, listeners }: GatewayDecision,
-  { addresses, problem }: Reach,
+  { addresses, problem }: GatewayReachability,
   nowMs: number,
 ): Gateway['status'] {
   const { status } = gateway;
   const bad = listeners.filter((listener) => !isServed(listener));
   const names = bad.map(({ name }) => name).join(', ');
   const refusal = refusalOf(gateway) ?? (bad.length === listeners.length ? notValid(names) : undefined);
-  const accepted: Verdict = ['Accepted', refusal, bad.length > 0 ? 'ListenersNotValid' : 'Accepted'];
-  const programmed: Verdict = [
+  const accepted: ConditionResult = ['Accepted', refusal, bad.length > 0 ? 'ListenersNotValid' : 'Accepted'];
+  const programmed: ConditionResult = [
     'Programmed',
     refusal ? { reason: 'Invalid', message: refusal.message } : problem,
   ];
@@ -106,7 +106,7 @@ function listenerConditions(
     reach,
     nowMs,
   }: {
-    listener: JudgedListener;
+    listener: ValidatedListener;
     before?: readonly Condition[] | undefined;
     reach: Problem | undefined;
     nowMs: number;
@@ -115,13 +115,13 @@ function listenerConditions(
   const { conflict, refusal, unresolved, hasOverlap } = listener;
   const reason = 'Invalid';
   const isBad = !isServed(listener);
-  const verdicts: Verdict[] = [
+  const verdicts: ConditionResult[] = [
     ['Accepted', refusal ?? conflict],
     ['ResolvedRefs', unresolved],
     ['Programmed', isBad ? { reason, message: (refusal ?? conflict ?? unresolved)?.message ?? '' } : reach],
   ];
   // These conditions have negative polarity: True indicates a problem.
-  const told = (type: string, problem: Problem): NewCondition => ({
+  const negativeCondition = (type: string, problem: Problem): NewCondition => ({
     type,
     status: 'True',
     ...problem,
@@ -130,11 +130,11 @@ function listenerConditions(
   const known = before.filter(({ type }) => !['Conflicted', 'OverlappingTLSConfig'].includes(type));
   const since = (type: string): Condition[] => before.filter((each) => each.type === type);
   const extra = [
-    ...(conflict ? withCondition(since('Conflicted'), told('Conflicted', conflict), nowMs) : []),
+    ...(conflict ? withCondition(since('Conflicted'), negativeCondition('Conflicted', conflict), nowMs) : []),
     ...(hasOverlap
       ? withCondition(
           since('OverlappingTLSConfig'),
-          told('OverlappingTLSConfig', {
+          negativeCondition('OverlappingTLSConfig', {
             reason: 'OverlappingHostnames',
             message: 'the hostname overlaps with that of another TLS listener on the same port',
           }),
@@ -147,7 +147,7 @@ function listenerConditions(
 
 /** Returns a route's status entry for one parent. `before` is the previous entry. */
 export function parentStatus(
-  { route, parent, refusal, partly, passedOver, unresolved }: RouteVerdict,
+  { route, parent, refusal, partly, passedOver, unresolved }: RouteParentResult,
   before: ParentStatus | undefined,
   nowMs: number,
 ): ParentStatus {
@@ -156,7 +156,7 @@ export function parentStatus(
   const known = before?.conditions?.filter(({ type }) => !Object.hasOwn(flaws, type));
   const since = (type: string) => before?.conditions?.filter((each) => each.type === type);
   const observedGeneration = route.object.metadata.generation ?? 1;
-  const verdicts: Verdict[] = [
+  const verdicts: ConditionResult[] = [
     ['Accepted', refusal],
     ['ResolvedRefs', unresolved],
   ];
@@ -178,7 +178,7 @@ export function classStatus(gatewayClass: GatewayClass, nowMs: number): GatewayC
     reason: 'InvalidParameters',
     message: `parametersRef is not supported; remove the reference to ${kind} ${name}`,
   };
-  const verdicts: Verdict[] = [
+  const verdicts: ConditionResult[] = [
     ['Accepted', problem || undefined],
     ['SupportedVersion', undefined],
   ];

@@ -17,7 +17,7 @@ import type {
 } from '../../api/kinds/resources.ts';
 import type { Labels } from '../../api/meta/label-selector.ts';
 
-export interface GatewayWorld {
+export interface GatewayClusterState {
   classes: readonly GatewayClass[];
   gateways: readonly Gateway[];
   httpRoutes: readonly HTTPRoute[];
@@ -41,7 +41,7 @@ export type Route =
   | { kind: 'TLSRoute'; object: TLSRoute }
   | { kind: 'TCPRoute'; object: TCPRoute };
 
-export function routesIn({ httpRoutes, grpcRoutes, tlsRoutes, tcpRoutes }: GatewayWorld): Route[] {
+export function routesIn({ httpRoutes, grpcRoutes, tlsRoutes, tcpRoutes }: GatewayClusterState): Route[] {
   return [
     ...httpRoutes.map((object): Route => ({ kind: 'HTTPRoute', object })),
     ...grpcRoutes.map((object): Route => ({ kind: 'GRPCRoute', object })),
@@ -51,7 +51,10 @@ export function routesIn({ httpRoutes, grpcRoutes, tlsRoutes, tcpRoutes }: Gatew
 }
 
 /** Returns the Gateways whose GatewayClass specifies Gantry's controller. */
-export function servedGateways({ gateways, classes }: Pick<GatewayWorld, 'gateways' | 'classes'>): Gateway[] {
+export function servedGateways({
+  gateways,
+  classes,
+}: Pick<GatewayClusterState, 'gateways' | 'classes'>): Gateway[] {
   const own = new Set(
     classes
       .filter(({ spec }) => spec.controllerName === gatewayController)

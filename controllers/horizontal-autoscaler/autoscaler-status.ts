@@ -6,16 +6,22 @@ import type { MetricStatus } from '../../api/kinds/autoscaling/metrics.ts';
 import type { HorizontalPodAutoscaler } from '../../api/kinds/resources.ts';
 import { withCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
-import { type Decision, type Failure, isFailure, type Proposal, type ScalingCondition } from './recommend.ts';
+import {
+  type ScalingDecision,
+  type MetricFailure,
+  isFailure,
+  type Proposal,
+  type ScalingCondition,
+} from './recommend.ts';
 
 type Status = HorizontalPodAutoscaler['status'];
 
 export interface Outcome {
-  decision: Decision;
+  decision: ScalingDecision;
   /** The scale target's desired replica count before this decision. `running` is its actual count. */
   wanted: number;
   running: number;
-  answers: readonly (Proposal | Failure)[];
+  answers: readonly (Proposal | MetricFailure)[];
   nowMs: number;
 }
 

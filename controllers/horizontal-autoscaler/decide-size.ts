@@ -5,9 +5,9 @@
  */
 
 import type { MetricSpec, MetricValue } from '../../api/kinds/autoscaling/metrics.ts';
-import { wholeBehavior } from '../../api/kinds/autoscaling/scaling-rules.ts';
+import { withBehaviorDefaults } from '../../api/kinds/autoscaling/scaling-rules.ts';
 import type { JobScale, JobScaleStatus } from '../../api/kinds/jobs/job-scale.ts';
-import { scaledShares, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { utilizationTargets, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { parseQuantity } from '../../api/meta/quantity.ts';
@@ -15,19 +15,19 @@ import { durationMs } from '../../lib/duration.ts';
 import type { History } from './limits.ts';
 import {
   condition,
-  type Decision,
-  type Failure,
+  type ScalingDecision,
+  type MetricFailure,
   isFailure,
   type Proposal,
   recommend,
   type ScalingCondition,
 } from './recommend.ts';
 
-export interface SizeQuestion {
+export interface SizeInput {
   job: Job;
   metrics: readonly MetricSpec[];
   /** The result for each metric, in the same order as `metrics`. */
-  answers: readonly (Proposal | Failure)[];
+  answers: readonly (Proposal | MetricFailure)[];
   history: History;
   /** The time since a client last connected to one of the job's Services. */
   idleMs: number;
@@ -51,7 +51,7 @@ export interface Size {
 export function metricsOf(scale: JobScale): MetricSpec[] {
   const { perReplica = {} } = scale;
   return [
-    ...Object.entries(scaledShares(scale)).map(([name, share]): MetricSpec => {
+    ...Object.entries(utilizationTargets(scale)).map(([name, share]): MetricSpec => {
       const target = { type: 'Utilization', averageUtilization: Number.parseInt(share, 10) } as const;
       return { type: 'Resource', resource: { name, target } };
     }),
@@ -62,17 +62,17 @@ export function metricsOf(scale: JobScale): MetricSpec[] {
   ];
 }
 
-export function decideSize(question: SizeQuestion): Size {
+export function decideSize(question: SizeInput): Size {
   const { job, idleMs, canWake } = question;
   const scale = job.spec.scale!;
-  const current = wantedTasks(job);
+  const current = desiredTaskCount(job);
   if (current === 0)
-    return job.status.scale?.lastDemandTime === undefined ? asleep(question) : woken(question);
+    return job.status.scale?.lastDemandTime === undefined ? scaledToZero(question) : scaledFromZero(question);
   const decision = withinLimits(question, current);
   const { replicas, why } = decision;
   const conditions = conditionsOf(decision, question.metrics);
   const isIdle = scale.min === 0 && current === 1 && replicas === 1 && idleMs >= idleAfterMs(scale);
-  if (isIdle && canWake) return asleep(question, `no client connected for ${scale.idleAfter}`);
+  if (isIdle && canWake) return scaledToZero(question, `no client connected for ${scale.idleAfter}`);
   if (isIdle)
     conditions['ScalingLimited'] = condition(
       'True',
@@ -87,16 +87,20 @@ export function idleAfterMs({ idleAfter }: Pick<JobScale, 'idleAfter'>): number 
   return durationMs(idleAfter) ?? Number.POSITIVE_INFINITY;
 }
 
-function withinLimits({ job, metrics, answers, history, atMs }: SizeQuestion, current: number): Decision {
+function withinLimits({ job, metrics, answers, history, atMs }: SizeInput, current: number): ScalingDecision {
   const { min, max, behavior } = job.spec.scale!;
   // Always fill in the default behavior. Without one, the Kubernetes algorithm keeps doubling the replicas
   // for five minutes after a single metric spike.
-  const limits = { minReplicas: Math.max(1, min), maxReplicas: max, behavior: wholeBehavior(behavior ?? {}) };
+  const limits = {
+    minReplicas: Math.max(1, min),
+    maxReplicas: max,
+    behavior: withBehaviorDefaults(behavior ?? {}),
+  };
   if (metrics.length === 0) return { replicas: current, recommended: current, conditions: {} };
   return recommend({ limits, current, answers, history, atMs });
 }
 
-function asleep(question: SizeQuestion, reason?: string): Size {
+function scaledToZero(question: SizeInput, reason?: string): Size {
   const message = 'the job is scaled to zero; the next connection to its Service starts a task';
   const { scale } = sized(question, { replicas: 0, reason });
   // Clear lastDemandTime, so that the next connection sets it again and scales the job up.
@@ -108,7 +112,7 @@ function asleep(question: SizeQuestion, reason?: string): Size {
   };
 }
 
-function woken(question: SizeQuestion): Size {
+function scaledFromZero(question: SizeInput): Size {
   const message = 'a connection has just scaled the job up from zero';
   return {
     ...sized(question, { replicas: 1, reason: 'a client connected to its Service' }),
@@ -122,7 +126,7 @@ function woken(question: SizeQuestion): Size {
  * previous reason is retained.
  */
 function sized(
-  { job, metrics, answers, nowMs }: SizeQuestion,
+  { job, metrics, answers, nowMs }: SizeInput,
   { replicas, reason }: { replicas: number; reason?: string | undefined },
 ): Pick<Size, 'scale'> {
   const { reason: before = 'initial replica count', ...known }: Partial<JobScaleStatus> =
@@ -143,7 +147,7 @@ function sized(
 
 type ShownMetric = NonNullable<JobScaleStatus['metrics']>[number];
 
-function shownMetric(metric: MetricSpec, answer: Proposal | Failure | undefined): ShownMetric {
+function shownMetric(metric: MetricSpec, answer: Proposal | MetricFailure | undefined): ShownMetric {
   const source = metric.resource ?? metric.pods!;
   const name = metric.resource?.name ?? metric.pods?.metric.name ?? '';
   const status = answer && !isFailure(answer) ? answer.status : undefined;
@@ -165,13 +169,15 @@ function inDecimals(quantity: string): string {
  * Explains a scaling decision, such as `cpu was 84% (target 60%)`. A scale-up names the metric that requires
  * the most replicas. A scale-down lists every metric, because all of them must allow it.
  */
-function reasonOf({ metrics, answers }: SizeQuestion, isMore: boolean): string {
-  const told = metrics.map((metric, index) => {
+function reasonOf({ metrics, answers }: SizeInput, isMore: boolean): string {
+  const descriptions = metrics.map((metric, index) => {
     const { name, current = 'unknown', target } = shownMetric(metric, answers[index]);
     return `${name} was ${current} (target ${target})`;
   });
-  const asked = answers.map((answer) => (isFailure(answer) ? -1 : answer.replicas));
-  return isMore ? told[asked.indexOf(Math.max(...asked))]! : told.join('; ');
+  const proposedReplicas = answers.map((answer) => (isFailure(answer) ? -1 : answer.replicas));
+  return isMore
+    ? descriptions[proposedReplicas.indexOf(Math.max(...proposedReplicas))]!
+    : descriptions.join('; ');
 }
 
 const unlimited = condition(
@@ -185,7 +191,7 @@ const unlimited = condition(
  * to the HPA.
  */
 function conditionsOf(
-  { failure, conditions: { ScalingLimited: limited } }: Decision,
+  { failure, conditions: { ScalingLimited: limited } }: ScalingDecision,
   metrics: readonly MetricSpec[],
 ): Record<string, ScalingCondition> {
   const followed = metrics.map((metric) => shownMetric(metric, undefined).name).join(', ');

@@ -3,7 +3,7 @@
  * non-finite values are skipped. Pure functions.
  */
 
-export interface ToldMetric {
+export interface ScrapedMetric {
   /** The value of each series, keyed by its label set exactly as written in the text. */
   series: Map<string, number>;
   /** Whether the metric is a counter. Autoscaling uses a counter's rate instead of its value. */
@@ -18,19 +18,19 @@ const typeLine = /^#\s*TYPE\s+(\S+)\s+(\S+)/;
 const sampleLine = /^([a-zA-Z_:][a-zA-Z0-9_:]*)\s*(\{(?:[^"}]|"(?:[^"\\]|\\.)*")*\})?\s+(\S+)/;
 const partOfDistribution = /_(?:count|sum|bucket)$/;
 
-export function parseExposition(text: string): Map<string, ToldMetric> {
+export function parseExposition(text: string): Map<string, ScrapedMetric> {
   const types = new Map<string, string>();
-  const told = new Map<string, ToldMetric>();
+  const scraped = new Map<string, ScrapedMetric>();
   for (const line of text.split('\n')) {
     const [, typed, type] = typeLine.exec(line) ?? [];
     if (typed !== undefined && type !== undefined) types.set(typed, type);
     const [, name, labels = '', number] = sampleLine.exec(line) ?? [];
     const value = Number(number);
     if (name === undefined || !Number.isFinite(value)) continue;
-    const series = told.get(name)?.series ?? new Map<string, number>();
-    told.set(name, { series: series.set(labels, value), isCounter: isCounter(name, types) });
+    const series = scraped.get(name)?.series ?? new Map<string, number>();
+    scraped.set(name, { series: series.set(labels, value), isCounter: isCounter(name, types) });
   }
-  return told;
+  return scraped;
 }
 
 function isCounter(name: string, types: ReadonlyMap<string, string>): boolean {
@@ -49,6 +49,11 @@ const perSecond = /_per_second$/;
  * Looks up a scraped metric by name. A name such as `requests_per_second` falls back to the counter
  * `requests_total`.
  */
-export function findMetric(told: ReadonlyMap<string, ToldMetric>, name: string): ToldMetric | undefined {
-  return told.get(name) ?? (perSecond.test(name) ? told.get(name.replace(perSecond, '_total')) : undefined);
+export function findMetric(
+  scraped: ReadonlyMap<string, ScrapedMetric>,
+  name: string,
+): ScrapedMetric | undefined {
+  return (
+    scraped.get(name) ?? (perSecond.test(name) ? scraped.get(name.replace(perSecond, '_total')) : undefined)
+  );
 }

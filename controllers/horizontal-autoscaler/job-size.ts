@@ -5,26 +5,26 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { isFinished, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { isFinished, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import { CustomResourceDefinition, Job, Service, Task } from '../../api/kinds/resources.ts';
 import type { ControllerDefinition, Predicate, ReconcileContext, Result } from '../../client/controller.ts';
 import { controller, generationChanged } from '../../client/controller.ts';
 import { withConditions } from './autoscaler-status.ts';
 import { decideSize, idleAfterMs, metricsOf, type Size } from './decide-size.ts';
 import { Histories } from './histories.ts';
-import { answerMetrics } from './metrics.ts';
-import { intervalMs, metricsNewsMs } from './reconcile.ts';
+import { evaluateMetrics } from './metrics.ts';
+import { intervalMs, metricsWriteIntervalMs } from './reconcile.ts';
 import type { Scale } from './target.ts';
-import { ToldMetrics } from './told-metrics.ts';
+import { TaskMetricsScraper } from './told-metrics.ts';
 import { canWake } from './waking.ts';
 
 /**
  * In-memory autoscaling state for all jobs. After a process restart, stabilization windows and idle timers
  * start again.
  */
-class Memory {
+class AutoscalingState {
   readonly histories = new Histories();
-  readonly told = new ToldMetrics();
+  readonly told = new TaskMetricsScraper();
   readonly #demands = new Map<string, { time: string | undefined; sinceMs: number }>();
 
   /**
@@ -50,7 +50,7 @@ const isDemanded: Predicate<Job> = (change) =>
   change.object.status.scale?.lastDemandTime !== change.old.status.scale?.lastDemandTime;
 
 export function jobSizeController(): ControllerDefinition {
-  const memory = new Memory();
+  const memory = new AutoscalingState();
   return controller(Job)
     .when((change) => generationChanged(change) || isDemanded(change))
     .reads(Task)
@@ -73,13 +73,13 @@ function scales(job: Job): boolean {
 async function reconcileSize(
   job: Job,
   context: ReconcileContext,
-  memory: Memory,
+  memory: AutoscalingState,
 ): Promise<Result | undefined> {
   const { key, clock, events } = context;
-  const current = wantedTasks(job);
+  const current = desiredTaskCount(job);
   const scale = job.spec.scale!;
   const metrics = metricsOf(scale);
-  const answers = current === 0 ? [] : await answer(job, context, memory);
+  const answers = current === 0 ? [] : await evaluateJobMetrics(job, context, memory);
   const atMs = clock.monotonicMs();
   const idleMs = memory.idleMs(key, job.status.scale?.lastDemandTime, atMs);
   const size = decideSize({
@@ -109,17 +109,17 @@ async function reconcileSize(
   return { requeueAfterMs: leftMs > 0 ? Math.min(intervalMs, leftMs) : intervalMs };
 }
 
-function answer(job: Job, context: ReconcileContext, { told }: Memory) {
+function evaluateJobMetrics(job: Job, context: ReconcileContext, { told }: AutoscalingState) {
   const { metadata, spec, status } = job;
   const { namespace = '', name } = metadata;
   const { behavior, metrics } = spec.scale!;
   const scale: Scale = {
     metadata,
-    spec: { replicas: wantedTasks(job) },
+    spec: { replicas: desiredTaskCount(job) },
     status: { replicas: status.replicas ?? 0, selector: `${jobNameLabel}=${name}` },
   };
   const readPods = told.reader({ metrics, tasks: context.cache(Task).ownedBy(job) }, context);
-  return answerMetrics({ namespace, metrics: metricsOf(spec.scale!), behavior, scale, readPods }, context);
+  return evaluateMetrics({ namespace, metrics: metricsOf(spec.scale!), behavior, scale, readPods }, context);
 }
 
 /**
@@ -130,7 +130,7 @@ async function write(
   job: Job,
   { scale, conditions }: Size,
   { client, clock, key }: ReconcileContext,
-  { histories }: Memory,
+  { histories }: AutoscalingState,
 ): Promise<void> {
   const before = job.status;
   const status = {
@@ -140,11 +140,11 @@ async function write(
   };
   if (isDeepStrictEqual(status, before)) return;
   const atMs = clock.monotonicMs();
-  const isNews = !isDeepStrictEqual(
+  const isSignificant = !isDeepStrictEqual(
     { ...status, scale: { ...scale, metrics: before.scale?.metrics } },
     { ...before, scale: { ...before.scale, metrics: before.scale?.metrics } },
   );
-  if (!isNews && atMs < histories.writtenMs(key) + metricsNewsMs) return;
+  if (!isSignificant && atMs < histories.writtenMs(key) + metricsWriteIntervalMs) return;
   await client.updateStatus(Job, { ...job, status });
   histories.wrote(key, atMs);
 }

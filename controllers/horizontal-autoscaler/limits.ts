@@ -40,7 +40,7 @@ export interface Limited {
   limited?: Reason;
 }
 
-export interface LimitQuestion {
+export interface LimitInput {
   limits: ScalingLimits;
   current: number;
   wanted: number;
@@ -52,7 +52,7 @@ export interface LimitQuestion {
 const defaultWindowSeconds = 300;
 export const longestWindowMs = 3_600_000;
 
-export function limitReplicas(question: LimitQuestion): Limited {
+export function limitReplicas(question: LimitInput): Limited {
   const { limits, wanted, current } = question;
   const stable = stabilised(question);
   const isUp = limits.behavior !== undefined && wanted >= current;
@@ -66,7 +66,7 @@ export function limitReplicas(question: LimitQuestion): Limited {
   return { ableToScale, ...withinRates(question, stable) };
 }
 
-function stabilised({ limits: { behavior }, current, wanted, history, atMs: nowMs }: LimitQuestion): number {
+function stabilised({ limits: { behavior }, current, wanted, history, atMs: nowMs }: LimitInput): number {
   const since = (rules: ScalingRules | undefined, otherwise: number): number[] => {
     const afterMs = nowMs - (rules?.stabilizationWindowSeconds ?? otherwise) * 1000;
     const recent = history.recommendations.filter(({ atMs }) => atMs > afterMs);
@@ -80,7 +80,7 @@ function stabilised({ limits: { behavior }, current, wanted, history, atMs: nowM
   return Math.min(Math.max(current, lowest), highest);
 }
 
-function withinRates(question: LimitQuestion, wanted: number): Omit<Limited, 'ableToScale'> {
+function withinRates(question: LimitInput, wanted: number): Omit<Limited, 'ableToScale'> {
   const { current } = question;
   const { minReplicas, maxReplicas } = question.limits;
   if (wanted > current) {
@@ -114,7 +114,7 @@ const tooFew = {
   message: 'the desired replica count is less than the minimum replica count',
 };
 
-function upLimit(question: LimitQuestion): number {
+function upLimit(question: LimitInput): number {
   const { limits: allowed, current } = question;
   const rules = allowed.behavior?.scaleUp;
   if (!rules) return Math.max(2 * current, 4);
@@ -124,7 +124,7 @@ function upLimit(question: LimitQuestion): number {
   return rules.selectPolicy === 'Min' ? Math.min(...limits) : Math.max(...limits);
 }
 
-function downLimit(question: LimitQuestion): number {
+function downLimit(question: LimitInput): number {
   const rules = question.limits.behavior?.scaleDown;
   if (!rules) return 0;
   const limits = limitsOf(question, rules, (start, { type, value }) =>
@@ -140,7 +140,7 @@ type Policy = NonNullable<ScalingRules['policies']>[number];
  * policy's period.
  */
 function limitsOf(
-  { current, history, atMs: nowMs }: LimitQuestion,
+  { current, history, atMs: nowMs }: LimitInput,
   { selectPolicy, policies = [] }: ScalingRules,
   limitFrom: (start: number, policy: Policy) => number,
 ): number[] {

@@ -17,8 +17,8 @@ import { formatLabelSelector, matchesLabels, parseLabelSelector } from '../../ap
 import { formatQuantity, parseQuantity } from '../../api/meta/quantity.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { isWithin, type Measured, replicasByUsage, type Sample, type Tolerance } from './pod-usage.ts';
-import type { Failure, Proposal } from './recommend.ts';
+import { isWithin, type MeasuredPod, replicasByUsage, type Sample, type Tolerance } from './pod-usage.ts';
+import type { MetricFailure, Proposal } from './recommend.ts';
 import { kindOf, type Scale } from './target.ts';
 
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'signal'>;
@@ -26,7 +26,7 @@ type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'signal'>;
 /** The values of one metric, keyed by task name. Tasks without a value are omitted. */
 export type PodValues = ReadonlyMap<string, number>;
 
-export interface MetricsQuestion {
+export interface MetricsQuery {
   namespace: string;
   metrics: readonly MetricSpec[];
   behavior?: ScalingBehavior | undefined;
@@ -35,19 +35,22 @@ export interface MetricsQuestion {
   readPods?: (metric: MetricIdentifier) => Promise<PodValues>;
 }
 
-const usualTolerance = 0.1;
+const defaultTolerance = 0.1;
 
 /** Returns a replica proposal or a failure for each metric, in the order of the metrics. */
-export function answerMetrics(question: MetricsQuestion, context: Context): Promise<(Proposal | Failure)[]> {
+export function evaluateMetrics(
+  question: MetricsQuery,
+  context: Context,
+): Promise<(Proposal | MetricFailure)[]> {
   return Promise.all(
     question.metrics.map(async (metric) => {
       try {
-        return await answerOf(metric, new Answers(question, context));
+        return await evaluateMetric(metric, new MetricEvaluator(question, context));
       } catch (error) {
         context.signal.throwIfAborted();
         return {
           reason: `FailedGet${metric.type}Metric`,
-          message: `${whatFails(metric)}${messageOf(error)}`,
+          message: `${errorPrefix(metric)}${messageOf(error)}`,
         };
       }
     }),
@@ -58,12 +61,12 @@ export function answerMetrics(question: MetricsQuestion, context: Context): Prom
  * Returns an error prefix that names the metric. Resource metrics get no prefix, because their errors already
  * name the resource.
  */
-function whatFails({ pods, object, external }: MetricSpec): string {
+function errorPrefix({ pods, object, external }: MetricSpec): string {
   const { name } = (pods ?? object ?? external)?.metric ?? {};
   return name === undefined ? '' : `unable to get ${external ? 'external ' : ''}metric ${name}: `;
 }
 
-async function answerOf(metric: MetricSpec, answers: Answers): Promise<Proposal> {
+async function evaluateMetric(metric: MetricSpec, answers: MetricEvaluator): Promise<Proposal> {
   const { type, resource, containerResource, pods, object, external } = metric;
   if (resource) {
     const { target, name } = resource;
@@ -109,11 +112,11 @@ interface MetricValues {
   items: { describedObject?: { name: string }; timestamp?: string; value: string }[];
 }
 
-class Answers {
-  readonly #question: MetricsQuestion;
+class MetricEvaluator {
+  readonly #question: MetricsQuery;
   readonly #context: Context;
 
-  constructor(question: MetricsQuestion, context: Context) {
+  constructor(question: MetricsQuery, context: Context) {
     this.#question = question;
     this.#context = context;
   }
@@ -195,7 +198,7 @@ class Answers {
     );
   }
 
-  #byUsage(pods: readonly Measured[], target: MetricTarget, of: { what: string; isCpu: boolean }): Found {
+  #byUsage(pods: readonly MeasuredPod[], target: MetricTarget, of: { what: string; isCpu: boolean }): Found {
     if (pods.length === 0)
       throw new ApiError('NotFound', 'no pods returned by selector while calculating replica count');
     const { averageUtilization: utilization, averageValue = '0' } = target;
@@ -302,7 +305,7 @@ class Answers {
   get #tolerance(): Tolerance {
     const { scaleUp, scaleDown } = this.#question.behavior ?? {};
     const of = (given: string | undefined): number =>
-      given === undefined ? usualTolerance : numberOf(given);
+      given === undefined ? defaultTolerance : numberOf(given);
     return { up: of(scaleUp?.tolerance), down: of(scaleDown?.tolerance) };
   }
 }

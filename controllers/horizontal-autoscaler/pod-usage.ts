@@ -18,7 +18,7 @@ export interface Sample {
   windowMs: number;
 }
 
-export interface Measured {
+export interface MeasuredPod {
   task: Task;
   sample?: Sample | undefined;
   /** The pod's resource request. Set only when the target is a utilization percentage. */
@@ -33,8 +33,8 @@ export interface Tolerance {
   down: number;
 }
 
-export interface UsageQuestion {
-  pods: readonly Measured[];
+export interface UsageInput {
+  pods: readonly MeasuredPod[];
   goal: Goal;
   current: number;
   tolerance: Tolerance;
@@ -46,7 +46,7 @@ export interface UsageQuestion {
   isCpu: boolean;
 }
 
-export interface UsageAnswer {
+export interface UsageResult {
   replicas: number;
   /**
    * The current average value per pod. `utilization` is the current usage as a percentage of the pods'
@@ -60,7 +60,7 @@ const initialisationMs = 5 * 60_000;
 const initialReadinessMs = 30_000;
 
 /** Returns the desired replica count and the current usage, or undefined if no pod has a usable sample. */
-export function replicasByUsage(question: UsageQuestion): UsageAnswer | undefined {
+export function replicasByUsage(question: UsageInput): UsageResult | undefined {
   const { goal, current, tolerance } = question;
   const { ready, unready, missing } = grouped(question);
   if (ready.length === 0) return undefined;
@@ -73,7 +73,7 @@ export function replicasByUsage(question: UsageQuestion): UsageAnswer | undefine
   const isMore = ratio > 1;
   if (missing.length === 0 && !(isMore && unready.length > 0))
     return { ...answer, replicas: isWithin(ratio, tolerance) ? current : Math.ceil(ratio * ready.length) };
-  const busy = ({ request = 0 }: Measured): number =>
+  const busy = ({ request = 0 }: MeasuredPod): number =>
     'average' in goal ? goal.average : (request * Math.max(100, goal.utilization)) / 100;
   const guessed = [
     ...missing.map((pod) => ({ value: isMore ? 0 : busy(pod), request: pod.request ?? 0 })),
@@ -90,8 +90,8 @@ export function isWithin(ratio: number, { up, down }: Tolerance): boolean {
   return ratio >= 1 - down && ratio <= 1 + up;
 }
 
-function grouped({ pods, isCpu, nowMs }: UsageQuestion): Record<'ready' | 'unready' | 'missing', Measured[]> {
-  const groups = { ready: [] as Measured[], unready: [] as Measured[], missing: [] as Measured[] };
+function grouped({ pods, isCpu, nowMs }: UsageInput): Record<'ready' | 'unready' | 'missing', MeasuredPod[]> {
+  const groups = { ready: [] as MeasuredPod[], unready: [] as MeasuredPod[], missing: [] as MeasuredPod[] };
   for (const pod of pods) {
     const { metadata, status } = pod.task;
     if (metadata.deletionTimestamp !== undefined || isTerminal(status.phase)) continue;

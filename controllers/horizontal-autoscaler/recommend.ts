@@ -18,18 +18,18 @@ export interface Proposal {
   status: MetricStatus;
 }
 
-export interface Failure {
+export interface MetricFailure {
   /** The condition reason, such as `FailedGetResourceMetric`. */
   reason: string;
   message: string;
 }
 
-export interface Question {
+export interface RecommenderInput {
   limits: ScalingLimits;
   /** The workload's desired replica count before this decision. */
   current: number;
   /** The proposal or failure for each metric. */
-  answers: readonly (Proposal | Failure)[];
+  answers: readonly (Proposal | MetricFailure)[];
   history: History;
   /** The current time on the monotonic clock that `history` uses. */
   atMs: number;
@@ -37,7 +37,7 @@ export interface Question {
 
 export type ScalingCondition = Pick<NewCondition, 'status' | 'reason' | 'message'>;
 
-export interface Decision {
+export interface ScalingDecision {
   replicas: number;
   /** A human-readable reason for the change. Unset if the replica count does not change. */
   why?: string;
@@ -46,14 +46,14 @@ export interface Decision {
    */
   recommended: number;
   /** Set if no replica count could be computed from the metrics. */
-  failure?: Failure;
+  failure?: MetricFailure;
   /** The Kubernetes HPA conditions, keyed by condition type. */
   conditions: Record<string, ScalingCondition>;
 }
 
-export const isFailure = (answer: Proposal | Failure): answer is Failure => 'message' in answer;
+export const isFailure = (answer: Proposal | MetricFailure): answer is MetricFailure => 'message' in answer;
 
-export function recommend(question: Question): Decision {
+export function recommend(question: RecommenderInput): ScalingDecision {
   const decision = decide(question);
   if (decision.replicas === question.current) return decision;
   const rescaled = condition(
@@ -64,7 +64,7 @@ export function recommend(question: Question): Decision {
   return { ...decision, conditions: { ...decision.conditions, AbleToScale: rescaled } };
 }
 
-function decide({ limits, current, answers, history, atMs }: Question): Decision {
+function decide({ limits, current, answers, history, atMs }: RecommenderInput): ScalingDecision {
   const gotScale = condition(
     'True',
     'SucceededGetScale',

@@ -24,9 +24,9 @@ import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { autoscalerStatus, withConditions } from './autoscaler-status.ts';
 import { Histories } from './histories.ts';
-import { answerMetrics } from './metrics.ts';
-import { condition, type Failure, isFailure, recommend } from './recommend.ts';
-import { Rivals } from './rivals.ts';
+import { evaluateMetrics } from './metrics.ts';
+import { condition, type MetricFailure, isFailure, recommend } from './recommend.ts';
+import { ConflictDetector } from './rivals.ts';
 import { kindOf, readScale, type Scale } from './target.ts';
 
 export const intervalMs = 15_000;
@@ -34,12 +34,12 @@ export const intervalMs = 15_000;
  * The minimum interval between status writes when only metric values have changed. Any other change is
  * written immediately.
  */
-export const metricsNewsMs = 60_000;
+export const metricsWriteIntervalMs = 60_000;
 
 type Status = HorizontalPodAutoscaler['status'];
 
 export function autoscalerController(): ControllerDefinition {
-  const [histories, rivals] = [new Histories(), new Rivals()];
+  const [histories, rivals] = [new Histories(), new ConflictDetector()];
   return controller(HorizontalPodAutoscaler)
     .when(generationChanged)
     .reads(Task)
@@ -58,7 +58,7 @@ export function autoscalerController(): ControllerDefinition {
 
 async function reconcileAutoscaler(
   autoscaler: HorizontalPodAutoscaler,
-  surroundings: Surroundings,
+  surroundings: AutoscalerContext,
 ): Promise<Result> {
   const { context } = surroundings;
   const target = await findTarget(autoscaler, context);
@@ -97,10 +97,10 @@ function unableToScale({ status }: HorizontalPodAutoscaler, failure: string, now
   return { ...status, conditions: withCondition(status.conditions, condition, nowMs) };
 }
 
-interface Surroundings {
+interface AutoscalerContext {
   context: ReconcileContext;
   histories: Histories;
-  rivals: Rivals;
+  rivals: ConflictDetector;
 }
 
 /**
@@ -110,10 +110,10 @@ interface Surroundings {
 async function scaleTarget(
   autoscaler: HorizontalPodAutoscaler,
   { resource, scale }: Target,
-  { context, histories, rivals }: Surroundings,
+  { context, histories, rivals }: AutoscalerContext,
 ): Promise<Status> {
   const { key, clock, client, events, cache } = context;
-  const rival = rivals.of({
+  const conflict = rivals.of({
     autoscaler,
     scale,
     isJob: resource === (Job as unknown),
@@ -121,15 +121,15 @@ async function scaleTarget(
     jobs: cache(Job),
     tasks: cache(Task),
   });
-  if (rival) {
-    events.record(autoscaler, { type: 'Warning', ...rival });
-    return standingBack(autoscaler, rival, clock.now());
+  if (conflict) {
+    events.record(autoscaler, { type: 'Warning', ...conflict });
+    return conflictStatus(autoscaler, conflict, clock.now());
   }
   const wanted = scale.spec.replicas ?? 0;
   const { namespace: home = '' } = autoscaler.metadata;
   const { metrics, behavior } = autoscaler.spec;
   const answers =
-    wanted === 0 ? [] : await answerMetrics({ namespace: home, metrics, behavior, scale }, context);
+    wanted === 0 ? [] : await evaluateMetrics({ namespace: home, metrics, behavior, scale }, context);
   for (const answer of answers)
     if (isFailure(answer)) events.record(autoscaler, { type: 'Warning', ...answer });
   const atMs = clock.monotonicMs();
@@ -148,21 +148,21 @@ async function scaleTarget(
   return autoscalerStatus(autoscaler, { decision, wanted, running, answers, nowMs: clock.now() });
 }
 
-function standingBack({ status }: HorizontalPodAutoscaler, rival: Failure, nowMs: number): Status {
-  const ScalingActive = condition('False', rival.reason, rival.message);
+function conflictStatus({ status }: HorizontalPodAutoscaler, conflict: MetricFailure, nowMs: number): Status {
+  const ScalingActive = condition('False', conflict.reason, conflict.message);
   return { ...status, conditions: withConditions(status.conditions, { ScalingActive }, nowMs) };
 }
 
 async function writeStatus(
   autoscaler: HorizontalPodAutoscaler,
   before: Status,
-  { context: { key, client, clock }, histories }: Surroundings,
+  { context: { key, client, clock }, histories }: AutoscalerContext,
 ): Promise<void> {
   const { status } = autoscaler;
   if (isDeepStrictEqual(status, before)) return;
   const nowMs = clock.monotonicMs();
-  const isNews = !isDeepStrictEqual({ ...status, currentMetrics: before.currentMetrics }, before);
-  if (!isNews && nowMs < histories.writtenMs(key) + metricsNewsMs) return;
+  const isSignificant = !isDeepStrictEqual({ ...status, currentMetrics: before.currentMetrics }, before);
+  if (!isSignificant && nowMs < histories.writtenMs(key) + metricsWriteIntervalMs) return;
   await ignoringChanges(() => client.updateStatus(HorizontalPodAutoscaler, autoscaler));
   histories.wrote(key, nowMs);
 }

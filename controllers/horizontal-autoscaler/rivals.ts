@@ -7,10 +7,10 @@ import type { HorizontalPodAutoscaler, Job, Task } from '../../api/kinds/resourc
 import { matchesLabels, parseLabelSelector } from '../../api/meta/label-selector.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { ObjectReader } from '../../client/object-cache.ts';
-import type { Failure } from './recommend.ts';
+import type { MetricFailure } from './recommend.ts';
 import type { Scale } from './target.ts';
 
-export interface RivalQuestion {
+export interface ConflictInput {
   autoscaler: HorizontalPodAutoscaler;
   scale: Scale;
   /** Whether the scale target is a Gantry Job. */
@@ -20,13 +20,13 @@ export interface RivalQuestion {
   tasks: ObjectReader<Task>;
 }
 
-export class Rivals {
+export class ConflictDetector {
   readonly #selectors = new Map<string, string>();
 
   /**
    * Returns the conflict that prevents the autoscaler from scaling its target, or undefined if there is none.
    */
-  of({ autoscaler, scale, isJob, autoscalers, jobs, tasks }: RivalQuestion): Failure | undefined {
+  of({ autoscaler, scale, isJob, autoscalers, jobs, tasks }: ConflictInput): MetricFailure | undefined {
     const { namespace = '' } = autoscaler.metadata;
     const { selector = '' } = scale.status;
     this.#selectors.set(keyOf(autoscaler), selector);

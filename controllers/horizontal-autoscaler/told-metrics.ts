@@ -13,12 +13,12 @@ import { objectPath } from '../../client/resource-path.ts';
 import { readBody } from '../../client/transport/bounded-body.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { LinkedAbort } from '../../lib/linked-abort.ts';
-import { findMetric, parseExposition, type ToldMetric } from './exposition.ts';
+import { findMetric, parseExposition, type ScrapedMetric } from './exposition.ts';
 import type { PodValues } from './metrics.ts';
 
 type Context = Pick<ReconcileContext, 'client' | 'clock' | 'signal' | 'key'>;
 
-type Series = ToldMetric['series'];
+type Series = ScrapedMetric['series'];
 
 interface Reading {
   series: Series;
@@ -34,11 +34,11 @@ interface Round {
 
 const timeoutMs = 5_000;
 const maxBytes = 4 << 20;
-const askedAtOnce = 16;
+const scrapeConcurrency = 16;
 /** The shortest interval over which a rate is computed. Shorter intervals are too noisy. */
 const leastPeriodMs = 5_000;
 
-export class ToldMetrics {
+export class TaskMetricsScraper {
   /** The last counter readings, keyed by job and then by task uid and metric name. */
   readonly #counters = new Map<string, Map<string, Reading>>();
 
@@ -47,9 +47,9 @@ export class ToldMetrics {
    * metric is read.
    */
   reader(round: Round, context: Context): (metric: MetricIdentifier) => Promise<PodValues> {
-    let answers: Promise<Answers> | undefined;
+    let answers: Promise<ScrapeResults> | undefined;
     return async ({ name }) => {
-      answers ??= askAll(round, context);
+      answers ??= scrapeAll(round, context);
       return this.#valuesOf(name, { ...(await answers), asked: round.tasks }, context);
     };
   }
@@ -61,7 +61,7 @@ export class ToldMetrics {
   /** Returns a metric's value for each task. Throws ApiError NotFound if no task has a usable value. */
   #valuesOf(
     name: string,
-    { told, failure, asked }: Answers & { asked: readonly Task[] },
+    { told, failure, asked }: ScrapeResults & { asked: readonly Task[] },
     { key, clock }: Context,
   ): PodValues {
     const atMs = clock.monotonicMs();
@@ -106,14 +106,14 @@ function nextReading(before: Reading | undefined, series: Series, atMs: number):
 
 const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, each) => sum + each, 0);
 
-interface Answers {
-  told: ReadonlyMap<Task, ReadonlyMap<string, ToldMetric>>;
+interface ScrapeResults {
+  told: ReadonlyMap<Task, ReadonlyMap<string, ScrapedMetric>>;
   /** The error from one of the tasks that could not be scraped. */
   failure?: string;
 }
 
-async function askAll({ metrics, tasks }: Round, context: Context): Promise<Answers> {
-  const told = new Map<Task, ReadonlyMap<string, ToldMetric>>();
+async function scrapeAll({ metrics, tasks }: Round, context: Context): Promise<ScrapeResults> {
+  const told = new Map<Task, ReadonlyMap<string, ScrapedMetric>>();
   const left = tasks.filter(
     ({ status, metadata }) => status.phase === 'Running' && !metadata.deletionTimestamp,
   );
@@ -121,14 +121,14 @@ async function askAll({ metrics, tasks }: Round, context: Context): Promise<Answ
   const work = async (): Promise<void> => {
     for (let task = left.pop(); task; task = left.pop()) {
       try {
-        told.set(task, parseExposition(await ask(task, metrics, context)));
+        told.set(task, parseExposition(await scrapeTask(task, metrics, context)));
       } catch (error) {
         context.signal.throwIfAborted();
-        failure = `failed to scrape task ${task.metadata.name}: ${firstWords(messageOf(error))}`;
+        failure = `failed to scrape task ${task.metadata.name}: ${firstLine(messageOf(error))}`;
       }
     }
   };
-  await Promise.all(Array.from({ length: askedAtOnce }, work));
+  await Promise.all(Array.from({ length: scrapeConcurrency }, work));
   return { told, ...(failure === undefined ? {} : { failure }) };
 }
 
@@ -136,12 +136,12 @@ async function askAll({ metrics, tasks }: Round, context: Context): Promise<Answ
  * Shortens an error to its first line for use in a condition. A task may respond with a whole HTML page
  * instead of metrics.
  */
-function firstWords(text: string): string {
+function firstLine(text: string): string {
   const lines = text.replace(/<[^>]*>/g, '').split('\n');
   return (lines.find((line) => line.trim() !== '') ?? '').trim().slice(0, 200);
 }
 
-async function ask(
+async function scrapeTask(
   { metadata: { namespace, name } }: Task,
   { port = '', path = '/metrics' }: NonNullable<JobScale['metrics']> = { path: '/metrics' },
   { client, clock, signal }: Context,

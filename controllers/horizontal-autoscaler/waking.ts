@@ -11,7 +11,7 @@ import { keyOf } from '../../api/meta/object-meta.ts';
 import { type Caches, controller, generationChanged } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 
-export const wakingController = controller(Service)
+export const scaleFromZeroController = controller(Service)
   .watches(Job, servicesOf, generationChanged)
   .options({ name: 'waking' })
   .reconcile(async (service, { cache, client }) => {
@@ -19,7 +19,7 @@ export const wakingController = controller(Service)
     if (deletionTimestamp !== undefined) return;
     const sleepers = cache(Job)
       .list(namespace)
-      .filter((job) => mayBeAsleep(job) && !job.metadata.deletionTimestamp && canWake(service, job))
+      .filter((job) => canScaleToZero(job) && !job.metadata.deletionTimestamp && canWake(service, job))
       .map(({ metadata }) => metadata.name);
     const wanted = sleepers.length === 0 ? undefined : sleepers.sort().join(',');
     if (annotations[wakesAnnotation] === wanted) return;
@@ -34,11 +34,11 @@ export const wakingController = controller(Service)
  * their changes do not enqueue every Service in the namespace.
  */
 function servicesOf(job: Job, caches: Caches): string[] {
-  if (!mayBeAsleep(job)) return [];
+  if (!canScaleToZero(job)) return [];
   return caches.cache(Service).list(job.metadata.namespace).map(keyOf);
 }
 
-function mayBeAsleep({ spec }: Job): boolean {
+function canScaleToZero({ spec }: Job): boolean {
   return spec.scale?.min === 0;
 }
 
@@ -47,11 +47,11 @@ function mayBeAsleep({ spec }: Job): boolean {
  * the job up from zero.
  */
 export function canWake(service: Service, job: Job): boolean {
-  return (service.spec.clusterIP ?? 'None') !== 'None' && leadsTo(service, job);
+  return (service.spec.clusterIP ?? 'None') !== 'None' && selectsJob(service, job);
 }
 
 /** Returns whether the Service's selector matches the job's tasks. */
-export function leadsTo({ spec }: Service, { metadata, spec: { template } }: Job): boolean {
+export function selectsJob({ spec }: Service, { metadata, spec: { template } }: Job): boolean {
   const { selector = {}, type } = spec;
   if (type === 'ExternalName' || Object.keys(selector).length === 0) return false;
   const labels = { ...template.metadata.labels, [jobNameLabel]: metadata.name };

@@ -9,12 +9,12 @@ import { isInRange, parseRange } from '../../lib/ip-address.ts';
 import { canarySharesOf, weighted } from './canary-shares.ts';
 import type { Problem, Protocol, Server } from './routes.ts';
 
-interface WantedService {
+interface ServiceReference {
   name: string;
   port?: { name?: string; number?: number };
 }
 
-export interface FoundBackend {
+export interface ResolvedBackend {
   /** The Service's port number. Unset if the Service or the port was not found. */
   port?: number;
   servers: ReadonlyMap<string, Server>;
@@ -23,12 +23,12 @@ export interface FoundBackend {
 
 const none: ReadonlyMap<string, Server> = new Map();
 
-export function backendOf(
+export function resolveBackend(
   service: Service | undefined,
-  { name, port: wanted = {} }: WantedService,
+  { name, port: wanted = {} }: ServiceReference,
   slices: () => readonly EndpointSlice[],
-): FoundBackend {
-  const lacking = (reason: string, message: string): FoundBackend => ({
+): ResolvedBackend {
+  const lacking = (reason: string, message: string): ResolvedBackend => ({
     servers: none,
     problem: { reason, message },
   });
@@ -47,9 +47,9 @@ export function backendOf(
       `Service ${name} has no TCP port ${wanted.name ?? wanted.number} (available ports: ${there})`,
     );
   }
-  const spoken = spokenBy(port.appProtocol, service);
+  const backendProtocol = backendProtocolOf(port.appProtocol, service);
   const servers = weighted(
-    serversOf(slicesOfFirstFamily(service.spec, slices()), port.name ?? '', spoken),
+    serversOf(slicesOfFirstFamily(service.spec, slices()), port.name ?? '', backendProtocol),
     canarySharesOf(service),
   );
   // The Service's job is scaled to zero. A connection to the cluster IP wakes the job, and is held until a
@@ -57,7 +57,9 @@ export function backendOf(
   if (servers.size === 0 && service.metadata.annotations?.[wakesAnnotation] && isReachable(clusterIP))
     return {
       port: port.port,
-      servers: new Map([['asleep', { address: clusterIP, port: port.port, wakes: true, ...spoken }]]),
+      servers: new Map([
+        ['asleep', { address: clusterIP, port: port.port, wakes: true, ...backendProtocol }],
+      ]),
     };
   const empty = { reason: 'NoEndpoints', message: `Service ${name} has no ready endpoints` };
   return { port: port.port, servers, ...(servers.size === 0 ? { problem: empty } : {}) };
@@ -68,9 +70,9 @@ export function backendOf(
  */
 const verifiedProtocol = 'gantry.dev/https';
 
-type Spoken = Pick<Server, 'protocol' | 'verified'>;
+type BackendProtocol = Pick<Server, 'protocol' | 'verified'>;
 
-function spokenBy(appProtocol: string | undefined, { metadata }: Service): Spoken {
+function backendProtocolOf(appProtocol: string | undefined, { metadata }: Service): BackendProtocol {
   return appProtocol === verifiedProtocol
     ? { protocol: 'https', verified: `${metadata.name}.${metadata.namespace}.svc` }
     : { protocol: protocolOf(appProtocol) };
@@ -89,7 +91,7 @@ function protocolOf(appProtocol = ''): Protocol {
 function serversOf(
   slices: readonly EndpointSlice[],
   portName: string,
-  spoken: Spoken,
+  backendProtocol: BackendProtocol,
 ): ReadonlyMap<string, Server> {
   const [ready, ending] = [new Map<string, Server>(), new Map<string, Server>()];
   for (const { ports, endpoints } of slices) {
@@ -101,7 +103,7 @@ function serversOf(
       if (!isReachable(address)) continue;
       const servers = isReady ? ready : serving && terminating ? ending : undefined;
       const name = serverName(endpoint, port);
-      if (!servers?.has(name)) servers?.set(name, { address, port, ...spoken });
+      if (!servers?.has(name)) servers?.set(name, { address, port, ...backendProtocol });
     }
   }
   return ready.size > 0 ? ready : ending;

@@ -44,7 +44,7 @@ export function weighted(
   if (shares.length === 0) return servers;
   const groups = [...shares, undefined].map((share) => ({
     percent: share?.percent ?? 0,
-    names: [...servers.keys()].filter((name) => shares.find((each) => isOf(name, each)) === share),
+    names: [...servers.keys()].filter((name) => shares.find((each) => isInCanaryRange(name, each)) === share),
   }));
   const others = groups.at(-1)!;
   if (others.names.length === 0 || others.names.length === servers.size) return servers;
@@ -70,7 +70,7 @@ export function weighted(
  * Returns whether the task name is in the canary range. Names look like `web-0-3`, or `web-0` if the job's
  * tasks have stable names.
  */
-function isOf(name: string, { tasks, first, last }: CanaryShare): boolean {
+function isInCanaryRange(name: string, { tasks, first, last }: CanaryShare): boolean {
   if (!name.startsWith(`${tasks}-`)) return false;
   const [, index] = /^(\d+)(?:-\d+)?$/.exec(name.slice(tasks.length + 1)) ?? [];
   return index !== undefined && Number(index) >= first && Number(index) <= last;

@@ -7,9 +7,9 @@ import { firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import { Job, Service } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { type Caches, controller, type Predicate } from '../../client/controller.ts';
-import { leadsTo } from '../horizontal-autoscaler/waking.ts';
+import { selectsJob } from '../horizontal-autoscaler/waking.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { isTryingOut } from '../job/canary.ts';
+import { awaitsPromotion } from '../job/canary.ts';
 import { isBackToStable } from '../job/revert.ts';
 import { canaryTrafficAnnotation, shareText } from './canary-shares.ts';
 
@@ -25,7 +25,7 @@ export const canaryTrafficController = controller(Service)
     if (deletionTimestamp !== undefined) return;
     const jobs = cache(Job)
       .list(namespace)
-      .filter((job) => !job.metadata.deletionTimestamp && shareOf(job) && leadsTo(service, job));
+      .filter((job) => !job.metadata.deletionTimestamp && shareOf(job) && selectsJob(service, job));
     const wanted = jobs.length === 0 ? undefined : jobs.map(shareOf).sort().join(',');
     if (annotations[canaryTrafficAnnotation] === wanted) return;
     const body = { metadata: { annotations: { [canaryTrafficAnnotation]: wanted ?? null } } };
@@ -47,7 +47,7 @@ function shareOf(job: Job): string | undefined {
   const { canary = 0, canaryTraffic } = spec.update;
   if (canaryTraffic === undefined || canary === 0) return undefined;
   const areLeft = isBackToStable(job) && (status.replicas ?? 0) > (status.updatedReplicas ?? 0);
-  if (!isTryingOut(job) && !areLeft) return undefined;
+  if (!awaitsPromotion(job) && !areLeft) return undefined;
   const first = firstIndex(job);
   return shareText({
     tasks: spec.identity?.name ?? metadata.name,

@@ -20,7 +20,7 @@ import type { EndpointSlice, Ingress, IngressClass, Secret, Service } from '../.
 import { dnsSubdomainError } from '../../api/meta/names.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { byAge } from '../by-age.ts';
-import { backendOf, type FoundBackend } from './backend.ts';
+import { resolveBackend, type ResolvedBackend } from './backend.ts';
 import { certificateIn, namesOf } from './certificate.ts';
 import { type HostClaim, HostOwners, wildcardOver } from './host-owners.ts';
 import type { Plan } from './plans.ts';
@@ -38,7 +38,7 @@ import {
 } from './routes.ts';
 import { emptySummary, type Summary } from './summary.ts';
 
-export interface World {
+export interface IngressClusterState {
   ingresses: readonly Ingress[];
   classes: readonly IngressClass[];
   /** Returns the Service with this `namespace/name` key. */
@@ -53,7 +53,7 @@ export interface World {
   keptOutBy?(namespace: string, servers: ReadonlyMap<string, Server>): readonly string[] | undefined;
 }
 
-export interface Decision {
+export interface IngressDecision {
   routes: Routes;
   /** The problems of each Ingress that Gantry serves, keyed by `namespace/name`. */
   problems: ReadonlyMap<string, readonly Problem[]>;
@@ -63,19 +63,22 @@ export interface Decision {
 type Path = NonNullable<NonNullable<NonNullable<Ingress['spec']>['rules']>[number]['http']>['paths'][number];
 type Target = Path['backend'];
 
-export function decideRoutes(world: World): Decision {
+export function decideRoutes(world: IngressClusterState): IngressDecision {
   const ingresses = servedIngresses(world).sort(byAge);
-  const draft = new Draft(world, ingresses);
-  for (const ingress of ingresses) draft.addRules(ingress);
-  for (const ingress of ingresses) draft.denyProtectedPaths(ingress);
-  for (const ingress of ingresses) draft.addDefault(ingress);
-  for (const ingress of ingresses) draft.addCertificates(ingress);
-  for (const ingress of ingresses) draft.addChallenges(ingress);
-  return draft;
+  const builder = new IngressRoutesBuilder(world, ingresses);
+  for (const ingress of ingresses) builder.addRules(ingress);
+  for (const ingress of ingresses) builder.denyProtectedPaths(ingress);
+  for (const ingress of ingresses) builder.addDefault(ingress);
+  for (const ingress of ingresses) builder.addCertificates(ingress);
+  for (const ingress of ingresses) builder.addChallenges(ingress);
+  return builder;
 }
 
 /** Returns the Ingresses whose IngressClass specifies Gantry's controller. */
-export function servedIngresses({ ingresses, classes }: Pick<World, 'ingresses' | 'classes'>): Ingress[] {
+export function servedIngresses({
+  ingresses,
+  classes,
+}: Pick<IngressClusterState, 'ingresses' | 'classes'>): Ingress[] {
   const own = new Set(
     classes.filter(({ spec }) => spec?.controller === ingressController).map(({ metadata }) => metadata.name),
   );
@@ -85,7 +88,7 @@ export function servedIngresses({ ingresses, classes }: Pick<World, 'ingresses' 
   });
 }
 
-export function isAutomatic({ metadata }: Ingress): boolean {
+export function usesAutomaticCertificate({ metadata }: Ingress): boolean {
   return metadata.annotations?.[certificateAnnotation] === automatic;
 }
 
@@ -115,7 +118,7 @@ function takenMessage(site: string, { ingress, host }: Pick<HostClaim, 'ingress'
     : `${what}: Ingress ${keyOf(ingress)} claimed ${host} first; its owner can allow this namespace with the annotation ${shareWildcardAnnotation}`;
 }
 
-class Draft implements Decision {
+class IngressRoutesBuilder implements IngressDecision {
   readonly problems = new Map<string, Problem[]>();
   readonly summaries = new Map<string, Summary>();
   readonly routes = {
@@ -128,7 +131,7 @@ class Draft implements Decision {
     certificates: new Map<string, Certificate>(),
     challenges: new Map<string, string>(),
   } satisfies Routes;
-  readonly #world: World;
+  readonly #world: IngressClusterState;
   readonly #owners: HostOwners;
   /** The Ingresses with access control annotations, which Gantry does not enforce. */
   readonly #protected = new Set<Ingress>();
@@ -142,9 +145,9 @@ class Draft implements Decision {
   /** The hosts that have already been assigned a certificate. */
   readonly #certified = new Set<string>();
   /** Caches resolved backends by Service and port, because many rules share one. */
-  readonly #found = new Map<string, FoundBackend>();
+  readonly #found = new Map<string, ResolvedBackend>();
 
-  constructor(world: World, ingresses: readonly Ingress[]) {
+  constructor(world: IngressClusterState, ingresses: readonly Ingress[]) {
     this.#world = world;
     this.#owners = new HostOwners(ingresses);
   }
@@ -156,7 +159,7 @@ class Draft implements Decision {
     const { access } = unsupportedAnnotations(ingress);
     if (access.length > 0) {
       this.#protected.add(ingress);
-      this.#tell(ingress, 'UnsupportedAccessControl', notServedMessage('the Ingress', access));
+      this.#report(ingress, 'UnsupportedAccessControl', notServedMessage('the Ingress', access));
     }
     for (const [index, { host = '', http }] of (ingress.spec?.rules ?? []).entries()) {
       const site = this.#siteFor(ingress, host);
@@ -184,7 +187,7 @@ class Draft implements Decision {
           const other = this.#claims.get(claim);
           const map = this.routes[isExact ? 'exact' : 'prefixes'];
           if (other && map.get(place) !== forbidden)
-            this.#tell(
+            this.#report(
               other,
               'Conflict',
               `requests for ${place} get 403: Ingress ${keyOf(ingress)} protects this path with access control that Gantry does not enforce`,
@@ -214,7 +217,7 @@ class Draft implements Decision {
     if (rules.some(({ host }) => host)) return;
     const first = this.#owners.ownerOf(defaultBackendClaim);
     if (first && first !== ingress)
-      return this.#tell(
+      return this.#report(
         ingress,
         'Conflict',
         `spec.defaultBackend is ignored: Ingress ${keyOf(first)} already defines the default backend for all hosts`,
@@ -229,10 +232,10 @@ class Draft implements Decision {
       const key = `${ingress.metadata.namespace}/${secretName}`;
       const secret = this.#world.secret(key);
       // The certificate has not been issued yet. The certificates controller reports its progress.
-      if (!secret && isAutomatic(ingress)) continue;
+      if (!secret && usesAutomaticCertificate(ingress)) continue;
       const read = secret ? certificateIn(secret) : { problem: 'does not exist' };
       if ('problem' in read) {
-        this.#tell(
+        this.#report(
           ingress,
           'BadCertificate',
           `Secret ${secretName} ${read.problem}; a self-signed certificate is served instead`,
@@ -244,7 +247,7 @@ class Draft implements Decision {
       const allowed = wanted.flatMap((host) => this.#certifiableHosts(ingress, host));
       const other = allowed.find((host) => !read.certificate.checkHost(host.replace(/^\*/, 'any')));
       if (other)
-        this.#tell(
+        this.#report(
           ingress,
           'BadCertificate',
           `the certificate in Secret ${secretName} is not valid for host ${other}`,
@@ -278,10 +281,10 @@ class Draft implements Decision {
   #siteFor(ingress: Ingress, host: string): string | undefined {
     const name = host.toLowerCase();
     if (name !== '' && dnsSubdomainError(name.replace(/^\*\./, '')) !== undefined)
-      return this.#tell(ingress, 'BadHost', `${JSON.stringify(host)} is not a valid host name`);
+      return this.#report(ingress, 'BadHost', `${JSON.stringify(host)} is not a valid host name`);
     const site = name || anySite;
-    const rival = this.#owners.rivalOf(ingress, site);
-    return rival ? this.#tell(ingress, 'HostTaken', takenMessage(site, rival)) : site;
+    const conflict = this.#owners.rivalOf(ingress, site);
+    return conflict ? this.#report(ingress, 'HostTaken', takenMessage(site, conflict)) : site;
   }
 
   /**
@@ -292,7 +295,7 @@ class Draft implements Decision {
   #certifiableHosts(ingress: Ingress, host: string): string[] {
     const first = this.#certificateHosts.get(host) ?? ingress;
     if (first.metadata.namespace !== ingress.metadata.namespace)
-      this.#tell(ingress, 'HostTaken', takenMessage(host, { ingress: first, host }));
+      this.#report(ingress, 'HostTaken', takenMessage(host, { ingress: first, host }));
     else if (this.#siteFor(ingress, host) !== undefined) {
       if (!this.#owners.ownerOf(host)) this.#certificateHosts.set(host, first);
       return [host];
@@ -309,13 +312,13 @@ class Draft implements Decision {
   ): undefined {
     const path = canonicalPath(written || '/');
     if (path === undefined)
-      return this.#tell(
+      return this.#report(
         ingress,
         'BadPath',
         `path ${JSON.stringify(written)} can never match, because request paths are normalized before routing`,
       );
     if (path.length > maxPathLength)
-      return this.#tell(
+      return this.#report(
         ingress,
         'BadPath',
         `path ${written.slice(0, 40)}… is longer than ${maxPathLength} characters after URL encoding`,
@@ -325,7 +328,7 @@ class Draft implements Decision {
     const claim = `${isExact ? '=' : ''}${place}`;
     const first = this.#claims.get(claim);
     if (first && first !== ingress)
-      return this.#tell(
+      return this.#report(
         ingress,
         'Conflict',
         `${site}${path} is already routed by the older Ingress ${keyOf(first)}`,
@@ -340,25 +343,26 @@ class Draft implements Decision {
     if (this.#isProtected(ingress, target)) return forbidden;
     const { service: wanted } = target;
     if (!wanted) {
-      this.#tell(ingress, 'BadBackend', 'only Service backends are supported');
+      this.#report(ingress, 'BadBackend', 'only Service backends are supported');
       return unavailable;
     }
     const key = `${ingress.metadata.namespace}/${wanted.name}`;
     const place = `${key} ${wanted.port?.name} ${wanted.port?.number}`;
     const found =
-      this.#found.get(place) ?? backendOf(this.#world.service(key), wanted, () => this.#world.slices(key));
+      this.#found.get(place) ??
+      resolveBackend(this.#world.service(key), wanted, () => this.#world.slices(key));
     this.#found.set(place, found);
     const port = found.port ?? wanted.port?.name ?? wanted.port?.number;
     this.summaries.get(keyOf(ingress))?.backends.set(`${key}:${port}`, found.servers.size > 0);
     if (found.problem)
-      this.#tell(ingress, found.problem.reason, `${found.problem.message}: requests get 503`);
+      this.#report(ingress, found.problem.reason, `${found.problem.message}: requests get 503`);
     if (found.port === undefined) return unavailable;
-    const keepers = this.#world.keptOutBy?.(ingress.metadata.namespace ?? '', found.servers);
-    if (keepers)
-      this.#tell(
+    const blockers = this.#world.keptOutBy?.(ingress.metadata.namespace ?? '', found.servers);
+    if (blockers)
+      this.#report(
         ingress,
         'PolicyRefuses',
-        `NetworkPolicy ${keepers.join(', ')} blocks the ingress proxies from reaching tasks of Service ${wanted.name} on other nodes; allow the node addresses with an ipBlock`,
+        `NetworkPolicy ${blockers.join(', ')} blocks the ingress proxies from reaching tasks of Service ${wanted.name} on other nodes; allow the node addresses with an ipBlock`,
       );
     const name = `${ingress.metadata.namespace}:${wanted.name}:${found.port}`;
     this.routes.backends.set(name, found.servers);
@@ -375,11 +379,11 @@ class Draft implements Decision {
     if (!service?.metadata.annotations) return false;
     const { access } = unsupportedAnnotations(service);
     if (access.length === 0) return false;
-    this.#tell(ingress, 'UnsupportedAccessControl', notServedMessage(`Service ${wanted?.name}`, access));
+    this.#report(ingress, 'UnsupportedAccessControl', notServedMessage(`Service ${wanted?.name}`, access));
     return true;
   }
 
-  #tell(ingress: Ingress, reason: string, message: string): undefined {
+  #report(ingress: Ingress, reason: string, message: string): undefined {
     const problems = this.problems.get(keyOf(ingress))!;
     if (!problems.some((problem) => problem.message === message)) problems.push({ reason, message });
   }

@@ -11,7 +11,7 @@ import { hostAddresses } from '../../api/kinds/tasks/task-address.ts';
 import { familyOf } from '../../lib/ip-address.ts';
 import type { Server } from './routes.ts';
 
-export interface Keepers {
+export interface PolicyCheckInput {
   /** Returns the task with this name in the backend's namespace. */
   task: (name: string) => Task | undefined;
   /** The NetworkPolicies in the backend's namespace. */
@@ -24,9 +24,9 @@ export interface Keepers {
  * Returns the names of the blocking policies, or undefined if the proxies are not blocked. Checks only one
  * task, because policies select all tasks of a Service alike.
  */
-export function keptOutBy(
+export function blockingPolicies(
   servers: ReadonlyMap<string, Server>,
-  { task: taskOf, policies, proxies }: Keepers,
+  { task: taskOf, policies, proxies }: PolicyCheckInput,
 ): string[] | undefined {
   if (policies.length === 0) return undefined;
   const [[name, { address: server, port }] = ['', { address: '', port: 0 }]] = servers;
@@ -34,11 +34,11 @@ export function keptOutBy(
   if (!task || ownAddresses(task).length === 0) return undefined;
   const isolation = isolationOf(task, 'Ingress', policies);
   if (!isolation) return undefined;
-  const isKeptOut = proxies.some(
+  const isBlocked = proxies.some(
     (address) =>
       familyOf(address) === familyOf(server) &&
       !hostAddresses(task).includes(address) &&
       !allowedBy(isolation, { address, protocol: 'TCP', port, isIn: () => false }),
   );
-  return isKeptOut ? isolation.policies : undefined;
+  return isBlocked ? isolation.policies : undefined;
 }

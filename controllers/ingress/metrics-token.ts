@@ -8,7 +8,7 @@ import { Secret } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
-import { isRefusal } from '../ignoring-changes.ts';
+import { isApiRejection } from '../ignoring-changes.ts';
 
 export const metricsSecretKey = keyOf({ metadata: proxyMetricsSecret });
 
@@ -25,7 +25,7 @@ export async function ensureMetricsToken({
   await client
     .create(Secret, { metadata: { ...proxyMetricsSecret }, type: 'Opaque', data })
     .catch((error: unknown) => {
-      if (!hasReason(error, 'AlreadyExists') && !isRefusal(error)) throw error;
+      if (!hasReason(error, 'AlreadyExists') && !isApiRejection(error)) throw error;
     });
 }
 

@@ -13,17 +13,17 @@ export interface HeaderChanges {
 }
 
 /** A path rewrite. `path` replaces the prefix `instead` if that is set, and the whole path otherwise. */
-export interface NewPath {
+export interface PathRewrite {
   path: string;
   instead?: string;
 }
 
 /** The modifications that the proxy applies to a request and its response. */
-export interface Changes {
+export interface RequestModifiers {
   request?: HeaderChanges;
   answer?: HeaderChanges;
   host?: string;
-  path?: NewPath;
+  path?: PathRewrite;
 }
 
 export interface Redirect {
@@ -33,11 +33,11 @@ export interface Redirect {
   host?: string;
   /** The port to redirect to. Defaults to the scheme's standard port. */
   port?: number;
-  path?: NewPath;
+  path?: PathRewrite;
 }
 
 /** A CORS policy. `*` allows any value; inside an origin, it matches the leading part of the host name. */
-export interface Sharing {
+export interface CorsPolicy {
   origins: readonly string[];
   methods: readonly string[];
   headers: readonly string[];
@@ -47,21 +47,21 @@ export interface Sharing {
 }
 
 /** A request mirror. The proxy sends copies of requests to it and ignores the responses. */
-export interface Copies {
+export interface RequestMirror {
   /** The `address:port` of each endpoint that can receive mirrored requests. */
   servers: readonly string[];
   /** The fraction of requests to mirror, in parts per million. */
   share: number;
 }
 
-export interface Share extends Changes {
+export interface WeightedBackend extends RequestModifiers {
   backend: string;
   /** The weight relative to the rule's other backends. A backend with weight 0 gets no requests. */
   weight: number;
   redirect?: Redirect;
 }
 
-export interface Plan extends Changes {
+export interface Plan extends RequestModifiers {
   /**
    * The conditions that a request must all satisfy. For a repeated query parameter the first value is
    * compared, and for a repeated header the last. If unset, every request matches.
@@ -76,12 +76,12 @@ export interface Plan extends Changes {
   rule?: string;
   otherRule?: string;
   redirect?: Redirect;
-  sharing?: Sharing;
-  copies?: readonly Copies[];
+  sharing?: CorsPolicy;
+  copies?: readonly RequestMirror[];
   /** How long to wait for data from the backend before timing out. */
   timeoutMs?: number;
   /** The weighted backends. If none has a weight above 0, requests get a 500 from the `broken` backend. */
-  shares: readonly Share[];
+  shares: readonly WeightedBackend[];
 }
 
 export const planName = (name: string): string => `?${name}`;

@@ -11,7 +11,7 @@ import { proxyRequests } from '../../api/kinds/services/gateway-proxies.ts';
 import type { Draft } from '../../client/client.ts';
 
 const volumeMounts = [{ name: 'run', mountPath: '/run/ingress' }];
-const noRights = { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } };
+const unprivileged = { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } };
 
 /** The host ports that the ingress proxy listens on. */
 export const proxyPorts = { http: 80, https: 443, metrics: 8404 };
@@ -81,7 +81,7 @@ export const proxyTemplate = ({
         },
         readinessProbe: { httpGet: { path: '/', port: 'metrics' }, periodSeconds: 2 },
         securityContext: {
-          ...noRights,
+          ...unprivileged,
           capabilities: { drop: ['ALL'], add: ['NET_BIND_SERVICE', 'SETUID', 'SETGID', 'KILL'] },
         },
         terminationMessagePolicy: 'FallbackToLogsOnError',
@@ -93,7 +93,7 @@ export const proxyTemplate = ({
         name: 'routes',
         command: [routesProgram, ...words],
         resources: { requests: proxyRequests.routes },
-        securityContext: noRights,
+        securityContext: unprivileged,
         terminationMessagePolicy: 'FallbackToLogsOnError',
         volumeMounts,
       },

@@ -27,14 +27,14 @@ import { controller, type ReconcileContext, type Result } from '../../client/con
 import { byLabel } from '../../client/object-cache.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip-address.ts';
-import { ignoringChanges, isRefusal } from '../ignoring-changes.ts';
-import { decideRoutes, servedIngresses, type World } from './decide-routes.ts';
-import { keptOutBy } from './kept-out.ts';
+import { ignoringChanges, isApiRejection } from '../ignoring-changes.ts';
+import { decideRoutes, servedIngresses, type IngressClusterState } from './decide-routes.ts';
+import { blockingPolicies } from './kept-out.ts';
 import { ensureMetricsToken, metricsSecretKey } from './metrics-token.ts';
 import { isProxy, isProxyJob, proxyJob } from './proxy-job.ts';
 import type { Problem } from './routes.ts';
 import { changedAnnotations, emptySummary } from './summary.ts';
-import { ToldProblems } from './told-problems.ts';
+import { ProblemEventRecorder } from './told-problems.ts';
 
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'events'>;
 
@@ -42,7 +42,7 @@ type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'events'>;
  * The only reconcile key. Rules of different Ingresses can conflict, so all Ingresses are reconciled
  * together.
  */
-const together = ['all'];
+const allIngressesKey = ['all'];
 /**
  * How long the proxies keep running without any Ingress, so that replacing the only Ingress does not restart
  * them.
@@ -51,27 +51,27 @@ const lingerMs = 300_000;
 const jobKey = `${ingressProxy.namespace}/${ingressProxy.name}`;
 
 export const ingressController = () => {
-  const memory = { told: new ToldProblems() };
+  const memory = { told: new ProblemEventRecorder() };
   return controller(Ingress)
     .when(() => false)
-    .watches(Ingress, () => together)
-    .watches(IngressClass, () => together)
-    .watches(NetworkPolicy, () => together)
-    .watches(Service, () => together)
-    .watches(EndpointSlice, () => together)
+    .watches(Ingress, () => allIngressesKey)
+    .watches(IngressClass, () => allIngressesKey)
+    .watches(NetworkPolicy, () => allIngressesKey)
+    .watches(Service, () => allIngressesKey)
+    .watches(EndpointSlice, () => allIngressesKey)
     .watches(
       Secret,
-      () => together,
+      () => allIngressesKey,
       ({ object }) => object.type === 'kubernetes.io/tls' || keyOf(object) === metricsSecretKey,
     )
     .watches(
       Task,
-      () => together,
+      () => allIngressesKey,
       ({ object }) => isProxy(object),
     )
     .watches(
       Job,
-      () => together,
+      () => allIngressesKey,
       ({ object }) => keyOf(object) === jobKey,
     )
     .reads(Node)
@@ -81,25 +81,25 @@ export const ingressController = () => {
 };
 
 interface Memory {
-  told: ToldProblems;
+  told: ProblemEventRecorder;
   /** The monotonic time since which no Ingress has existed. */
   idleMs?: number;
 }
 
 async function reconcileAll(context: Context, memory: Memory): Promise<Result | undefined> {
-  const world = worldOf(context);
+  const world = clusterStateOf(context);
   const ingresses = servedIngresses(world);
   if (ingresses.length === 0) {
     const nowMs = context.clock.monotonicMs();
     memory.idleMs ??= nowMs;
     const restMs = memory.idleMs + lingerMs - nowMs;
     if (restMs > 0) return hasProxies(context) ? { requeueAfterMs: restMs } : undefined;
-    await keepProxies(false, context);
+    await ensureProxyJob(false, context);
     return;
   }
   delete memory.idleMs;
   await ensureMetricsToken(context);
-  await keepProxies(true, context);
+  await ensureProxyJob(true, context);
   const { problems, summaries } = decideRoutes(world);
   const { addresses, problem } = proxiesOf(context);
   const loadBalancer = { ingress: addresses.map((ip) => ({ ip })) };
@@ -115,7 +115,7 @@ async function reconcileAll(context: Context, memory: Memory): Promise<Result | 
     await ignoringChanges(() =>
       context.client.patch(Ingress, { namespace, name }, { type: 'merge', body }, { subresource: 'status' }),
     ).catch((error: unknown) => {
-      if (!isRefusal(error)) throw error;
+      if (!isApiRejection(error)) throw error;
       refused.set(ingress, { reason: 'StatusRefused', message: messageOf(error) });
     });
   }
@@ -126,11 +126,11 @@ async function reconcileAll(context: Context, memory: Memory): Promise<Result | 
   return memory.told.tell(found, context);
 }
 
-function worldOf({ cache }: Context): World {
+function clusterStateOf({ cache }: Context): IngressClusterState {
   const proxies = cache(Task).list(ingressProxy.namespace).filter(isProxy).flatMap(hostAddresses);
   return {
     keptOutBy: (namespace, servers) =>
-      keptOutBy(servers, {
+      blockingPolicies(servers, {
         task: (name) => cache(Task).get({ namespace, name }),
         policies: cache(NetworkPolicy).list(namespace),
         proxies,
@@ -157,7 +157,7 @@ function hasProxies({ cache }: Context): boolean {
  * Creates, resumes or suspends the proxy job. The job is suspended instead of deleted, to preserve the
  * operator's changes to it.
  */
-async function keepProxies(areWanted: boolean, { cache, client }: Context): Promise<void> {
+async function ensureProxyJob(areWanted: boolean, { cache, client }: Context): Promise<void> {
   const job = cache(Job).get(jobKey);
   if (job) {
     const isRight = Boolean(job.spec.suspend) === !areWanted;
@@ -166,11 +166,11 @@ async function keepProxies(areWanted: boolean, { cache, client }: Context): Prom
     return ignoringChanges(() => client.patch(Job, ingressProxy, { type: 'merge', body }));
   }
   if (!areWanted) return;
-  const unlessThere = (error: unknown): void => {
+  const ignoreAlreadyExists = (error: unknown): void => {
     if (!hasReason(error, 'AlreadyExists')) throw error;
   };
-  await client.create(ServiceAccount, { metadata: { ...ingressProxy } }).catch(unlessThere);
-  await client.create(Job, proxyJob).catch(unlessThere);
+  await client.create(ServiceAccount, { metadata: { ...ingressProxy } }).catch(ignoreAlreadyExists);
+  await client.create(Job, proxyJob).catch(ignoreAlreadyExists);
 }
 
 /**
@@ -195,8 +195,12 @@ function proxiesOf({ cache }: Context): { addresses: string[]; problem?: Problem
     .flatMap(({ metadata, spec, status }) => {
       const why = whyNotRunning(status);
       // Prefer the container's termination message, which explains more than the fact that it is restarting.
-      const words = (status.containerStatuses ?? []).map(({ lastState }) => lastState?.terminated?.message);
-      return why ? [`${spec.nodeName ?? metadata.name}: ${words.find(Boolean)?.trim() ?? why}`] : [];
+      const terminationMessages = (status.containerStatuses ?? []).map(
+        ({ lastState }) => lastState?.terminated?.message,
+      );
+      return why
+        ? [`${spec.nodeName ?? metadata.name}: ${terminationMessages.find(Boolean)?.trim() ?? why}`]
+        : [];
     });
   if (stuck.length === 0) return { addresses };
   const message = `the ingress proxy is not running on every node; ${stuck.slice(0, 3).join('; ')}`;

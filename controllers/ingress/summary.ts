@@ -3,7 +3,7 @@ import type { X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { Ingress } from '../../api/kinds/resources.ts';
 import {
-  certificateEndAnnotation,
+  certificateExpiryAnnotation,
   problemsAnnotation,
   readyBackendsAnnotation,
 } from '../../api/kinds/services/way-in-columns.ts';
@@ -24,7 +24,7 @@ export interface Summary {
 
 export const emptySummary = (): Summary => ({ backends: new Map(), certificates: [] });
 
-const mostProblems = 10;
+const maxProblems = 10;
 const lineOf = ({ reason, message }: Problem): string =>
   `${reason}: ${message.replaceAll('\n', ' ').slice(0, 500)}`;
 
@@ -36,8 +36,8 @@ export function changedAnnotations(
   const days = certificates.map(({ validTo }) => new Date(validTo).toJSON()?.slice(0, 10));
   const wanted = {
     [readyBackendsAnnotation]: `${[...backends.values()].filter(Boolean).length}/${backends.size}`,
-    [certificateEndAnnotation]: days.sort()[0] ?? null,
-    [problemsAnnotation]: problems.slice(0, mostProblems).map(lineOf).join('\n') || null,
+    [certificateExpiryAnnotation]: days.sort()[0] ?? null,
+    [problemsAnnotation]: problems.slice(0, maxProblems).map(lineOf).join('\n') || null,
   };
   return Object.fromEntries(
     Object.entries(wanted).filter(([name, text]) => (annotations[name] ?? null) !== text),
@@ -48,14 +48,14 @@ export function changedAnnotations(
  * Returns whether an Ingress update changed only the status and annotations that the ingress controller
  * writes.
  */
-export function isOnlyReport(change: Change<KubeObject>): boolean {
+export function isStatusOnlyChange(change: Change<KubeObject>): boolean {
   if (change.type !== 'updated' || change.object.kind !== Ingress.kind) return false;
-  return isDeepStrictEqual(wishOf(change.old as Ingress), wishOf(change.object as Ingress));
+  return isDeepStrictEqual(desiredStateOf(change.old as Ingress), desiredStateOf(change.object as Ingress));
 }
 
-const reports = [readyBackendsAnnotation, certificateEndAnnotation, problemsAnnotation];
+const reports = [readyBackendsAnnotation, certificateExpiryAnnotation, problemsAnnotation];
 
-function wishOf({ metadata: { uid, deletionTimestamp, annotations = {} }, spec }: Ingress): unknown {
+function desiredStateOf({ metadata: { uid, deletionTimestamp, annotations = {} }, spec }: Ingress): unknown {
   return [
     uid,
     deletionTimestamp,

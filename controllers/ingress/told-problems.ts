@@ -7,11 +7,11 @@ import type { ReconcileContext, Result } from '../../client/controller.ts';
 import type { Problem } from './routes.ts';
 
 /** How long a problem must persist before it is reported. Transient problems produce no event. */
-const patienceMs = 3_000;
+const reportDelayMs = 3_000;
 /** How often an event is repeated. Events expire after an hour. */
-const againMs = 30 * 60_000;
+const repeatMs = 30 * 60_000;
 
-export class ToldProblems {
+export class ProblemEventRecorder {
   /** When to record the next event, keyed by Ingress UID and message. */
   #dueMs = new Map<string, number>();
 
@@ -25,8 +25,8 @@ export class ToldProblems {
     for (const [ingress, problems] of found) {
       for (const { reason, message } of problems) {
         const id = `${ingress.metadata.uid} ${message}`;
-        const dueMs = this.#dueMs.get(id) ?? nowMs + patienceMs;
-        due.set(id, dueMs > nowMs ? dueMs : nowMs + againMs);
+        const dueMs = this.#dueMs.get(id) ?? nowMs + reportDelayMs;
+        due.set(id, dueMs > nowMs ? dueMs : nowMs + repeatMs);
         if (dueMs <= nowMs) events.record(ingress, { type: 'Warning', reason, message });
       }
     }

@@ -13,8 +13,8 @@ import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import type { Events } from '../workloads/told-owner.ts';
 import { jobFor } from './canary.ts';
-import { condemnClaims, makeClaims } from './claims.ts';
-import { versionBefore } from './kept-version.ts';
+import { markClaimsForDeletion, createClaims } from './claims.ts';
+import { previousVersion } from './kept-version.ts';
 import { type CreateTask, type DeleteTask, type JobDecision, type RevertTemplate, taskName } from './plan.ts';
 import { taskDraft } from './task-template.ts';
 
@@ -62,7 +62,7 @@ async function deleteTasks(
       const batch = deletions.slice(from, from + deletesAtOnce);
       await allOrFirstError(
         batch.map(async ({ task, reason }) => {
-          if (reason === 'ScaledDown') await condemnClaims(job, task, context.client);
+          if (reason === 'ScaledDown') await markClaimsForDeletion(job, task, context.client);
           const outcome = await deleteTask(task, reason, context.client);
           if (outcome === 'deleted') done.push(`${task.metadata.name} (${reason})`);
           if (outcome === 'changed') changed.add(task.spec.index);
@@ -155,7 +155,7 @@ async function createReserved(
   client: Client,
 ): Promise<{ created: readonly CreateTask[]; written: Job }> {
   const created = creations.slice(0, createsAtOnce - 1);
-  await makeClaims(job, created, client);
+  await createClaims(job, created, client);
   const highestAttempt = Math.max(...created.map(({ attempt }) => attempt));
   const object = { ...job, status: { ...status, highestAttempt } };
   try {
@@ -176,7 +176,7 @@ async function createBatch(
   batch: readonly CreateTask[],
   client: Client,
 ): Promise<readonly CreateTask[]> {
-  await makeClaims(job, batch, client);
+  await createClaims(job, batch, client);
   if (batch.length > 1) {
     try {
       await client.transact(batch.map((action) => creationOf(job, action)));
@@ -238,7 +238,7 @@ export async function deleteJob<T extends KubeObject>(
 }
 
 export function draftOf(job: Job, action: CreateTask): Draft<Task> {
-  const before = action.isBefore ? versionBefore(job) : undefined;
+  const before = action.isBefore ? previousVersion(job) : undefined;
   return taskDraft(before ?? jobFor(job, action.index), action);
 }
 

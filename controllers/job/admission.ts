@@ -4,7 +4,12 @@
  * it admits tasks. The job controller lowers `held` after tasks terminate, which returns the capacity to the
  * queue.
  */
-import { admittedTasks, isFinished, neededAtOnce, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import {
+  admittedTasks,
+  isFinished,
+  concurrencyIgnoringQueue,
+  desiredTaskCount,
+} from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import type { NewCondition } from '../../api/meta/conditions.ts';
@@ -47,7 +52,7 @@ export function isUpdating({ spec, status: { replicas = 0, updatedReplicas = 0 }
 export function surgeOf(job: Job): number {
   const { leavingReplicas = 0 } = job.status;
   if (leavingReplicas === 0) return surgeOfUpdate(job);
-  const forMoves = Math.min(leavingReplicas, updateLimits(job, wantedTasks(job)).maxSurge);
+  const forMoves = Math.min(leavingReplicas, updateLimits(job, desiredTaskCount(job)).maxSurge);
   return Math.max(surgeOfUpdate(job), forMoves);
 }
 
@@ -57,7 +62,7 @@ export function surgeOf(job: Job): number {
  */
 function surgeOfUpdate(job: Job): number {
   const { replicas = 0, updatedReplicas = 0 } = job.status;
-  const wanted = wantedTasks(job);
+  const wanted = desiredTaskCount(job);
   if (!isUpdating(job) || (haveCanaries(job, updatedReplicas) && replicas <= wanted)) return 0;
   return updateLimits(job, wanted).maxSurge;
 }
@@ -67,7 +72,7 @@ function surgeOfUpdate(job: Job): number {
  * admitted an extra task.
  */
 export function waitsToSurge(job: Job): boolean {
-  const wanted = wantedTasks(job);
+  const wanted = desiredTaskCount(job);
   const mustSurge = surgeOfUpdate(job) > 0 && updateLimits(job, wanted).maxUnavailable === 0;
   return mustSurge && admittedTasks(job) <= wanted;
 }
@@ -77,8 +82,8 @@ export function waitsToSurge(job: Job): boolean {
  * still be running.
  */
 export function withinAdmission(job: Job, actions: readonly Action[], facts: readonly TaskFacts[]): Action[] {
-  let room = admittedTasks(job) - unended(facts);
-  return actions.filter(({ type }) => type !== 'create' || room-- > 0);
+  let remaining = admittedTasks(job) - countMayRun(facts);
+  return actions.filter(({ type }) => type !== 'create' || remaining-- > 0);
 }
 
 /**
@@ -91,7 +96,7 @@ export function admissionStatus(
   isOver: boolean,
 ): Pick<Job['status'], 'admission'> {
   if (!admission) return {};
-  const left = unended(facts);
+  const left = countMayRun(facts);
   if (!isOver) return { admission: { ...admission, held: Math.max(admission.tasks, left) } };
   return left === 0 ? {} : { admission: { ...admission, tasks: 0, held: left } };
 }
@@ -100,7 +105,7 @@ export function admissionStatus(
  * Returns whether the new status releases queue capacity. Such a status must be based on a live read, because
  * the cache may be missing tasks.
  */
-export function givesBack(job: Job, status: Job['status']): boolean {
+export function releasesQueueCapacity(job: Job, status: Job['status']): boolean {
   return (status.admission?.held ?? 0) < (job.status.admission?.held ?? 0);
 }
 
@@ -108,7 +113,7 @@ export function admittedCondition(job: Job): NewCondition | undefined {
   const { queue } = job.spec;
   if (queue === undefined || isFinished(job)) return undefined;
   const type = 'Admitted';
-  const [wanted, tasks] = [neededAtOnce(job), admittedTasks(job)];
+  const [wanted, tasks] = [concurrencyIgnoringQueue(job), admittedTasks(job)];
   const waits = (message: string): NewCondition => ({
     type,
     status: 'False',
@@ -124,9 +129,9 @@ export function admittedCondition(job: Job): NewCondition | undefined {
 }
 
 export function isQueued(job: Job): boolean {
-  return job.spec.queue !== undefined && admittedTasks(job) === 0 && neededAtOnce(job) > 0;
+  return job.spec.queue !== undefined && admittedTasks(job) === 0 && concurrencyIgnoringQueue(job) > 0;
 }
 
-function unended(facts: readonly TaskFacts[]): number {
+function countMayRun(facts: readonly TaskFacts[]): number {
   return facts.filter(({ own, mayRun }) => own && mayRun).length;
 }

@@ -14,7 +14,11 @@ import type { TaskFacts } from './task-facts.ts';
  * used so far. A lost task counts as running until it is marked for deletion. An agent that reconnects at the
  * same time therefore either sees the deletion or causes it to fail with a conflict.
  */
-export function withoutCopies(job: Job, actions: readonly Action[], facts: readonly TaskFacts[]): Action[] {
+export function enforceAtMostOnce(
+  job: Job,
+  actions: readonly Action[],
+  facts: readonly TaskFacts[],
+): Action[] {
   if (job.spec.runPolicy !== 'AtMostOnce') return [...actions];
   const taken = new Set(facts.filter(({ mayRun }) => mayRun).map(({ index }) => index));
   const lowest = (job.status.highestAttempt ?? -1) + 1;

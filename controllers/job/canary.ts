@@ -5,7 +5,7 @@
  * recreated from the held-back template.
  */
 import { promotedTemplateAnnotation } from '../../api/kinds/jobs/job-labels.ts';
-import { firstIndex, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { firstIndex, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { templateHash } from './task-template.ts';
 
@@ -21,18 +21,18 @@ export function isHeldBack(job: Job, index: number): boolean {
 }
 
 /** Returns whether a canary or partitioned update is holding back some indexes until it is promoted. */
-export function isTryingOut(job: Job): boolean {
+export function awaitsPromotion(job: Job): boolean {
   return heldBack(job) !== undefined;
 }
 
 /** Returns whether all canary tasks have been updated, so that the update is only waiting for promotion. */
 export function haveCanaries(job: Job, updatedReplicas: number): boolean {
-  return isTryingOut(job) && updatedReplicas >= changedFirst(job);
+  return awaitsPromotion(job) && updatedReplicas >= canaryCount(job);
 }
 
-function changedFirst(job: Job): number {
+function canaryCount(job: Job): number {
   const { canary = 0, keep } = job.spec.update;
-  const wanted = wantedTasks(job);
+  const wanted = desiredTaskCount(job);
   return keep ? Math.max(0, firstIndex(job) + wanted - keep.below) : Math.min(wanted, canary);
 }
 

@@ -7,7 +7,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { claimNameOf } from '../../api/kinds/jobs/claim-names.ts';
-import { firstIndex, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { firstIndex, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import { type Job, PersistentVolumeClaim, Task } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { type KubeObject, type OwnerReference, ownerReference } from '../../api/meta/object-meta.ts';
@@ -20,7 +20,7 @@ import { type CreateTask, taskName } from './plan.ts';
  * Creates the claims for the given tasks. Throws ApiError AlreadyExists if a claim with the same name is
  * about to be deleted; that index must wait for a new claim.
  */
-export async function makeClaims(job: Job, tasks: readonly CreateTask[], client: Client): Promise<void> {
+export async function createClaims(job: Job, tasks: readonly CreateTask[], client: Client): Promise<void> {
   const templates = job.spec.identity?.volumeClaimTemplates ?? [];
   const { namespace } = job.metadata;
   const ownerReferences = ownersWithJob(job);
@@ -34,7 +34,7 @@ export async function makeClaims(job: Job, tasks: readonly CreateTask[], client:
         } catch (error) {
           if (!hasReason(error, 'AlreadyExists')) throw error;
           const claim = await client.get(PersistentVolumeClaim, { namespace, name });
-          if (isGoing(claim))
+          if (isBeingDeleted(claim))
             throw new ApiError(
               'AlreadyExists',
               `PersistentVolumeClaim ${name} is being deleted; the task will be created after the deletion completes`,
@@ -45,7 +45,7 @@ export async function makeClaims(job: Job, tasks: readonly CreateTask[], client:
   }
 }
 
-function isGoing({ metadata }: KubeObject): boolean {
+function isBeingDeleted({ metadata }: KubeObject): boolean {
   return metadata.deletionTimestamp !== undefined || metadata.ownerReferences?.some(isTask) === true;
 }
 
@@ -56,7 +56,7 @@ const isTask = ({ kind, apiVersion }: OwnerReference): boolean =>
  * Called before a scale-down deletes a task. If claimRetention.whenScaled is Delete, makes the task the owner
  * of its claims so that they are garbage collected with it.
  */
-export async function condemnClaims(job: Job, task: Task, client: Client): Promise<void> {
+export async function markClaimsForDeletion(job: Job, task: Task, client: Client): Promise<void> {
   const { volumeClaimTemplates = [], claimRetention } = job.spec.identity ?? {};
   if (claimRetention?.whenScaled !== 'Delete') return;
   const { namespace, name } = task.metadata;
@@ -72,15 +72,15 @@ export async function condemnClaims(job: Job, task: Task, client: Client): Promi
 }
 
 /** Adds or removes the job as an owner of its existing claims, according to claimRetention.whenDeleted. */
-export async function settleOwners(job: Job, { cache, client }: ReconcileContext): Promise<void> {
+export async function syncClaimOwners(job: Job, { cache, client }: ReconcileContext): Promise<void> {
   const { volumeClaimTemplates = [] } = job.spec.identity ?? {};
   const { namespace } = job.metadata;
   const first = firstIndex(job);
   for (const { metadata } of volumeClaimTemplates) {
-    for (let index = first; index < first + wantedTasks(job); index++) {
+    for (let index = first; index < first + desiredTaskCount(job); index++) {
       const name = claimNameOf(metadata.name, taskName(job, index, 0));
       const claim = cache(PersistentVolumeClaim).get(`${namespace}/${name}`);
-      if (!claim || isGoing(claim)) continue;
+      if (!claim || isBeingDeleted(claim)) continue;
       const settled = ownedBy(claim, job, ownersWithJob(job));
       if (!isDeepStrictEqual(settled, claim))
         await ignoringChanges(() => client.update(PersistentVolumeClaim, settled));

@@ -14,11 +14,11 @@ import type { Job, Node, Task } from '../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import { isSizeAdmitted, withinAdmission } from './admission.ts';
-import { withoutCopies } from './at-most-once.ts';
+import { enforceAtMostOnce } from './at-most-once.ts';
 import { planBatch } from './batch/plan-batch.ts';
-import { endAll } from './deletions.ts';
-import { inTurn } from './identity.ts';
-import { type Places, placesOf } from './places.ts';
+import { deleteActiveTasks } from './deletions.ts';
+import { applyIdentityOrder } from './identity.ts';
+import { type NodeAssignments, assignNodes } from './places.ts';
 import { earlier, type JobDecision, type Plan } from './plan.ts';
 import { planPerNode } from './plan-per-node.ts';
 import { planService } from './plan-service.ts';
@@ -27,20 +27,20 @@ import { revertedTemplate } from './revert.ts';
 import { statusOf } from './status.ts';
 import { factsOf, type TaskFacts } from './task-facts.ts';
 
-export interface Surroundings {
+export interface JobObservation {
   /** All tasks with the job's name label, including those of an earlier job with the same name. */
   tasks: readonly Task[];
   /** The cluster's nodes. Required only for jobs of type PerNode. */
   nodes?: readonly Node[];
 }
 
-export function decideJob(stored: Job, { tasks, nodes = [] }: Surroundings, nowMs: number): JobDecision {
+export function decideJob(stored: Job, { tasks, nodes = [] }: JobObservation, nowMs: number): JobDecision {
   // The garbage collector deletes the tasks of a deleted job; new ones would delay it.
   if (stored.metadata.deletionTimestamp !== undefined) return { actions: [], status: stored.status };
   const template = revertedTemplate(stored);
   if (template) return { actions: [{ type: 'revert', template }], status: stored.status };
   const facts = factsOf(stored, tasks, nowMs);
-  const places = stored.spec.type === 'PerNode' ? placesOf(stored, facts, nodes) : undefined;
+  const places = stored.spec.type === 'PerNode' ? assignNodes(stored, facts, nodes) : undefined;
   const job = places ? { ...stored, status: { ...stored.status, nodes: places.wanted } } : stored;
   const plan = planOf(job, facts, { ...(places ? { places } : {}), nowMs });
   const { outcome } = plan;
@@ -51,7 +51,11 @@ export function decideJob(stored: Job, { tasks, nodes = [] }: Surroundings, nowM
     ...(outcome === undefined ? {} : { outcome }),
     ...(places ? { places } : {}),
   });
-  const actions = withinAdmission(job, inTurn(job, withoutCopies(job, plan.actions, facts), facts), facts);
+  const actions = withinAdmission(
+    job,
+    applyIdentityOrder(job, enforceAtMostOnce(job, plan.actions, facts), facts),
+    facts,
+  );
   const wakeAtMs = facts.reduce(
     (first, { changesAtMs }) => earlier(first, changesAtMs),
     earlier(plan.wakeAtMs, stuckAtMs({ ...job, status })),
@@ -66,10 +70,10 @@ export function decideJob(stored: Job, { tasks, nodes = [] }: Surroundings, nowM
 function planOf(
   job: Job,
   facts: readonly TaskFacts[],
-  { places, nowMs }: { places?: Places; nowMs: number },
+  { places, nowMs }: { places?: NodeAssignments; nowMs: number },
 ): Plan {
   if (isFinished(job)) return planFinished(job, facts, nowMs);
-  if (job.spec.suspend) return { actions: endAll(facts, 'Suspended') };
+  if (job.spec.suspend) return { actions: deleteActiveTasks(facts, 'Suspended') };
   if (!isSizeAdmitted(job)) return { actions: [] };
   if (places) return planPerNode(job, facts, { places, nowMs });
   return job.spec.type === 'Service' ? planService(job, facts, nowMs) : planBatch(job, facts, nowMs);
@@ -79,20 +83,23 @@ function planOf(
  * The minimum time that a failed job is retained, even with a shorter TTL, so that the controllers that
  * report failures can observe it.
  */
-const noticedMs = 60_000;
+const minFailedJobRetentionMs = 60_000;
 
-function isToBeNoticed(job: Job): boolean {
+function needsFailureReport(job: Job): boolean {
   const isOfCronJob = controllerOf(job)?.kind === 'CronJob';
   return isConditionTrue(job.status.conditions, 'Failed') && (job.spec.notify !== undefined || isOfCronJob);
 }
 
 function planFinished(job: Job, facts: readonly TaskFacts[], nowMs: number): Plan {
   const { spec, status } = job;
-  const actions = endAll(facts, 'JobFinished');
+  const actions = deleteActiveTasks(facts, 'JobFinished');
   if (spec.ttlSecondsAfterFinished === undefined || status.completionTime === undefined) return { actions };
   if (hasUnsent(status.notifications)) return { actions };
   const endMs = Date.parse(status.completionTime);
-  const keptMs = Math.max(spec.ttlSecondsAfterFinished * 1000, isToBeNoticed(job) ? noticedMs : 0);
+  const keptMs = Math.max(
+    spec.ttlSecondsAfterFinished * 1000,
+    needsFailureReport(job) ? minFailedJobRetentionMs : 0,
+  );
   const expiresAtMs = endMs + keptMs;
   if (expiresAtMs > nowMs) return { actions, wakeAtMs: expiresAtMs };
   return { actions: [...actions, { type: 'deleteJob' }] };

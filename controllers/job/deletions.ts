@@ -14,6 +14,6 @@ export function removeLost(facts: readonly TaskFacts[]): DeleteTask[] {
  * Returns delete actions for all of the job's tasks that have not terminated and are not already being
  * deleted.
  */
-export function endAll(facts: readonly TaskFacts[], reason: DeleteReason): DeleteTask[] {
+export function deleteActiveTasks(facts: readonly TaskFacts[], reason: DeleteReason): DeleteTask[] {
   return facts.filter(({ own, over, going }) => own && !over && !going).map((fact) => remove(fact, reason));
 }

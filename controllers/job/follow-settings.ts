@@ -15,10 +15,10 @@ import { ConfigMap, Job, Secret } from '../../api/kinds/resources.ts';
 import {
   type Pin,
   type Pins,
-  pinsOf,
+  parseConfigPins,
   settingsAnnotation,
-  settingsOf,
-  textOfPins,
+  followedConfigObjects,
+  formatConfigPins,
 } from '../../api/kinds/tasks/task-settings.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
@@ -31,11 +31,11 @@ type Setting = ConfigMap | Secret;
 
 export const settingIndex = 'setting';
 /** The maximum number of jobs that roll out a change to the same ConfigMap or Secret concurrently. */
-const mostAtOnce = 10;
+const maxConcurrentRollouts = 10;
 const againMs = 2000;
 const countAgainMs = 1000;
 /** How long the informer cache is assumed to lag behind this controller's own writes. */
-const unseenMs = 5000;
+const cacheLagMs = 5000;
 
 const follows = ({ spec }: Job): boolean => spec.update.follow === 'settings';
 
@@ -44,7 +44,7 @@ const follows = ({ spec }: Job): boolean => spec.update.follow === 'settings';
  */
 export function settingKeysOf(job: Job): string[] {
   if (!follows(job)) return [];
-  return settingsOf(job.spec.template.spec).map((name) => `${job.metadata.namespace}/${name}`);
+  return followedConfigObjects(job.spec.template.spec).map((name) => `${job.metadata.namespace}/${name}`);
 }
 
 export function followersOf(kind: 'configmap' | 'secret'): KeyMapping<Setting> {
@@ -80,13 +80,13 @@ export async function followSettings(
   recent: RecentSettings,
 ): Promise<Result | 'written' | undefined> {
   if (!follows(job) || isFinished(job) || job.metadata.deletionTimestamp !== undefined) return undefined;
-  const pins = pinsOf(job.spec.template.metadata);
+  const pins = parseConfigPins(job.spec.template.metadata);
   const hasGoneBack = isConditionTrue(job.status.conditions, 'Reverted');
   // The job rolled back to a template that predates `update.follow`; leave that template unpinned.
   if (pins.size === 0 && hasGoneBack) return undefined;
-  const followed = new Map([...pins, ...pinsOf(job.metadata, followedAnnotation)]);
+  const followed = new Map([...pins, ...parseConfigPins(job.metadata, followedAnnotation)]);
   const [wanted, changed] = [new Map<string, Pin>(), new Map<string, Pin>()];
-  for (const name of settingsOf(job.spec.template.spec)) {
+  for (const name of followedConfigObjects(job.spec.template.spec)) {
     const known = followed.get(name);
     const setting = settingNamed(job, name, context);
     const next = setting && (await nextPin(setting, known, { context, recent }));
@@ -94,8 +94,9 @@ export async function followSettings(
     if (next) changed.set(name, next);
     if (pin) wanted.set(name, pin);
   }
-  if (textOfPins(wanted) === textOfPins(pins)) return undefined;
-  if (pins.size > 0 && isCrowded(job, changed, { context, recent })) return { requeueAfterMs: againMs };
+  if (formatConfigPins(wanted) === formatConfigPins(pins)) return undefined;
+  if (pins.size > 0 && isAtConcurrencyLimit(job, changed, { context, recent }))
+    return { requeueAfterMs: againMs };
   // A rollback writes the job and its ConfigMaps and Secrets together, and the job's watch event may arrive
   // first.
   if (await isOutOfDate(job, changed, context)) return { requeueAfterMs: againMs };
@@ -110,7 +111,7 @@ export async function followSettings(
  */
 function isNamed({ spec, status }: Job, name: string): boolean {
   const templates = [spec.template, ...(status.stableTemplate ? [status.stableTemplate] : [])];
-  return templates.some((template) => settingsOf(template.spec).includes(name));
+  return templates.some((template) => followedConfigObjects(template.spec).includes(name));
 }
 
 function settingNamed({ metadata }: Job, name: string, { cache }: Caches): Setting | undefined {
@@ -119,7 +120,7 @@ function settingNamed({ metadata }: Job, name: string, { cache }: Caches): Setti
   return kind === 'secret' ? cache(Secret).get(key) : cache(ConfigMap).get(key);
 }
 
-interface Asking {
+interface FollowContext {
   context: ReconcileContext;
   recent: RecentSettings;
 }
@@ -128,7 +129,11 @@ interface Asking {
  * Returns a new pin for the ConfigMap or Secret, or undefined if its content has not changed since the
  * `known` pin.
  */
-async function nextPin(setting: Setting, known: Pin | undefined, asking: Asking): Promise<Pin | undefined> {
+async function nextPin(
+  setting: Setting,
+  known: Pin | undefined,
+  asking: FollowContext,
+): Promise<Pin | undefined> {
   const { resourceVersion = '', uid } = setting.metadata;
   const pin = { revision: resourceVersion, time: changedAt(setting) };
   if (!known) return pin;
@@ -185,22 +190,22 @@ function changedAt({ metadata }: Setting): string {
 }
 
 /** Returns whether the maximum number of other jobs is already rolling out one of these changes. */
-function isCrowded(job: Job, changed: Pins, { context, recent }: Asking): boolean {
+function isAtConcurrencyLimit(job: Job, changed: Pins, { context, recent }: FollowContext): boolean {
   const { cache, clock } = context;
   const nowMs = clock.monotonicMs();
   const idOf = (other: Job, name: string, { revision }: Pin): string =>
     `${other.metadata.uid} ${name} ${revision}`;
-  const hasJustBegun = (id: string): boolean => nowMs - (recent.begunMs.get(id) ?? -unseenMs) < unseenMs;
+  const hasJustBegun = (id: string): boolean => nowMs - (recent.begunMs.get(id) ?? -cacheLagMs) < cacheLagMs;
   const isFull = [...changed].some(([name, pin]) => {
     const state = `${job.metadata.namespace}/${name}@${pin.revision}`;
     if (nowMs - (recent.fullMs.get(state) ?? -countAgainMs) < countAgainMs) return true;
     const users = cache(Job).by(settingIndex, `${job.metadata.namespace}/${name}`);
     const hasIt = (other: Job): boolean =>
-      pinsOf(other.spec.template.metadata).get(name)?.revision === pin.revision;
+      parseConfigPins(other.spec.template.metadata).get(name)?.revision === pin.revision;
     const underway = users.filter((other) =>
       hasIt(other) ? isUpdating(other) : hasJustBegun(idOf(other, name, pin)),
     );
-    if (underway.length < mostAtOnce) return false;
+    if (underway.length < maxConcurrentRollouts) return false;
     recent.fullMs.set(state, nowMs);
     return true;
   });
@@ -216,12 +221,12 @@ function isUpdating({ metadata, status }: Job): boolean {
 function withPins(job: Job, pins: Pins, followed: Pins): Job {
   const { metadata, spec } = job;
   const { template } = spec;
-  const annotated = { ...template.metadata.annotations, [settingsAnnotation]: textOfPins(pins) };
+  const annotated = { ...template.metadata.annotations, [settingsAnnotation]: formatConfigPins(pins) };
   return {
     ...job,
     metadata: {
       ...metadata,
-      annotations: { ...metadata.annotations, [followedAnnotation]: textOfPins(followed) },
+      annotations: { ...metadata.annotations, [followedAnnotation]: formatConfigPins(followed) },
     },
     spec: {
       ...spec,

@@ -5,7 +5,7 @@
  * Invariant: an index has one Task object at a time, and its name is never reused while the previous task may
  * still be running.
  */
-import { firstIndex, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { firstIndex, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { remove } from './deletions.ts';
 import type { Action, DeleteTask } from './plan.ts';
@@ -15,7 +15,11 @@ import type { TaskFacts } from './task-facts.ts';
  * Returns the actions that can run now. The other actions wait for an existing task, whose next change
  * triggers another reconcile.
  */
-export function inTurn(job: Job, actions: readonly Action[], facts: readonly TaskFacts[]): Action[] {
+export function applyIdentityOrder(
+  job: Job,
+  actions: readonly Action[],
+  facts: readonly TaskFacts[],
+): Action[] {
   const { identity } = job.spec;
   if (!identity) return [...actions];
   const allowed = identity.order === 'OneByOne' ? oneByOne(job, actions, facts) : actions;
@@ -27,7 +31,7 @@ export function inTurn(job: Job, actions: readonly Action[], facts: readonly Tas
       return isOnce ? [action] : [];
     if (action.type !== 'create') return [action];
     const before = facts.filter(({ index }) => index === action.index);
-    const deletions = before.map((fact) => freeing(fact, isOnce));
+    const deletions = before.map((fact) => deletionFreeingName(fact, isOnce));
     return deletions.every((deletion) => deletion !== undefined) ? [...deletions, action] : [];
   });
 }
@@ -35,7 +39,7 @@ export function inTurn(job: Job, actions: readonly Action[], facts: readonly Tas
 /**
  * Returns a deletion that frees the task's name immediately, or undefined if the name cannot be freed yet.
  */
-function freeing(fact: TaskFacts, isOnce: boolean): DeleteTask | undefined {
+function deletionFreeingName(fact: TaskFacts, isOnce: boolean): DeleteTask | undefined {
   const { own, over, going, mayRun } = fact;
   if (own && over && !going) return remove(fact, 'Superseded');
   // The task's node is unreachable and its lease has expired, so the agent must have stopped the task by now.
@@ -43,7 +47,7 @@ function freeing(fact: TaskFacts, isOnce: boolean): DeleteTask | undefined {
 }
 
 function isWanted(job: Job, index = -1): boolean {
-  return index >= firstIndex(job) && index < firstIndex(job) + wantedTasks(job);
+  return index >= firstIndex(job) && index < firstIndex(job) + desiredTaskCount(job);
 }
 
 /**

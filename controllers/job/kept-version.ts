@@ -7,14 +7,14 @@
 import { templateHashLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { heldBack } from './canary.ts';
-import type { Place, Retry } from './slots.ts';
+import type { UpdateSlot, Retry } from './slots.ts';
 import { templateHash } from './task-template.ts';
 
 /**
  * Returns the job with its last working template. Returns undefined if that is the current template, or if
  * the job chooses templates by other rules (canary, partition, identity or onDelete).
  */
-export function versionBefore(job: Job): Job | undefined {
+export function previousVersion(job: Job): Job | undefined {
   const { spec, status } = job;
   if (spec.type !== 'Service' || spec.identity || spec.update.onDelete || !status.stableTemplate)
     return undefined;
@@ -24,7 +24,7 @@ export function versionBefore(job: Job): Job | undefined {
 }
 
 /** Returns whether tasks of the new version exist but none is available yet. */
-export function isUnproven(places: readonly Place[]): boolean {
+export function isUnproven(places: readonly UpdateSlot[]): boolean {
   const fresh = places.flatMap((place) => place.fresh ?? []);
   return fresh.length > 0 && fresh.every(({ available }) => !available);
 }
@@ -34,8 +34,12 @@ export function isUnproven(places: readonly Place[]): boolean {
  * until a new-version task is available or no new-version task is left. Otherwise an update with
  * unschedulable tasks would create and delete old tasks in a loop.
  */
-export function withKeptVersion(job: Job, places: readonly Place[], retries: readonly Retry[]): Retry[] {
-  const before = retries.length > 0 && isUnproven(places) ? versionBefore(job) : undefined;
+export function withPreviousVersion(
+  job: Job,
+  places: readonly UpdateSlot[],
+  retries: readonly Retry[],
+): Retry[] {
+  const before = retries.length > 0 && isUnproven(places) ? previousVersion(job) : undefined;
   if (!before) return [...retries];
   const hash = templateHash(before);
   const isBefore = ({ metadata }: Task): boolean => metadata.labels?.[templateHashLabel] === hash;

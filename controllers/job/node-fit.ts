@@ -22,7 +22,7 @@ export type Fit = 'wanted' | 'kept' | 'unfit';
  * Tolerations added to every PerNode task. These taints describe a node's condition and do not dedicate the
  * node to particular workloads.
  */
-const borne = [
+const nodeConditionTolerations = [
   taints.notReady,
   taints.unreachable,
   taints.memoryPressure,
@@ -34,7 +34,7 @@ const borne = [
 export function nodeFit({ nodeSelector = {}, affinity, tolerations = [] }: TaskSpec): (node: Node) => Fit {
   const selector = requirementsOf({ matchLabels: nodeSelector });
   const terms = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms;
-  const tolerated = [...tolerations, ...borne];
+  const tolerated = [...tolerations, ...nodeConditionTolerations];
   return ({ metadata: { name, labels, deletionTimestamp }, spec }) => {
     if (deletionTimestamp !== undefined || !matchesLabels(selector, labels)) return 'unfit';
     if (terms && !matchesNodeTerms(terms, name, labels)) return 'unfit';
@@ -48,7 +48,7 @@ export function nodeFit({ nodeSelector = {}, affinity, tolerations = [] }: TaskS
  * Returns the task spec pinned to the given node. The required node affinity is replaced by the node's name,
  * since the node was already selected with that affinity.
  */
-export function tiedTo(node: string, spec: TaskSpec): TaskSpec {
+export function pinnedToNode(node: string, spec: TaskSpec): TaskSpec {
   const matchFields = [{ key: 'metadata.name' as const, operator: 'In' as const, values: [node] }];
   const requiredDuringSchedulingIgnoredDuringExecution = { nodeSelectorTerms: [{ matchFields }] };
   const nodeAffinity = {
@@ -58,12 +58,12 @@ export function tiedTo(node: string, spec: TaskSpec): TaskSpec {
   return {
     ...spec,
     affinity: { ...spec.affinity, nodeAffinity },
-    tolerations: [...(spec.tolerations ?? []), ...borne],
+    tolerations: [...(spec.tolerations ?? []), ...nodeConditionTolerations],
   };
 }
 
 /** Returns the node that a task is bound to or, if it is not scheduled yet, pinned to. */
-export function homeOf({ spec }: Task): string | undefined {
+export function targetNodeOf({ spec }: Task): string | undefined {
   const { nodeSelectorTerms: [term] = [] } =
     spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution ?? {};
   const [tie] = term?.matchFields ?? [];

@@ -12,7 +12,7 @@ export const jobsPerNode: KeyMapping<Node> = (_node, caches) =>
   caches.cache(Job).by(typeIndex, 'PerNode').map(keyOf);
 
 /** Passes only node changes that affect PerNode placement, ignoring the agents' frequent status updates. */
-export const changesPlaces: Predicate<Node> = (change) =>
+export const affectsPlacement: Predicate<Node> = (change) =>
   change.type !== 'updated' || !isDeepStrictEqual(factsOf(change.old), factsOf(change.object));
 
 function factsOf({ metadata: { labels, deletionTimestamp }, spec, status }: Node): unknown[] {

@@ -4,10 +4,10 @@
  */
 import type { Job, Node } from '../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
-import { homeOf, nodeFit } from './node-fit.ts';
+import { targetNodeOf, nodeFit } from './node-fit.ts';
 import type { TaskFacts } from './task-facts.ts';
 
-export interface Places {
+export interface NodeAssignments {
   /** The number of nodes that should run a task. */
   wanted: number;
   /**
@@ -19,7 +19,7 @@ export interface Places {
   left: ReadonlySet<number>;
 }
 
-export function placesOf(job: Job, facts: readonly TaskFacts[], nodes: readonly Node[]): Places {
+export function assignNodes(job: Job, facts: readonly TaskFacts[], nodes: readonly Node[]): NodeAssignments {
   const fitOf = nodeFit(job.spec.template.spec);
   const homes = homesOf(facts);
   const placed = new Map<number, string>();
@@ -51,7 +51,7 @@ export function placesOf(job: Job, facts: readonly TaskFacts[], nodes: readonly 
 function homesOf(facts: readonly TaskFacts[]): Map<string, TaskFacts> {
   const homes = new Map<string, TaskFacts>();
   for (const fact of facts) {
-    const node = fact.own ? homeOf(fact.task) : undefined;
+    const node = fact.own ? targetNodeOf(fact.task) : undefined;
     if (node === undefined) continue;
     const known = homes.get(node);
     const isBetter = !known || (fact.live === known.live ? fact.index < known.index : fact.live);
@@ -64,7 +64,11 @@ function homesOf(facts: readonly TaskFacts[]): Map<string, TaskFacts> {
  * Returns whether every managed node has an available task that is up to date (any version with
  * `update.onDelete`).
  */
-export function areServed({ spec }: Job, { nodes }: Places, facts: readonly TaskFacts[]): boolean {
+export function allNodesUpToDate(
+  { spec }: Job,
+  { nodes }: NodeAssignments,
+  facts: readonly TaskFacts[],
+): boolean {
   const served = new Set<number>();
   for (const { index, live, latest, available } of facts) {
     if (!live || !nodes.has(index)) continue;

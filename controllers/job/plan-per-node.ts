@@ -5,7 +5,7 @@
  */
 import { admittedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
-import type { Places } from './places.ts';
+import type { NodeAssignments } from './places.ts';
 import type { Action, Plan } from './plan.ts';
 import { planIndexes } from './plan-service.ts';
 import type { TaskFacts } from './task-facts.ts';
@@ -13,7 +13,7 @@ import type { TaskFacts } from './task-facts.ts';
 export function planPerNode(
   job: Job,
   facts: readonly TaskFacts[],
-  { places: { nodes, left }, nowMs }: { places: Places; nowMs: number },
+  { places: { nodes, left }, nowMs }: { places: NodeAssignments; nowMs: number },
 ): Plan {
   const admitted = Math.max(0, admittedTasks(job) - left.size);
   const indexes = new Set([...nodes.keys()].slice(0, admitted));

@@ -8,17 +8,17 @@
  * task, and only if the job's queue admits more tasks than its replicas. Deleting a task that is reported
  * unready does not count against maxUnavailable, so broken old tasks never block an update.
  */
-import { admittedTasks, firstIndex, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { admittedTasks, firstIndex, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { resolveCount } from '../../lib/percent.ts';
 import { remove, removeLost } from './deletions.ts';
-import { isUnproven, withKeptVersion } from './kept-version.ts';
+import { isUnproven, withPreviousVersion } from './kept-version.ts';
 import type { Action, DeleteReason, DeleteTask, Plan } from './plan.ts';
 import {
   dueRetries,
   emptySlot,
   nextAttempt,
-  type Place,
+  type UpdateSlot,
   type Retry,
   type RetryPolicy,
   type Slot,
@@ -38,7 +38,7 @@ interface Retrying {
 }
 
 export function planService(job: Job, facts: readonly TaskFacts[], nowMs: number): Plan {
-  const wanted = Math.min(wantedTasks(job), admittedTasks(job));
+  const wanted = Math.min(desiredTaskCount(job), admittedTasks(job));
   const indexes = new Set(Array.from({ length: wanted }, (_, at) => firstIndex(job) + at));
   return planIndexes(job, facts, { indexes, nowMs });
 }
@@ -65,7 +65,7 @@ export function planIndexes(
     ...removeLost(facts),
     ...beyond(facts, indexes, isTied ? 'NodeUnfit' : 'ScaledDown'),
   ];
-  const places: Place[] = [];
+  const places: UpdateSlot[] = [];
   for (const index of indexes) {
     const slot = slots.get(index) ?? emptySlot(index);
     const place = placeOf(slot);
@@ -75,7 +75,7 @@ export function planIndexes(
   deletions.push(...beyondAdmission(job, places));
   const update = planUpdate(job, places, { policy, nowMs });
   deletions.push(...update.deletions);
-  const filling = withKeptVersion(job, places, fill(places, { policy, nowMs }));
+  const filling = withPreviousVersion(job, places, fill(places, { policy, nowMs }));
   const { due, wakeAtMs } = dueRetries([...update.retries, ...filling], nowMs);
   const actions: Action[] = [...deletions, ...due];
   return { actions, ...(wakeAtMs === undefined ? {} : { wakeAtMs }) };
@@ -93,7 +93,7 @@ function beyond(
     .map((fact) => remove(fact, reason));
 }
 
-function placeOf(slot: Slot): Place {
+function placeOf(slot: Slot): UpdateSlot {
   const isStaying = ({ updated, leaving }: TaskFacts): boolean => updated && !leaving;
   const fresh = slot.live.find(isStaying);
   const old = slot.live.find((fact) => !isStaying(fact));
@@ -109,7 +109,7 @@ function placeOf(slot: Slot): Place {
  * Returns deletions for the duplicate, superseded and replaced tasks of one index. None of them affects the
  * index's availability.
  */
-function tidy(place: Place): DeleteTask[] {
+function tidy(place: UpdateSlot): DeleteTask[] {
   const { slot, fresh, old } = place;
   const deletions = slot.live
     .filter((fact) => fact !== fresh && fact !== old)
@@ -137,7 +137,7 @@ function replace(old: TaskFacts): DeleteTask {
  * Returns deletions for surge tasks that the queue no longer admits. These tasks are not available yet, so
  * deleting them causes no downtime.
  */
-function beyondAdmission(job: Job, places: readonly Place[]): DeleteTask[] {
+function beyondAdmission(job: Job, places: readonly UpdateSlot[]): DeleteTask[] {
   const surging = places.filter(({ fresh, old }) => fresh && old);
   return surging.slice(admittedTasks(job) - places.length).flatMap((place) => {
     const { fresh } = place;
@@ -152,7 +152,7 @@ function beyondAdmission(job: Job, places: readonly Place[]): DeleteTask[] {
  */
 function planUpdate(
   job: Job,
-  places: readonly Place[],
+  places: readonly UpdateSlot[],
   { policy, nowMs }: Retrying,
 ): { deletions: DeleteTask[]; retries: Retry[] } {
   const deletions: DeleteTask[] = [];
@@ -164,7 +164,7 @@ function planUpdate(
   );
   if (outdated.length === 0) return { deletions, retries };
   if (job.spec.identity) outdated.reverse();
-  const room = roomsOf(job, places);
+  const budget = updateBudget(job, places);
   for (const { slot, old } of outdated) {
     if (!old) continue;
     const retry = nextAttempt(slot, policy, nowMs);
@@ -172,12 +172,12 @@ function planUpdate(
     const isDue = retry.atMs <= nowMs;
     const { available, mayServe } = old;
     const isMove = old.leaving && (old.updated || onDelete);
-    if (mayServe && room.surging > 0) room.surging--;
+    if (mayServe && budget.surging > 0) budget.surging--;
     else if (mayServe && isMove) continue;
-    else if ((available && room.unavailable <= 0) || (mayServe && room.down <= 0)) continue;
+    else if ((available && budget.unavailable <= 0) || (mayServe && budget.down <= 0)) continue;
     else {
-      if (available) room.unavailable--;
-      if (mayServe) room.down--;
+      if (available) budget.unavailable--;
+      if (mayServe) budget.down--;
       if (isDue) deletions.push(replace(old));
     }
     retries.push(retry);
@@ -189,12 +189,18 @@ function planUpdate(
  * Returns the remaining update budget: how many more indexes may surge, be unavailable, or have no serving
  * task.
  */
-function roomsOf(job: Job, places: readonly Place[]): Record<'surging' | 'unavailable' | 'down', number> {
+function updateBudget(
+  job: Job,
+  places: readonly UpdateSlot[],
+): Record<'surging' | 'unavailable' | 'down', number> {
   const wanted = places.length;
   const { maxSurge, maxUnavailable: ofThese } = updateLimits(job, wanted);
   // If the queue admits only a few tasks, a percentage may round down to zero while surging is impossible.
   // Allow one unavailable task so that the update can proceed.
-  const maxUnavailable = Math.max(ofThese, Math.min(1, updateLimits(job, wantedTasks(job)).maxUnavailable));
+  const maxUnavailable = Math.max(
+    ofThese,
+    Math.min(1, updateLimits(job, desiredTaskCount(job)).maxUnavailable),
+  );
   const mostSurging = Math.min(maxSurge, admittedTasks(job) - wanted);
   const surging = places.filter(({ fresh, old }) => fresh && old).length;
   const unavailable = places.filter(({ available }) => !available);
@@ -217,7 +223,7 @@ export function updateLimits({ spec }: Job, wanted: number): { maxSurge: number;
 }
 
 /** Returns new attempts for the indexes that have no live task. */
-function fill(places: readonly Place[], { policy, nowMs }: Retrying): Retry[] {
+function fill(places: readonly UpdateSlot[], { policy, nowMs }: Retrying): Retry[] {
   return places
     .filter(({ fresh, old }) => !fresh && !old)
     .map(({ slot }) => nextAttempt(slot, policy, nowMs));

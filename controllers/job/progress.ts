@@ -3,13 +3,13 @@
  * `update.progressDeadlineSeconds` timer. If the timer expires, the rollout is reported as stuck until it
  * progresses again.
  */
-import { admittedTasks, progressSeconds, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { admittedTasks, progressSeconds, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { conditionOf, type NewCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { waitsToSurge } from './admission.ts';
-import { haveCanaries, isTryingOut } from './canary.ts';
-import { memoryOf } from './revert.ts';
+import { haveCanaries, awaitsPromotion } from './canary.ts';
+import { revertStateOf } from './revert.ts';
 
 const type = 'Progressing';
 const settledReason = 'NewTasksAvailable';
@@ -38,17 +38,17 @@ export interface Progress {
 }
 
 export function serviceProgress(job: Job, counts: Counts, nowMs: number): Progress {
-  const wanted = wantedTasks(job);
+  const wanted = desiredTaskCount(job);
   const { replicas, updatedReplicas, available } = counts;
   const isUpToDate = updatedReplicas === wanted || job.spec.update.onDelete === true;
   const { isServed = isUpToDate && replicas === wanted && available === wanted } = counts;
-  const isSettled = isServed && !isTryingOut(job);
-  const hasMoved = job.status.lastProgressTime === undefined || (!isSettled && isStep(job, counts));
+  const isSettled = isServed && !awaitsPromotion(job);
+  const hasMoved = job.status.lastProgressTime === undefined || (!isSettled && madeProgress(job, counts));
   const lastProgressTime = hasMoved ? timestamp(nowMs) : (job.status.lastProgressTime ?? '');
   const lateMs = nowMs - Date.parse(lastProgressTime) - progressSeconds(job) * 1000;
   const isTriedOut = available === wanted && haveCanaries(job, updatedReplicas);
   const isStuck = !isSettled && !isTriedOut && mayProgress(job) && lateMs >= 0;
-  const { stableTemplate, condition: reverted } = memoryOf(job, { isSettled, isStuck });
+  const { stableTemplate, condition: reverted } = revertStateOf(job, { isSettled, isStuck });
   const { canaryTraffic: traffic } = job.spec.update;
   const count = `${updatedReplicas} of ${wanted} tasks are up to date.`;
   const progressing = isSettled
@@ -77,7 +77,7 @@ function is(status: 'True' | 'False', reason: string, message: string): NewCondi
  * the job, a completed rollout becomes incomplete, or more tasks are updated or ready (not counting retries
  * of failed tasks).
  */
-function isStep(job: Job, counts: Counts): boolean {
+function madeProgress(job: Job, counts: Counts): boolean {
   const { observedGeneration, conditions, updatedReplicas = 0, readyReplicas = 0 } = job.status;
   const isMore = counts.updatedReplicas > updatedReplicas || counts.readyReplicas > readyReplicas;
   return (
@@ -104,5 +104,5 @@ export function stuckAtMs(job: Job): number | undefined {
  * waiting in its queue.
  */
 function mayProgress(job: Job): boolean {
-  return !job.spec.suspend && admittedTasks(job) >= wantedTasks(job) && !waitsToSurge(job);
+  return !job.spec.suspend && admittedTasks(job) >= desiredTaskCount(job) && !waitsToSurge(job);
 }

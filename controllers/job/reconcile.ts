@@ -19,10 +19,10 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../client/controller.ts';
-import { toldOwner, workloadOf } from '../workloads/told-owner.ts';
+import { withOwnerEvents, workloadOf } from '../workloads/told-owner.ts';
 import { act } from './act.ts';
-import { givesBack } from './admission.ts';
-import { settleOwners } from './claims.ts';
+import { releasesQueueCapacity } from './admission.ts';
+import { syncClaimOwners } from './claims.ts';
 import { decideJob } from './decide.ts';
 import {
   followersOf,
@@ -31,20 +31,20 @@ import {
   settingIndex,
   settingKeysOf,
 } from './follow-settings.ts';
-import { changesPlaces, jobsPerNode, typeIndex, typeOf } from './node-watch.ts';
+import { affectsPlacement, jobsPerNode, typeIndex, typeOf } from './node-watch.ts';
 import type { JobDecision } from './plan.ts';
 import { withFailure } from './status.ts';
-import { TurnPacer } from './turn-pacer.ts';
+import { ReconcilePacer } from './turn-pacer.ts';
 
 const followAgainMs = 30_000;
 
 export function jobController(): ControllerDefinition {
-  const pacer = new TurnPacer();
+  const pacer = new ReconcilePacer();
   const recent = new RecentSettings();
   return controller(Job)
     .owns(Task)
     .index(Job, typeIndex, typeOf)
-    .watches(Node, jobsPerNode, changesPlaces)
+    .watches(Node, jobsPerNode, affectsPlacement)
     .index(Job, settingIndex, settingKeysOf)
     .watches(ConfigMap, followersOf('configmap'))
     .watches(Secret, followersOf('secret'))
@@ -89,20 +89,20 @@ function sooner(one: Result | undefined, other: Result | undefined): Result | un
 export async function reconcileJob(
   job: Job,
   context: ReconcileContext,
-  pacer: TurnPacer,
+  pacer: ReconcilePacer,
 ): Promise<Result | undefined> {
   const { clock, key } = context;
   const pauseMs = pacer.pauseMs(key, clock.monotonicMs(), job.metadata.resourceVersion);
   if (pauseMs > 0) return { requeueAfterMs: pauseMs };
   const tasks = context.cache(Task).ownedBy(job);
   const expected = decideJob(job, { tasks, nodes: nodesFor(job, context) }, clock.now());
-  const isQuiet = expected.actions.length === 0 && !givesBack(job, expected.status);
-  const turn: Decided | undefined = isQuiet ? { job, decision: expected } : await actOnLive(job, context);
-  if (!turn) return undefined;
-  await settleOwners(job, context);
-  const result = await conclude(turn, context, pacer);
-  if (turn.error) throw turn.error;
-  const isFruitless = !isQuiet && turn.decision.actions.length === 0;
+  const isQuiet = expected.actions.length === 0 && !releasesQueueCapacity(job, expected.status);
+  const decided: Decided | undefined = isQuiet ? { job, decision: expected } : await actOnLive(job, context);
+  if (!decided) return undefined;
+  await syncClaimOwners(job, context);
+  const result = await conclude(decided, context, pacer);
+  if (decided.error) throw decided.error;
+  const isFruitless = !isQuiet && decided.decision.actions.length === 0;
   pacer.note(key, { tasks: tasks.length, isQuiet, isFruitless, nowMs: clock.monotonicMs() });
   return result;
 }
@@ -130,7 +130,7 @@ async function actOnLive(cached: Job, context: ReconcileContext): Promise<Decide
   const nodes = nodesFor(live.job, context);
   const decision = decideJob(live.job, { tasks: live.tasks, nodes }, nowMs);
   try {
-    const job = await act(live.job, decision, { client, events: toldOwner(events, live.job) });
+    const job = await act(live.job, decision, { client, events: withOwnerEvents(events, live.job) });
     return { job, decision: job === live.job ? decision : { ...decision, status: job.status } };
   } catch (thrown) {
     const error = asApiError(thrown);
@@ -161,7 +161,7 @@ async function readLive({ metadata }: Job, client: Client): Promise<{ job: Job; 
 async function conclude(
   { job, decision: { status, requeueAfterMs } }: Decided,
   { client, clock, events, key }: ReconcileContext,
-  pacer: TurnPacer,
+  pacer: ReconcilePacer,
 ): Promise<Result | undefined> {
   if (!isDeepStrictEqual(status, job.status)) {
     const { resourceVersion = '' } = job.metadata;

@@ -8,23 +8,26 @@
  * The condition is written before the template changes, so that clients watching the rollout see the
  * rollback.
  */
-import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { conditionOf, isConditionTrue, type NewCondition } from '../../api/meta/conditions.ts';
 import { templateHash } from './task-template.ts';
 
 const type = 'Reverted';
 
-export interface Memory {
+export interface RevertState {
   stableTemplate?: Job['spec']['template'];
   condition?: NewCondition;
 }
 
-export function memoryOf(job: Job, { isSettled, isStuck }: { isSettled: boolean; isStuck: boolean }): Memory {
+export function revertStateOf(
+  job: Job,
+  { isSettled, isStuck }: { isSettled: boolean; isStuck: boolean },
+): RevertState {
   const { metadata, spec, status } = job;
   const { generation = 0 } = metadata;
   // A job with zero replicas does not prove that its template works.
-  const stableTemplate = isSettled && wantedTasks(job) > 0 ? spec.template : status.stableTemplate;
+  const stableTemplate = isSettled && desiredTaskCount(job) > 0 ? spec.template : status.stableTemplate;
   if (!stableTemplate) return {};
   if (spec.update.autoRevert && isStuck && differs(job, stableTemplate)) {
     const reason = 'ProgressDeadlineExceeded';

@@ -22,7 +22,7 @@ export interface Slot {
  * A slot during a rolling update: at most one live task to keep (`fresh`) and one live task to replace
  * (`old`).
  */
-export interface Place {
+export interface UpdateSlot {
   slot: Slot;
   /** The live task that has the desired template and is not being moved off its node. */
   fresh?: TaskFacts;

@@ -11,9 +11,9 @@ import {
   type NewCondition,
 } from '../../api/meta/conditions.ts';
 
-export const standingTypes: readonly string[] = ['Ready', 'Reconciling', 'Stalled'];
+export const kstatusTypes: readonly string[] = ['Ready', 'Reconciling', 'Stalled'];
 
-interface Standing {
+interface Kstatus {
   state: 'ready' | 'underway' | 'stalled';
   reason: string;
   message: string;
@@ -23,8 +23,8 @@ interface Standing {
  * Returns the kstatus conditions, given the job's phase and its other conditions. A batch job is Ready once
  * it is running; to wait for it to finish, wait for `Complete`.
  */
-export function standingConditions(phase: string, conditions: readonly Condition[]): NewCondition[] {
-  const { state, reason, message } = standingOf(phase, conditions);
+export function kstatusConditions(phase: string, conditions: readonly Condition[]): NewCondition[] {
+  const { state, reason, message } = kstatusOf(phase, conditions);
   const ready: NewCondition = {
     type: 'Ready',
     status: state === 'ready' ? 'True' : 'False',
@@ -35,23 +35,23 @@ export function standingConditions(phase: string, conditions: readonly Condition
   return [ready, { type: state === 'stalled' ? 'Stalled' : 'Reconciling', status: 'True', reason, message }];
 }
 
-function standingOf(phase: string, conditions: readonly Condition[]): Standing {
-  const told = (type: string): Pick<Standing, 'reason' | 'message'> => {
+function kstatusOf(phase: string, conditions: readonly Condition[]): Kstatus {
+  const fromCondition = (type: string): Pick<Kstatus, 'reason' | 'message'> => {
     const { reason = type, message = '' } = conditionOf(conditions, type) ?? {};
     return { reason, message };
   };
-  if (phase === 'Failed') return { state: 'stalled', ...told('Failed') };
-  if (phase === 'Complete') return { state: 'ready', ...told('Complete') };
+  if (phase === 'Failed') return { state: 'stalled', ...fromCondition('Failed') };
+  if (phase === 'Complete') return { state: 'ready', ...fromCondition('Complete') };
   // A suspended job should have no tasks, so it has reached its desired state.
-  if (phase === 'Suspended') return { state: 'ready', ...told('Suspended') };
-  if (phase === 'Queued') return { state: 'underway', ...told('Admitted') };
+  if (phase === 'Suspended') return { state: 'ready', ...fromCondition('Suspended') };
+  if (phase === 'Queued') return { state: 'underway', ...fromCondition('Admitted') };
   const progressing = conditionOf(conditions, 'Progressing');
   if (!progressing)
     return phase === 'Running'
       ? { state: 'ready', reason: 'TasksRunning', message: 'Tasks are running or have finished.' }
       : { state: 'underway', reason: 'TasksPending', message: 'No task is running yet.' };
-  if (isConditionTrue(conditions, 'Reverted')) return { state: 'stalled', ...told('Reverted') };
-  if (progressing.status === 'False') return { state: 'stalled', ...told('Progressing') };
+  if (isConditionTrue(conditions, 'Reverted')) return { state: 'stalled', ...fromCondition('Reverted') };
+  if (progressing.status === 'False') return { state: 'stalled', ...fromCondition('Progressing') };
   const isUnderway = progressing.reason === 'TasksUpdating';
-  return { state: isUnderway ? 'underway' : 'ready', ...told('Progressing') };
+  return { state: isUnderway ? 'underway' : 'ready', ...fromCondition('Progressing') };
 }

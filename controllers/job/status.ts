@@ -8,7 +8,12 @@
 
 import { formatRanges } from '../../api/kinds/jobs/index-ranges.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { firstIndex, isFinished, scalingConditions, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import {
+  firstIndex,
+  isFinished,
+  scalingConditions,
+  desiredTaskCount,
+} from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import type { ApiError } from '../../api/meta/api-error.ts';
 import {
@@ -21,12 +26,12 @@ import {
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { admissionStatus, admittedCondition, isQueued } from './admission.ts';
 import { batchProgress } from './batch/batch-progress.ts';
-import { areServed, type Places } from './places.ts';
+import { allNodesUpToDate, type NodeAssignments } from './places.ts';
 import type { Outcome } from './plan.ts';
 
 import { updateLimits } from './plan-service.ts';
 import { type Progress, serviceProgress } from './progress.ts';
-import { standingConditions, standingTypes } from './standing.ts';
+import { kstatusConditions, kstatusTypes } from './standing.ts';
 import type { TaskFacts } from './task-facts.ts';
 import { templateHash } from './task-template.ts';
 
@@ -37,7 +42,7 @@ export interface StatusInput {
   facts: readonly TaskFacts[];
   outcome?: Outcome;
   /** The assignment of indexes to nodes. Set only for PerNode jobs. */
-  places?: Places;
+  places?: NodeAssignments;
   nowMs: number;
 }
 
@@ -46,7 +51,7 @@ export function statusOf(input: StatusInput): JobStatus {
   const counts = countTasks(job, facts);
   const aborted = abortedTasks(input);
   const available = availableIndexes(input);
-  const isServed = places && areServed(job, places, facts);
+  const isServed = places && allNodesUpToDate(job, places, facts);
   const progress =
     job.spec.type === 'Batch'
       ? undefined
@@ -82,7 +87,7 @@ export function statusOf(input: StatusInput): JobStatus {
     ...(job.status.notifications ? { notifications: job.status.notifications } : {}),
     selector: `${jobNameLabel}=${job.metadata.name}`,
     templateHash: templateHash(job),
-    conditions: withStanding(job, { phase, conditions, nowMs }),
+    conditions: withKstatus(job, { phase, conditions, nowMs }),
   };
 }
 
@@ -90,7 +95,7 @@ export function statusOf(input: StatusInput): JobStatus {
  * Appends the kstatus conditions (Ready, Reconciling, Stalled), preserving their transition times from the
  * old status.
  */
-function withStanding(
+function withKstatus(
   { status: before }: Job,
   {
     phase = 'Pending',
@@ -98,9 +103,9 @@ function withStanding(
     nowMs,
   }: Pick<JobStatus, 'phase'> & { conditions: Condition[]; nowMs: number },
 ): Condition[] {
-  const standing = standingConditions(phase, conditions);
-  const known = (before.conditions ?? []).filter(({ type }) => standing.some((next) => next.type === type));
-  return [...conditions, ...standing.reduce((all, next) => withCondition(all, next, nowMs), known)];
+  const kstatus = kstatusConditions(phase, conditions);
+  const known = (before.conditions ?? []).filter(({ type }) => kstatus.some((next) => next.type === type));
+  return [...conditions, ...kstatus.reduce((all, next) => withCondition(all, next, nowMs), known)];
 }
 
 const failureType = 'ReplicaFailure';
@@ -196,7 +201,7 @@ function phaseOf(job: Job, conditions: readonly Condition[], counts: Counts): Jo
   if (isQueued(job) && counts.replicas === 0) return 'Queued';
   if (job.spec.type === 'Batch') return counts.running + counts.succeeded > 0 ? 'Running' : 'Pending';
   if (counts.updatedReplicas < counts.replicas) return 'Updating';
-  return counts.readyReplicas > 0 || wantedTasks(job) === 0 ? 'Running' : 'Pending';
+  return counts.readyReplicas > 0 || desiredTaskCount(job) === 0 ? 'Running' : 'Pending';
 }
 
 function conditionsOf(input: StatusInput, progress: Progress | undefined): Condition[] {
@@ -204,7 +209,7 @@ function conditionsOf(input: StatusInput, progress: Progress | undefined): Condi
   let conditions = (job.status.conditions ?? []).filter(
     ({ type }) =>
       type !== failureType &&
-      !standingTypes.includes(type) &&
+      !kstatusTypes.includes(type) &&
       (job.spec.scale !== undefined || !scalingConditions.includes(type)),
   );
   const set = (condition: NewCondition): void => {
@@ -228,7 +233,7 @@ function conditionsOf(input: StatusInput, progress: Progress | undefined): Condi
 
 function availableCondition(input: StatusInput): NewCondition {
   const { job } = input;
-  const wanted = wantedTasks(job);
+  const wanted = desiredTaskCount(job);
   const available = availableIndexes(input);
   const fewest = wanted - updateLimits(job, wanted).maxUnavailable;
   // A job that needs tasks but has none available is unavailable, even if maxUnavailable would allow that.
@@ -242,7 +247,7 @@ function availableCondition(input: StatusInput): NewCondition {
 }
 
 function availableIndexes({ job, facts, places }: StatusInput): number {
-  const end = firstIndex(job) + wantedTasks(job);
+  const end = firstIndex(job) + desiredTaskCount(job);
   const isWanted = (index: number): boolean => (places ? places.nodes.has(index) : index < end);
   return new Set(
     facts.filter(({ available, index }) => available && isWanted(index)).map(({ index }) => index),

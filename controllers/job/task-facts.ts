@@ -20,7 +20,7 @@ import type { Job, Task } from '../../api/kinds/resources.ts';
 import { disconnectedCondition, isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
-import { isExcused } from './batch/failure-rules.ts';
+import { isIgnoredFailure } from './batch/failure-rules.ts';
 import { heldBack, isHeldBack } from './canary.ts';
 import { earlier } from './plan.ts';
 import { templateHash } from './task-template.ts';
@@ -107,10 +107,10 @@ function factsOfTask(
   const own = controllerOf(task)?.uid === job.metadata.uid;
   const going = metadata.deletionTimestamp !== undefined;
   const over = isTerminal(status.phase);
-  const lostAtMs = momentOfLoss(job, task);
+  const lostAtMs = lossTimeOf(job, task);
   const lost = !going && isPast(lostAtMs, nowMs);
   const live = own && !going && !over && !lost;
-  const availableAtMs = momentOfAvailability(job, task, nowMs);
+  const availableAtMs = availabilityTimeOf(job, task, nowMs);
   const ready = live && availableAtMs !== undefined;
   const failuresBefore = countOf(metadata.annotations?.[indexFailureCountAnnotation]);
   const hasRestarted = (status.containerStatuses ?? []).some(({ restartCount }) => restartCount > 0);
@@ -129,7 +129,7 @@ function factsOfTask(
     over,
     succeeded: own && status.phase === 'Succeeded',
     failed: own && !going && status.phase === 'Failed',
-    disrupted: isExcused(job, task),
+    disrupted: isIgnoredFailure(job, task),
     lost,
     live,
     leaving,
@@ -160,7 +160,7 @@ function failedRunsOf({ spec, status }: Task): number {
  * Returns the time when a task in phase Unknown is considered lost. Returns undefined if its node is
  * reachable or the task must not be replaced.
  */
-function momentOfLoss(job: Job, { spec, status }: Task): number | undefined {
+function lossTimeOf(job: Job, { spec, status }: Task): number | undefined {
   // A PerNode task is never considered lost, because it cannot be replaced on another node.
   if (status.phase !== 'Unknown' || job.spec.type === 'PerNode') return undefined;
   const disconnected = conditionOf(status.conditions, disconnectedCondition);
@@ -171,10 +171,10 @@ function momentOfLoss(job: Job, { spec, status }: Task): number | undefined {
 
 /** Returns the task's tolerationSeconds for the unreachable taint, or undefined if it specifies none. */
 function toleratedSeconds({ tolerations = [] }: Task['spec']): number | undefined {
-  const said = tolerations.flatMap(({ key, effect, tolerationSeconds }) =>
+  const seconds = tolerations.flatMap(({ key, effect, tolerationSeconds }) =>
     key === taints.unreachable && effect !== 'NoSchedule' ? (tolerationSeconds ?? []) : [],
   );
-  return said.length > 0 ? Math.min(...said) : undefined;
+  return seconds.length > 0 ? Math.min(...seconds) : undefined;
 }
 
 function isPast(momentMs: number | undefined, nowMs: number): boolean {
@@ -190,11 +190,11 @@ const handoverSeconds = 2;
 /**
  * Returns the time when the task will have been ready for minReadySeconds, or undefined if it is not ready.
  */
-function momentOfAvailability({ spec }: Job, { status, metadata }: Task, nowMs: number): number | undefined {
+function availabilityTimeOf({ spec }: Job, { status, metadata }: Task, nowMs: number): number | undefined {
   const ready = conditionOf(status.conditions, 'Ready');
   if (status.phase !== 'Running' || ready?.status !== 'True') return undefined;
-  const isStandIn = metadata.annotations?.[awayFromAnnotation] !== undefined;
-  const minReadySeconds = Math.max(spec.update.minReadySeconds, isStandIn ? handoverSeconds : 0);
+  const isReplacement = metadata.annotations?.[awayFromAnnotation] !== undefined;
+  const minReadySeconds = Math.max(spec.update.minReadySeconds, isReplacement ? handoverSeconds : 0);
   // With no minimum, the task is available immediately, even if the agent's clock is ahead.
   if (minReadySeconds === 0) return nowMs;
   const sinceMs = timeOf(ready.lastTransitionTime) ?? timeOf(metadata.creationTimestamp) ?? nowMs;

@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { sizedSpec } from '../../api/kinds/autoscaling/sized-tasks.ts';
-import { awayFrom, awayFromAnnotation } from '../../api/kinds/disruptions/detour.ts';
+import { withNodeExclusion, awayFromAnnotation } from '../../api/kinds/disruptions/detour.ts';
 import { withClaims } from '../../api/kinds/jobs/claim-names.ts';
 import {
   indexFailureCountAnnotation,
@@ -17,9 +17,9 @@ import {
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { ownerReference } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
-import { sorted } from '../sorted.ts';
+import { withSortedKeys } from '../sorted.ts';
 import { withCompletionIndex } from './batch/completion-index.ts';
-import { tiedTo } from './node-fit.ts';
+import { pinnedToNode } from './node-fit.ts';
 import { type CreateTask, taskName } from './plan.ts';
 
 /**
@@ -50,7 +50,7 @@ export function templateHash({ spec }: Job): string {
 function hashOf(spec: Job['spec']): string {
   const { metadata, spec: taskSpec } = spec.template;
   const priorityClassName = taskSpec.priorityClassName ?? spec.priorityClassName;
-  const text = JSON.stringify(sorted({ metadata, spec: { ...taskSpec, priorityClassName } }));
+  const text = JSON.stringify(withSortedKeys({ metadata, spec: { ...taskSpec, priorityClassName } }));
   return createHash('sha256').update(text).digest('hex').slice(0, 10);
 }
 
@@ -97,6 +97,6 @@ export function taskDraft(job: Job, action: CreateTask): Draft<Task> {
 }
 
 function placedSpec(spec: Job['spec']['template']['spec'], action: CreateTask): typeof spec {
-  if (action.node !== undefined) return tiedTo(action.node, spec);
-  return action.awayFrom === undefined ? spec : awayFrom(action.awayFrom, spec);
+  if (action.node !== undefined) return pinnedToNode(action.node, spec);
+  return action.awayFrom === undefined ? spec : withNodeExclusion(action.awayFrom, spec);
 }

@@ -32,7 +32,7 @@ interface Pace {
   fruitless: number;
 }
 
-export interface Turn {
+export interface ReconcileSummary {
   tasks: number;
   /** Whether the reconcile had nothing to do except write the status. */
   isQuiet: boolean;
@@ -42,7 +42,7 @@ export interface Turn {
   nowMs: number;
 }
 
-export class TurnPacer {
+export class ReconcilePacer {
   readonly #paces = new Map<string, Pace>();
   /** For each job, the resourceVersion that the controller's last status write replaced. */
   readonly #replaced = new Map<string, { version: string; untilMs: number }>();
@@ -58,7 +58,7 @@ export class TurnPacer {
   }
 
   /** Records a finished reconcile and computes the pause before the next one. */
-  note(key: string, { tasks, isQuiet, isFruitless, nowMs }: Turn): void {
+  note(key: string, { tasks, isQuiet, isFruitless, nowMs }: ReconcileSummary): void {
     const fruitless = isFruitless ? (this.#paces.get(key)?.fruitless ?? 0) + 1 : 0;
     const countMs = isQuiet ? Math.min(tasks * countingMs.perTask, countingMs.most) : 0;
     const gatherMs = Math.max(tasks * pausePerTaskMs, countMs);

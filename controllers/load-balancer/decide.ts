@@ -10,10 +10,10 @@ import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { Service } from '../../api/kinds/resources.ts';
 import {
-  allottedAddresses,
-  answeringNodeAnnotation,
+  allocatedAddresses,
+  announcingNodeAnnotation,
   balancedAddresses,
-  ownBalancerClass,
+  builtInLoadBalancerClass,
   pendingCondition,
 } from '../../api/kinds/services/load-balancer.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
@@ -29,7 +29,7 @@ import { byAge } from '../by-age.ts';
 import { type AddressPool, freeAddress, isInPool, partOfFamily } from './address-pool.ts';
 
 /** A live node that is eligible to announce load balancer addresses. */
-export interface AnsweringNode {
+export interface AnnouncingNode {
   name: string;
   /** The subnets that the node's interfaces are attached to. */
   links: readonly AddressRange[];
@@ -39,7 +39,7 @@ export interface BalancerView {
   services: readonly Service[];
   /** The address pool, or undefined if none is configured. */
   pool: AddressPool | undefined;
-  nodes: readonly AnsweringNode[];
+  nodes: readonly AnnouncingNode[];
   /** The nodes' own addresses, which are never allocated to a Service. */
   nodeAddresses: readonly string[];
   /** Returns the nodes that have a ready endpoint of the Service. */
@@ -55,10 +55,10 @@ export type BalancerStep =
 
 export function decideBalancing(view: BalancerView): BalancerStep[] {
   // A Service that is no longer a LoadBalancer still holds its address until the address is released.
-  const had = view.services.flatMap((each) => [...balancedAddresses(each), ...allottedAddresses(each)]);
+  const had = view.services.flatMap((each) => [...balancedAddresses(each), ...allocatedAddresses(each)]);
   const taken = new Set([...view.nodeAddresses.map(canonicalAddress), ...had]);
   return [...view.services].sort(byAge).flatMap((service): BalancerStep[] => {
-    const before = allottedAddresses(service);
+    const before = allocatedAddresses(service);
     if (!isOurs(service)) return before.length === 0 ? [] : [{ type: 'release', service }];
     const { addresses, message } = addressesFor(service, view.pool ?? [], taken);
     const waiting: BalancerStep[] = message === undefined ? [] : [{ type: 'wait', service, message }];
@@ -67,7 +67,7 @@ export function decideBalancing(view: BalancerView): BalancerStep[] {
     const node = chooseNode(service, addresses, view);
     const isSame =
       isDeepStrictEqual(addresses, before) &&
-      node === service.metadata.annotations?.[answeringNodeAnnotation];
+      node === service.metadata.annotations?.[announcingNodeAnnotation];
     return isSame ? waiting : [{ type: 'balance', service, addresses, node }, ...waiting];
   });
 }
@@ -86,8 +86,8 @@ export function decideExplanations(
   const changing = new Set(steps.flatMap(({ type, service }) => (type === 'wait' ? [] : [service])));
   return services.flatMap((service): BalancerStep[] => {
     const message = waiting.get(service);
-    const isSaid = conditionOf(service.status.conditions, pendingCondition)?.message === message;
-    return isSaid || changing.has(service) ? [] : [{ type: 'explain', service, message }];
+    const isUpToDate = conditionOf(service.status.conditions, pendingCondition)?.message === message;
+    return isUpToDate || changing.has(service) ? [] : [{ type: 'explain', service, message }];
   });
 }
 
@@ -98,8 +98,8 @@ export function decideExplanations(
 function isOurs(service: Service): boolean {
   const { spec, status, metadata } = service;
   if (spec.type !== 'LoadBalancer' || metadata.deletionTimestamp !== undefined) return false;
-  if (spec.loadBalancerClass) return spec.loadBalancerClass === ownBalancerClass;
-  return allottedAddresses(service).length > 0 || (status.loadBalancer?.ingress ?? []).length === 0;
+  if (spec.loadBalancerClass) return spec.loadBalancerClass === builtInLoadBalancerClass;
+  return allocatedAddresses(service).length > 0 || (status.loadBalancer?.ingress ?? []).length === 0;
 }
 
 /**
@@ -113,15 +113,17 @@ function addressesFor(
 ): { addresses: string[]; message?: string } {
   const { loadBalancerIP, ipFamilies = ['IPv4'], ipFamilyPolicy } = service.spec;
   const families = ipFamilies.map((name): Family => (name === 'IPv6' ? 6 : 4));
-  const own = allottedAddresses(service).filter((each) =>
+  const own = allocatedAddresses(service).filter((each) =>
     families.some((family) => family === familyOf(each)),
   );
-  const wish = loadBalancerIP ? canonicalAddress(loadBalancerIP) : undefined;
+  const requested = loadBalancerIP ? canonicalAddress(loadBalancerIP) : undefined;
   const refusal =
-    wish === undefined || own.includes(wish) ? undefined : whyNot(wish, { pool, taken, families });
+    requested === undefined || own.includes(requested)
+      ? undefined
+      : requestedAddressError(requested, { pool, taken, families });
   if (refusal) return { addresses: [], message: refusal };
   const found = new Map(own.map((address) => [familyOf(address), address]));
-  if (wish) found.set(familyOf(wish), wish);
+  if (requested) found.set(familyOf(requested), requested);
   for (const family of families.filter((each) => !found.has(each))) {
     const address = freeAddress(partOfFamily(pool, family), taken);
     if (address) found.set(family, address);
@@ -130,21 +132,22 @@ function addressesFor(
   const mayLack = (family: Family): boolean =>
     addresses.length > 0 && ipFamilyPolicy === 'PreferDualStack' && partOfFamily(pool, family).length === 0;
   const lacking = families.find((family) => !found.has(family) && !mayLack(family));
-  return lacking ? { addresses, message: whyNone(pool, lacking) } : { addresses };
+  return lacking ? { addresses, message: noAddressMessage(pool, lacking) } : { addresses };
 }
 
-function whyNot(
-  wish: string,
+function requestedAddressError(
+  requested: string,
   { pool, taken, families }: { pool: AddressPool; taken: ReadonlySet<string>; families: readonly Family[] },
 ): string | undefined {
-  if (pool.length === 0) return whyNone(pool, 4);
-  if (!isInPool(pool, wish)) return `spec.loadBalancerIP: ${wish} is not in the load balancer address pool`;
-  if (!families.some((family) => family === familyOf(wish)))
-    return `spec.loadBalancerIP: ${wish} does not match any of the Service's ipFamilies`;
-  return taken.has(wish) ? `spec.loadBalancerIP: ${wish} is already in use` : undefined;
+  if (pool.length === 0) return noAddressMessage(pool, 4);
+  if (!isInPool(pool, requested))
+    return `spec.loadBalancerIP: ${requested} is not in the load balancer address pool`;
+  if (!families.some((family) => family === familyOf(requested)))
+    return `spec.loadBalancerIP: ${requested} does not match any of the Service's ipFamilies`;
+  return taken.has(requested) ? `spec.loadBalancerIP: ${requested} is already in use` : undefined;
 }
 
-function whyNone(pool: AddressPool, family: Family): string {
+function noAddressMessage(pool: AddressPool, family: Family): string {
   const { length } = partOfFamily(pool, family);
   const which = length === pool.length ? 'addresses' : `${familyNames[family]} addresses`;
   return length === 0
@@ -162,12 +165,12 @@ function chooseNode(
   { nodes, endpointNodes }: Pick<BalancerView, 'nodes' | 'endpointNodes'>,
 ): string | undefined {
   const near = service.spec.externalTrafficPolicy === 'Local' ? endpointNodes(service) : undefined;
-  const reach = ({ links }: AnsweringNode): number =>
+  const reach = ({ links }: AnnouncingNode): number =>
     addresses.filter((address) => links.some((link) => isInRange(link, address))).length;
   const allowed = nodes.filter(({ name }) => near?.has(name) ?? true);
   const most = allowed.reduce((count, node) => Math.max(count, reach(node)), 1);
   const able = allowed.filter((node) => reach(node) === most).map(({ name }) => name);
-  const before = service.metadata.annotations?.[answeringNodeAnnotation];
+  const before = service.metadata.annotations?.[announcingNodeAnnotation];
   if (before !== undefined && able.includes(before)) return before;
   const rank = (name: string): string => createHash('sha256').update(`${name} ${addresses[0]}`).digest('hex');
   return able

@@ -10,13 +10,13 @@ import { isDeepStrictEqual } from 'node:util';
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { ConfigMap, EndpointSlice, Lease, Node, Service } from '../../api/kinds/resources.ts';
 import {
-  allottedAddresses,
-  answeringNodeAnnotation,
-  balanced,
-  explained,
+  allocatedAddresses,
+  announcingNodeAnnotation,
+  withLoadBalancerAddresses,
+  withPendingCondition,
   pendingCondition,
   poolRecord,
-  released,
+  withoutLoadBalancerAddresses,
 } from '../../api/kinds/services/load-balancer.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -25,23 +25,23 @@ import { keyOf } from '../../api/meta/object-meta.ts';
 import { type Caches, controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { byLabel } from '../../client/object-cache.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { isRefusal } from '../ignoring-changes.ts';
+import { isApiRejection } from '../ignoring-changes.ts';
 import { type AddressPool, parsePool } from './address-pool.ts';
 import { type BalancerStep, decideBalancing, decideExplanations } from './decide.ts';
-import { HeardNodes } from './heard-nodes.ts';
+import { NodeLiveness } from './heard-nodes.ts';
 
 /** The only reconcile key: all Services are reconciled together. */
 const everything = 'all';
-const lookMs = 1_000;
+const pollMs = 1_000;
 
 /**
  * Returns the controller. `given` is the pool from the command line flag, used if the pool's ConfigMap
  * specifies none.
  */
 export const loadBalancerController = (given?: AddressPool) => {
-  const nodes = new HeardNodes();
+  const nodes = new NodeLiveness();
   /** The last warning for each pending Service, by UID. Avoids repeating the event on every reconcile. */
-  const told = new Map<string, string>();
+  const lastWarnings = new Map<string, string>();
   const toEverything = () => [everything];
   return controller(Service)
     .when(() => false)
@@ -63,7 +63,7 @@ export const loadBalancerController = (given?: AddressPool) => {
       const services = context.cache(Service).list().filter(isBalanced);
       if (services.length === 0) return undefined;
       const all = context.cache(Node).list();
-      const heard = nodes.look(
+      const liveNodes = nodes.look(
         all,
         (name) => context.cache(Lease).get({ namespace: nodeLeaseNamespace, name }),
         context.clock.monotonicMs(),
@@ -71,21 +71,21 @@ export const loadBalancerController = (given?: AddressPool) => {
       const steps = decideBalancing({
         services,
         pool: poolOf(context) ?? given,
-        nodes: heard,
+        nodes: liveNodes,
         nodeAddresses: all.flatMap(({ status }) => (status.addresses ?? []).map(({ address }) => address)),
         endpointNodes: (service) => endpointNodes(service, context),
       });
       const refused = await writeAll([...steps, ...decideExplanations(services, steps)], context);
       const problems = [...steps.filter((step) => step.type === 'wait'), ...refused];
-      for (const uid of told.keys())
-        if (!problems.some(({ service }) => service.metadata.uid === uid)) told.delete(uid);
+      for (const uid of lastWarnings.keys())
+        if (!problems.some(({ service }) => service.metadata.uid === uid)) lastWarnings.delete(uid);
       for (const { service, message } of problems) {
         const { uid = '' } = service.metadata;
-        if (told.get(uid) === message) continue;
-        told.set(uid, message);
+        if (lastWarnings.get(uid) === message) continue;
+        lastWarnings.set(uid, message);
         context.events.record(service, { type: 'Warning', reason: 'AllocationFailed', message });
       }
-      return { requeueAfterMs: lookMs };
+      return { requeueAfterMs: pollMs };
     });
 };
 
@@ -95,7 +95,7 @@ export const loadBalancerController = (given?: AddressPool) => {
 function isBalanced(service: Service | undefined): boolean {
   if (!service) return false;
   const isPending = isConditionTrue(service.status.conditions, pendingCondition);
-  return service.spec.type === 'LoadBalancer' || allottedAddresses(service).length > 0 || isPending;
+  return service.spec.type === 'LoadBalancer' || allocatedAddresses(service).length > 0 || isPending;
 }
 
 function nodeFacts({ metadata, status }: Node): unknown[] {
@@ -151,7 +151,7 @@ async function writeAll(steps: readonly BalancerStep[], context: ReconcileContex
   const failures: unknown[] = [];
   for (const step of steps)
     await write(step, context).catch((error: unknown) => {
-      if (!isRefusal(error)) failures.push(error);
+      if (!isApiRejection(error)) failures.push(error);
       // A rejected condition update is not reported, because an event already explains why the Service is
       // pending.
       else if (step.type !== 'explain') refused.push({ service: step.service, message: messageOf(error) });
@@ -164,7 +164,7 @@ async function writeAll(steps: readonly BalancerStep[], context: ReconcileContex
  * Returns whether the node's lease on the API server differs from the cached one. If so, the cache may be
  * stale and the node still healthy.
  */
-async function hasSpoken(name: string, { cache, client }: ReconcileContext): Promise<boolean> {
+async function hasRenewedLease(name: string, { cache, client }: ReconcileContext): Promise<boolean> {
   const key = { namespace: nodeLeaseNamespace, name };
   try {
     const { spec } = await client.get(Lease, key);
@@ -180,29 +180,29 @@ async function write(step: BalancerStep, context: ReconcileContext): Promise<voi
   if (step.type === 'wait') return;
   const { service } = step;
   if (step.type === 'explain') {
-    await client.updateStatus(Service, explained(service, step.message, clock.now()));
+    await client.updateStatus(Service, withPendingCondition(service, step.message, clock.now()));
     return;
   }
   if (step.type === 'release') {
-    await client.updateStatus(Service, released(service));
+    await client.updateStatus(Service, withoutLoadBalancerAddresses(service));
     return;
   }
   const { addresses, node } = step;
-  const before = service.metadata.annotations?.[answeringNodeAnnotation];
-  if (before !== undefined && before !== node && (await hasSpoken(before, context))) return;
-  await client.updateStatus(Service, balanced(service, { addresses, node }, clock.now()));
-  for (const address of addresses.filter((each) => !allottedAddresses(service).includes(each)))
+  const before = service.metadata.annotations?.[announcingNodeAnnotation];
+  if (before !== undefined && before !== node && (await hasRenewedLease(before, context))) return;
+  await client.updateStatus(Service, withLoadBalancerAddresses(service, { addresses, node }, clock.now()));
+  for (const address of addresses.filter((each) => !allocatedAddresses(service).includes(each)))
     events.record(service, {
       type: 'Normal',
       reason: 'IPAllocated',
       message: `allocated load balancer address ${address}`,
     });
   const all = addresses.join(' and ');
-  const message = node ? `node ${node} announces ${all}` : whyNobodyAnswers(service, all);
+  const message = node ? `node ${node} announces ${all}` : notAnnouncedMessage(service, all);
   events.record(service, { type: node ? 'Normal' : 'Warning', reason: 'NodeAssigned', message });
 }
 
-function whyNobodyAnswers({ spec }: Service, address: string): string {
+function notAnnouncedMessage({ spec }: Service, address: string): string {
   return spec.externalTrafficPolicy === 'Local'
     ? `cannot announce ${address}: externalTrafficPolicy is Local, and no node on that subnet has a ready endpoint`
     : `cannot announce ${address}: no eligible node is on that subnet; configure your router to route it to the nodes`;

@@ -19,7 +19,7 @@ import { collectionPath } from '../../client/resource-path.ts';
 import { customResources } from '../custom-resources.ts';
 import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { type Remains, remainsConditions } from './remains.ts';
+import { type RemainingObjects, remainingContentConditions } from './remains.ts';
 
 export const namespaceController = controller(Namespace)
   .options({ name: 'namespace', concurrency: 2 })
@@ -36,15 +36,15 @@ export async function reconcileNamespace(
   if (deletionTimestamp === undefined || !finalizers?.includes(namespaceFinalizer)) return undefined;
   if (namespace.status.phase !== 'Terminating')
     return writeStatus(namespace, { ...namespace.status, phase: 'Terminating' }, client);
-  const remains: Remains[] = [];
+  const remains: RemainingObjects[] = [];
   for (const resource of await contentKinds(client)) {
-    const objects = await remainsOf(resource, name, client);
+    const objects = await deleteAllOfKind(resource, name, client);
     if (objects.length > 0) remains.push({ resource, objects });
   }
   // Wait for other controllers to remove their spec.finalizers. That update triggers another reconcile.
   const isHeld = namespace.spec.finalizers?.some((finalizer) => finalizer !== 'kubernetes');
   if (remains.length === 0) return isHeld ? undefined : release(namespace, client);
-  const conditions = remainsConditions(namespace.status.conditions, remains, clock.now());
+  const conditions = remainingContentConditions(namespace.status.conditions, remains, clock.now());
   if (!isDeepStrictEqual(conditions, namespace.status.conditions))
     await writeStatus(namespace, { ...namespace.status, conditions }, client);
   return { requeueAfterMs: pauseAfter(clock.now() - Date.parse(deletionTimestamp)) };
@@ -75,7 +75,7 @@ async function writeStatus(
  * Requests deletion of all objects of one kind in the namespace, and returns the objects that existed before
  * the request.
  */
-async function remainsOf(
+async function deleteAllOfKind(
   resource: Resource<KubeObject>,
   namespace: string,
   client: Client,

@@ -7,7 +7,7 @@ import { type Condition, withCondition } from '../../api/meta/conditions.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 
 /** The remaining objects of one kind. The list is never empty. */
-export interface Remains {
+export interface RemainingObjects {
   resource: Pick<Resource<KubeObject>, 'plural' | 'group'>;
   objects: readonly KubeObject[];
 }
@@ -16,9 +16,9 @@ export interface Remains {
  * Returns the conditions for the remaining content. The messages omit object counts, so that they do not
  * change with every deleted object.
  */
-export function remainsConditions(
+export function remainingContentConditions(
   conditions: readonly Condition[] | undefined,
-  remains: readonly Remains[],
+  remains: readonly RemainingObjects[],
   nowMs: number,
 ): Condition[] {
   const kinds = remains.map(({ resource: { plural, group } }) => (group ? `${plural}.${group}` : plural));

@@ -31,7 +31,7 @@ const byGroup = 'peer-group';
 /**
  * Indexes policies by the namespace of their peers, or by `*` if a namespace selector chooses the namespaces.
  */
-const byPlace = 'peer-place';
+const byPeerNamespace = 'peer-place';
 const anywhere = '*';
 
 /** How long to batch changes. A peer group can be large, and many of its pods may change at once. */
@@ -50,7 +50,7 @@ function peersOf(policy: NetworkPolicy): ReadonlyMap<string, PeerGroup> {
 export const networkPeersController = controller(NetworkPolicy)
   .when(() => false)
   .index(NetworkPolicy, byGroup, (policy) => [...peersOf(policy).keys()])
-  .index(NetworkPolicy, byPlace, (policy) => [
+  .index(NetworkPolicy, byPeerNamespace, (policy) => [
     ...new Set([...peersOf(policy).values()].map(({ namespace = anywhere }) => namespace)),
   ])
   .index(EndpointSlice, byGroup, groupOfSlice)
@@ -83,7 +83,7 @@ function factsOf(task: Task): unknown {
 function groupsAt(place: string, { cache }: Caches): Map<string, PeerGroup> {
   return new Map(
     cache(NetworkPolicy)
-      .by(byPlace, place)
+      .by(byPeerNamespace, place)
       .flatMap((policy) => [...peersOf(policy)]),
   );
 }
@@ -116,14 +116,14 @@ async function reconcilePeers(id: string, { cache, client }: ReconcileContext): 
   await writeSlices({ client, namespace: systemNamespace, labels }, actions);
 }
 
-const maxTold = 10_000;
+const maxWarned = 10_000;
 
 /**
  * Warns if a policy selects host-network tasks. Records one event per generation of the policy, however many
  * such tasks there are.
  */
-export const sharedNetworkNotices = () => {
-  const told = new RecentMap<string, number>(maxTold);
+export const hostNetworkWarningController = () => {
+  const warnedGenerations = new RecentMap<string, number>(maxWarned);
   return controller(NetworkPolicy)
     .when(generationChanged)
     .watches(
@@ -138,12 +138,12 @@ export const sharedNetworkNotices = () => {
     .options({ name: 'network-policy-notices', gatherMs })
     .reconcile(async (policy, { cache, events }) => {
       const { uid = '', generation = 0, namespace } = policy.metadata;
-      if (told.get(uid) === generation) return;
+      if (warnedGenerations.get(uid) === generation) return;
       const task = cache(Task)
         .list(namespace)
         .find((each) => sharesNetwork(each) && selects(policy, each));
       if (!task) return;
-      told.set(uid, generation);
+      warnedGenerations.set(uid, generation);
       const message = `this policy is not enforced for tasks that use the host network, such as ${task.metadata.name}; set hostNetwork: false to give them their own address`;
       events.record(policy, { type: 'Warning', reason: 'SharedNetwork', message });
     });

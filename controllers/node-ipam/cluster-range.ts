@@ -15,7 +15,7 @@ export interface ClusterRange {
  * The default flag values, which allow 4096 node subnets. The range does not overlap the default networks of
  * Docker, Podman or common Kubernetes setups.
  */
-export const usualClusterRange = {
+export const defaultClusterRange = {
   clusterCidr: '10.64.0.0/12',
   nodeCidrMaskSize: '24',
   nodeCidrMaskSizeIpv6: '64',
@@ -29,23 +29,23 @@ const families = {
   4: { flag: 'node-cidr-mask-size', field: 'nodeCidrMaskSize', bits: 32, longestMask: 29 },
   6: { flag: 'node-cidr-mask-size-ipv6', field: 'nodeCidrMaskSizeIpv6', bits: 128, longestMask: 125 },
 } as const;
-const mostParts = 65_536n;
+const maxSubnets = 65_536n;
 
 /**
  * Returns the cluster CIDRs, in the order in which they appear in a node's podCIDRs. Throws ApiError
  * BadRequest, naming the flag, if a value is invalid.
  */
-export function readClusterRanges(flags: typeof usualClusterRange): ClusterRange[] {
+export function readClusterRanges(flags: typeof defaultClusterRange): ClusterRange[] {
   let ranges: AddressRange[];
   try {
     ranges = parseRanges(flags.clusterCidr);
   } catch (error) {
     throw new ApiError('BadRequest', `--cluster-cidr: ${messageOf(error)}`);
   }
-  return ranges.map((range) => ({ range, partSize: partSizeOf(range, flags) }));
+  return ranges.map((range) => ({ range, partSize: subnetSizeOf(range, flags) }));
 }
 
-function partSizeOf(range: AddressRange, flags: typeof usualClusterRange): bigint {
+function subnetSizeOf(range: AddressRange, flags: typeof defaultClusterRange): bigint {
   const { flag, field, bits: allBits, longestMask } = families[rangeFamily(range)];
   const given = flags[field];
   const refuse = (problem: string): never => {
@@ -57,9 +57,9 @@ function partSizeOf(range: AddressRange, flags: typeof usualClusterRange): bigin
       `must be an integer between ${least} (the prefix length of --cluster-cidr) and ${longestMask}, but is ${given}`,
     );
   const partSize = 1n << BigInt(allBits - bits);
-  if (range.size / partSize > mostParts)
+  if (range.size / partSize > maxSubnets)
     return refuse(
-      `would split ${flags.clusterCidr} into more than ${mostParts} node subnets; use a shorter prefix length or a smaller --cluster-cidr`,
+      `would split ${flags.clusterCidr} into more than ${maxSubnets} node subnets; use a shorter prefix length or a smaller --cluster-cidr`,
     );
   return partSize;
 }

@@ -66,13 +66,15 @@ export function decideRanges(
     const ranges = plans.flatMap((plan) => plan.allotted.get(node) ?? []);
     return ranges.length > 0 ? [{ node, ranges }] : [];
   });
-  const strangers = nodes.filter((node) => isWaiting(node) && first.every((each) => !hasFamily(node, each)));
+  const withoutMatchingFamily = nodes.filter(
+    (node) => isWaiting(node) && first.every((each) => !hasFamily(node, each)),
+  );
   return {
     ranges: plans.flatMap(({ ranges }) => ranges.filter(({ node }) => !lacking.has(node))),
     allotted,
     problems: [
       ...problems,
-      ...strangers.map((node) => ({
+      ...withoutMatchingFamily.map((node) => ({
         node,
         reason: 'CIDRNotAvailable',
         message: `cannot allocate a task subnet: the node has no address in the IP family of ${clusters.map(({ range }) => rangeText(range)).join(' or ')} (the controllers' --cluster-cidr)`,
@@ -108,12 +110,12 @@ function decideFamily({ family, nodes, recorded, cluster }: FamilyView): FamilyP
   const newcomers: { node: Node; brought: string | undefined }[] = [];
   for (const node of nodes) {
     const range = known.get(node.metadata.name);
-    const said = rangesOf(node);
-    const own = said.find(ofFamily);
+    const podCidrs = rangesOf(node);
+    const own = podCidrs.find(ofFamily);
     if (range !== undefined && own === range) take(node, range);
     // An earlier reconcile recorded the subnet but did not update the Node. The agent may already be using
     // it.
-    else if (range !== undefined && said.length === 0 && wantsRange(node)) {
+    else if (range !== undefined && podCidrs.length === 0 && wantsRange(node)) {
       take(node, range);
       plan.allotted.set(node, range);
     } else newcomers.push({ node, brought: own });
@@ -126,7 +128,7 @@ function decideFamily({ family, nodes, recorded, cluster }: FamilyView): FamilyP
   }
   if (!cluster) return plan;
   const machines = nodes.flatMap((node) => machineRange(node, family));
-  const parts = freeParts(cluster, [...taken.map(({ range }) => range), ...machines]);
+  const parts = freeSubnets(cluster, [...taken.map(({ range }) => range), ...machines]);
   for (const { node } of newcomers.filter((each) => isWaiting(each.node) && hasFamily(each.node, family))) {
     const { value: range } = parts.next();
     if (range) {
@@ -140,7 +142,7 @@ function decideFamily({ family, nodes, recorded, cluster }: FamilyView): FamilyP
   return plan;
 }
 
-interface Surroundings {
+interface AllocationState {
   cluster: ClusterRange | undefined;
   taken: readonly { node: string; range: AddressRange }[];
   nodes: readonly Node[];
@@ -152,7 +154,7 @@ interface Surroundings {
  */
 function problemOf(
   range: AddressRange,
-  { cluster, taken, nodes }: Surroundings,
+  { cluster, taken, nodes }: AllocationState,
 ): { reason: string; message: string } | undefined {
   const refuse = (reason: string, why: string) => ({
     reason,
@@ -212,7 +214,7 @@ function machineRange(node: Node, family: Family): AddressRange[] {
  * Yields free subnets, starting after the highest one in use. The subnets of deleted nodes are thereby reused
  * last, because their tasks may still be running.
  */
-function* freeParts(
+function* freeSubnets(
   { range, partSize }: ClusterRange,
   taken: readonly AddressRange[],
 ): Generator<string, undefined> {

@@ -11,13 +11,13 @@ import { ConfigMap, Node } from '../../api/kinds/resources.ts';
 import { controller, type ReconcileContext } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { nodeExists } from '../node-exists.ts';
-import { type ClusterRange, readClusterRanges, usualClusterRange } from './cluster-range.ts';
+import { type ClusterRange, readClusterRanges, defaultClusterRange } from './cluster-range.ts';
 import { decideRanges, rangeFacts } from './decide.ts';
 
 const recordKey = `${nodeRanges.namespace}/${nodeRanges.name}`;
 
 export const nodeIpamController = (
-  clusters: readonly ClusterRange[] = readClusterRanges(usualClusterRange),
+  clusters: readonly ClusterRange[] = readClusterRanges(defaultClusterRange),
 ) =>
   controller(ConfigMap)
     .when(({ object }) => object.metadata.name === nodeRanges.name)
@@ -48,7 +48,7 @@ async function reconcileRanges(
     const body = { metadata: { uid: node.metadata.uid }, spec: { podCIDR: own[0], podCIDRs: own } };
     await ignoringChanges(() => client.patch(Node, { name: node.metadata.name }, { type: 'merge', body }));
   }
-  for (const { node, ...happening } of problems) events.record(node, { type: 'Warning', ...happening });
+  for (const { node, ...event } of problems) events.record(node, { type: 'Warning', ...event });
 }
 
 async function write(

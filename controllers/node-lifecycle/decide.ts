@@ -19,9 +19,9 @@ import type { Lease, Node, Task } from '../../api/kinds/resources.ts';
 import { disconnectedCondition, isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import {
-  type Hearing,
+  type HeartbeatState,
   type Heartbeat,
-  hearingOf,
+  heartbeatStateOf,
   isMarkedUnreachable,
   observeHeartbeat,
   restarted,
@@ -47,7 +47,7 @@ export interface ClusterView {
 }
 
 /** In-memory state that is carried from one decision to the next. It is lost when the process exits. */
-export interface Memory {
+export interface LifecycleState {
   /** The last time this controller is known to have been running. Used to detect process pauses. */
   awakeAtMs: number;
   heartbeats: ReadonlyMap<string, Heartbeat>;
@@ -67,7 +67,7 @@ export type NodeAction =
 
 export interface NodeDecision {
   actions: NodeAction[];
-  memory: Memory;
+  memory: LifecycleState;
 }
 
 /**
@@ -80,13 +80,13 @@ interface NodeFacts {
   node: Node;
   name: string;
   zone: string;
-  hearing: Hearing;
+  hearing: HeartbeatState;
   isDown: boolean;
 }
 
 export function decideNodes(
   view: ClusterView,
-  before: Memory | undefined,
+  before: LifecycleState | undefined,
   rates: EvictionRates,
 ): NodeDecision {
   const heartbeats = observe(view, before);
@@ -96,7 +96,9 @@ export function decideNodes(
     zones.size > 0 && [...zones.values()].every((zone) => zoneStateOf(zone, rates) === 'full');
   if (before?.isAllDown && !isAllDown) return afterAllDown(view, before, heartbeats);
   const buckets = refillBuckets(zones, { before, rates, nowMs: view.nowMs });
-  const givenUp = isAllDown ? new Set<string>() : giveUp(facts, { zones, buckets, rates, before });
+  const givenUp = isAllDown
+    ? new Set<string>()
+    : selectNodesToEvict(facts, { zones, buckets, rates, before });
   const memory = { awakeAtMs: view.nowMs, heartbeats, givenUp, buckets, isAllDown };
   const actions = [
     ...facts.flatMap((fact) => nodeActions(fact, heartbeats)),
@@ -113,7 +115,7 @@ export function decideNodes(
  */
 function observe(
   { nodes, leases, tasks, nowMs }: ClusterView,
-  before: Memory | undefined,
+  before: LifecycleState | undefined,
 ): Map<string, Heartbeat> {
   const wasAway = before !== undefined && nowMs - before.awakeAtMs > longestGapMs;
   const heartbeats = new Map<string, Heartbeat>();
@@ -133,7 +135,7 @@ function observe(
 function factsOf(node: Node, heartbeats: ReadonlyMap<string, Heartbeat>, nowMs: number): NodeFacts {
   const { name, labels } = node.metadata;
   const heartbeat = heartbeats.get(name);
-  const hearing = heartbeat ? hearingOf(heartbeat, nowMs) : 'unsure';
+  const hearing = heartbeat ? heartbeatStateOf(heartbeat, nowMs) : 'unsure';
   const isDown = hearing === 'silent' || (hearing === 'unsure' && isMarkedUnreachable(node));
   return { node, name, zone: labels?.[zoneLabel] ?? '', hearing, isDown };
 }
@@ -152,12 +154,12 @@ function countZones(facts: readonly NodeFacts[]): Map<string, ZoneCount> {
  */
 function afterAllDown(
   view: ClusterView,
-  before: Memory,
+  before: LifecycleState,
   heartbeats: ReadonlyMap<string, Heartbeat>,
 ): NodeDecision {
   const { nowMs } = view;
   const again = [...heartbeats].map(([name, heartbeat]): [string, Heartbeat] => {
-    return [name, hearingOf(heartbeat, nowMs) === 'fresh' ? heartbeat : restarted(heartbeat, nowMs)];
+    return [name, heartbeatStateOf(heartbeat, nowMs) === 'fresh' ? heartbeat : restarted(heartbeat, nowMs)];
   });
   const memory = { ...before, heartbeats: new Map(again), givenUp: new Set<string>(), isAllDown: false };
   return { actions: [], memory: { ...memory, awakeAtMs: nowMs } };
@@ -165,7 +167,7 @@ function afterAllDown(
 
 function refillBuckets(
   zones: ReadonlyMap<string, ZoneCount>,
-  { before, rates, nowMs }: { before: Memory | undefined; rates: EvictionRates; nowMs: number },
+  { before, rates, nowMs }: { before: LifecycleState | undefined; rates: EvictionRates; nowMs: number },
 ): Map<string, Bucket> {
   const buckets = new Map<string, Bucket>();
   for (const [zone, count] of zones) {
@@ -174,19 +176,22 @@ function refillBuckets(
   return buckets;
 }
 
-interface GiveUpContext {
+interface EvictionContext {
   zones: ReadonlyMap<string, ZoneCount>;
   /** The token bucket of each zone. Mutated in place: evicting a node consumes one token. */
   buckets: Map<string, Bucket>;
   rates: EvictionRates;
-  before: Memory | undefined;
+  before: LifecycleState | undefined;
 }
 
 /**
  * Returns the unreachable nodes whose tasks may be replaced: the nodes already selected earlier, plus as many
  * more as the eviction rates allow.
  */
-function giveUp(facts: readonly NodeFacts[], { zones, buckets, rates, before }: GiveUpContext): Set<string> {
+function selectNodesToEvict(
+  facts: readonly NodeFacts[],
+  { zones, buckets, rates, before }: EvictionContext,
+): Set<string> {
   const givenUp = new Set<string>();
   for (const { name, zone, hearing } of facts) {
     if (hearing !== 'silent') continue;
@@ -223,7 +228,7 @@ export function hasUnreachableTaint({ spec }: Node): boolean {
 function taskActions(
   { node, name, hearing, isDown }: NodeFacts,
   tasks: readonly Task[],
-  { givenUp, isAllDown, heartbeats }: Memory,
+  { givenUp, isAllDown, heartbeats }: LifecycleState,
 ): NodeAction[] {
   if (!isDown) return [];
   const renewTime = heartbeats.get(name)?.renewTime;
@@ -251,13 +256,16 @@ function taskActions(
  * hold no resources and users may want to inspect them. AtMostOnce tasks are retained until the node's lease
  * expires, because the agent may still be running.
  */
-function fences({ nodes, tasks, nowMs }: ClusterView, heartbeats: Memory['heartbeats']): NodeAction[] {
+function fences(
+  { nodes, tasks, nowMs }: ClusterView,
+  heartbeats: LifecycleState['heartbeats'],
+): NodeAction[] {
   const names = new Set(nodes.map(({ metadata }) => metadata.name));
   const actions: NodeAction[] = [];
   for (const [nodeName, bound] of tasks) {
     if (names.has(nodeName)) continue;
     const heartbeat = heartbeats.get(nodeName);
-    const isSilent = heartbeat !== undefined && hearingOf(heartbeat, nowMs) === 'silent';
+    const isSilent = heartbeat !== undefined && heartbeatStateOf(heartbeat, nowMs) === 'silent';
     const ended = bound.filter(
       ({ spec, status }) => !isTerminal(status.phase) && (isSilent || spec.runPolicy !== 'AtMostOnce'),
     );
@@ -273,12 +281,13 @@ function fences({ nodes, tasks, nowMs }: ClusterView, heartbeats: Memory['heartb
  */
 function leftoverLeases(
   { leases, tasks, nowMs }: ClusterView,
-  heartbeats: Memory['heartbeats'],
+  heartbeats: LifecycleState['heartbeats'],
 ): NodeAction[] {
   const actions: NodeAction[] = [];
   for (const [nodeName, lease] of leases) {
     const heartbeat = heartbeats.get(nodeName);
-    if (!heartbeat || heartbeat.uid !== undefined || hearingOf(heartbeat, nowMs) !== 'silent') continue;
+    if (!heartbeat || heartbeat.uid !== undefined || heartbeatStateOf(heartbeat, nowMs) !== 'silent')
+      continue;
     if ((tasks.get(nodeName) ?? []).every(({ status }) => isTerminal(status.phase)))
       actions.push({ type: 'removeLease', nodeName, lease });
   }

@@ -12,7 +12,7 @@
 import type { Lease, Node } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 
-export type Hearing = 'fresh' | 'unsure' | 'silent';
+export type HeartbeatState = 'fresh' | 'unsure' | 'silent';
 
 export interface Heartbeat {
   uid: string | undefined;
@@ -50,7 +50,7 @@ export function restarted(heartbeat: Heartbeat, nowMs: number): Heartbeat {
   return { ...heartbeat, sinceMs: nowMs, isHeard: false };
 }
 
-export function hearingOf({ sinceMs, isHeard, durationMs }: Heartbeat, nowMs: number): Hearing {
+export function heartbeatStateOf({ sinceMs, isHeard, durationMs }: Heartbeat, nowMs: number): HeartbeatState {
   if (nowMs - sinceMs >= durationMs) return 'silent';
   return isHeard ? 'fresh' : 'unsure';
 }

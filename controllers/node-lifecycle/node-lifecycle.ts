@@ -12,7 +12,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { actOnNode } from './act.ts';
-import { type ClusterView, decideNodes, type Memory, type NodeAction } from './decide.ts';
+import { type ClusterView, decideNodes, type LifecycleState, type NodeAction } from './decide.ts';
 import { defaultRates, type EvictionRates } from './zones.ts';
 
 export interface NodeLifecycleOptions {
@@ -30,7 +30,7 @@ const writesAtOnce = 16;
 export class NodeLifecycle {
   readonly #options: NodeLifecycleOptions;
   readonly #loop: Loop;
-  #memory: Memory | undefined;
+  #memory: LifecycleState | undefined;
 
   constructor(options: NodeLifecycleOptions) {
     this.#options = options;

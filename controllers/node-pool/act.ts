@@ -10,9 +10,9 @@ import type { ReconcileContext } from '../../client/controller.ts';
 import { evictTask } from '../../client/evict-task.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import type { ProviderCalls } from './provider/calls.ts';
-import { furnishedAnnotation, leavingAnnotation, type Step } from './steps.ts';
+import { joinedAsAnnotation, leavingAnnotation, type Step } from './steps.ts';
 
-export interface Means {
+export interface PoolActContext {
   context: Pick<ReconcileContext, 'client'>;
   calls: ProviderCalls;
   /** Returns whether a task must leave its node before the node can be removed. */
@@ -23,11 +23,15 @@ export interface Means {
   onRefusal: (task: Task, why: string | undefined) => void;
 }
 
-export async function actOnPool(pool: NodePool, steps: readonly Step[], means: Means): Promise<void> {
+export async function actOnPool(
+  pool: NodePool,
+  steps: readonly Step[],
+  means: PoolActContext,
+): Promise<void> {
   for (const step of steps) await ignoringChanges(() => act(pool, step, means));
 }
 
-async function act(pool: NodePool, step: Step, means: Means): Promise<void> {
+async function act(pool: NodePool, step: Step, means: PoolActContext): Promise<void> {
   const { client } = means.context;
   switch (step.do) {
     case 'provision':
@@ -36,7 +40,7 @@ async function act(pool: NodePool, step: Step, means: Means): Promise<void> {
       means.calls.start(pool, { verb: step.do, machine: step.machine, client });
       return;
     case 'furnish':
-      await client.update(Node, furnished(step.node, pool, step.machine.id));
+      await client.update(Node, withPoolTemplate(step.node, pool, step.machine.id));
       return;
     case 'cordon':
     case 'uncordon': {
@@ -64,7 +68,7 @@ async function act(pool: NodePool, step: Step, means: Means): Promise<void> {
  * Returns the node with the pool template's labels and taints added. The node's existing labels and taints
  * take precedence.
  */
-function furnished(node: Node, { metadata, spec }: NodePool, machine: string): Node {
+function withPoolTemplate(node: Node, { metadata, spec }: NodePool, machine: string): Node {
   const { labels, taints } = spec.template;
   const present = node.spec.taints ?? [];
   const lacking = taints.filter(
@@ -76,14 +80,14 @@ function furnished(node: Node, { metadata, spec }: NodePool, machine: string): N
     metadata: {
       ...node.metadata,
       labels: { ...labels, ...node.metadata.labels, ...own },
-      annotations: { ...node.metadata.annotations, [furnishedAnnotation]: machine },
+      annotations: { ...node.metadata.annotations, [joinedAsAnnotation]: machine },
     },
     spec: { ...node.spec, ...(lacking.length > 0 ? { taints: [...present, ...lacking] } : {}) },
   };
 }
 
 /** Evicts a task, respecting disruption budgets. If the task's job allows it, a replacement starts first. */
-async function evict(task: Task, { context, onRefusal }: Means): Promise<void> {
+async function evict(task: Task, { context, onRefusal }: PoolActContext): Promise<void> {
   const { uid } = task.metadata;
   const reason = `node ${task.spec.nodeName} is being removed from its node pool`;
   try {
@@ -99,7 +103,7 @@ async function evict(task: Task, { context, onRefusal }: Means): Promise<void> {
  * Returns whether the node is drained. Queries the API server, because the cache may be missing recently
  * bound tasks.
  */
-async function isEmpty({ metadata }: Node, { context, mustLeave }: Means): Promise<boolean> {
+async function isEmpty({ metadata }: Node, { context, mustLeave }: PoolActContext): Promise<boolean> {
   const { items } = await context.client.list(Task, { fieldSelector: `spec.nodeName=${metadata.name}` });
   return !items.some(mustLeave);
 }
@@ -108,12 +112,12 @@ async function isEmpty({ metadata }: Node, { context, mustLeave }: Means): Promi
  * Returns whether the node holds local volume data. Queries the API server, because the cache may be missing
  * a new volume; that volume's watch event triggers another reconcile.
  */
-async function holdsData(node: string | undefined, { context }: Means): Promise<boolean> {
+async function holdsData(node: string | undefined, { context }: PoolActContext): Promise<boolean> {
   if (node === undefined) return false;
   const { items } = await context.client.list(PersistentVolume, { fieldSelector: `spec.nodeName=${node}` });
   return items.some((volume) => nodeWithDataOf(volume) !== undefined);
 }
 
-async function remove({ metadata: { name, uid } }: Node, { context }: Means): Promise<void> {
+async function remove({ metadata: { name, uid } }: Node, { context }: PoolActContext): Promise<void> {
   await context.client.delete(Node, { name }, { preconditions: { uid } });
 }

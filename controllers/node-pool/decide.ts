@@ -4,8 +4,8 @@
  * requested.
  */
 
-import { machinesLacking } from '../../api/kinds/autoscaling/pool-arrivals.ts';
-import { wantedNodes } from '../../api/kinds/autoscaling/pool-size.ts';
+import { machinesToRequest } from '../../api/kinds/autoscaling/pool-arrivals.ts';
+import { desiredNodeCount } from '../../api/kinds/autoscaling/pool-size.ts';
 import type { Machine, NodePool, PersistentVolume } from '../../api/kinds/resources.ts';
 import { volumeWithClaim } from '../../api/kinds/storage/volume-names.ts';
 import { keyOf, timestamp } from '../../api/meta/object-meta.ts';
@@ -13,10 +13,17 @@ import type { Happening } from '../../client/event-recorder.ts';
 import { durationMs } from '../../lib/duration.ts';
 import { isMarkedUnreachable } from '../node-lifecycle/heartbeats.ts';
 import { poolConditions } from './conditions.ts';
-import { isAwaited, isHeard, nextMachine, type Sight, secondsOnItsWay, type Terms } from './machine-step.ts';
-import { idPrefix, isNameless, type Match, matchNodes, whyNone } from './matching.ts';
+import {
+  isProvisioning,
+  isReadyNode,
+  nextMachine,
+  type MachineObservation,
+  provisioningSeconds,
+  type MachineTimeouts,
+} from './machine-step.ts';
+import { idPrefix, lacksMachineId, type Match, matchNodes, duplicateNodeError } from './matching.ts';
 import { decideSteps, type Step } from './steps.ts';
-import { Tally } from './tally.ts';
+import { ProvisioningTracker } from './tally.ts';
 import type { PoolView } from './view.ts';
 
 export interface PoolDecision {
@@ -33,7 +40,7 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
   const { spec, status, metadata } = pool;
   const { nowMs } = view;
   const isOver = metadata.deletionTimestamp !== undefined;
-  const terms: Terms = {
+  const terms: MachineTimeouts = {
     nowMs,
     arrivesWithin: spec.arrivesWithin,
     arrivesWithinMs: durationMs(spec.arrivesWithin) ?? 0,
@@ -47,7 +54,7 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
    * volume data.
    */
   const keptForData = new Map<string, string>();
-  const sightOf = ({ machine, node }: Match, at: number): Sight => {
+  const observe = ({ machine, node }: Match, at: number): MachineObservation => {
     const isGone = machine.node !== undefined && view.isGone(machine.node);
     const isLost = node !== undefined && view.isLost(node);
     const volumes = machine.node === undefined ? [] : view.volumesOn(machine.node);
@@ -66,42 +73,46 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
       answer: view.answerOf(machine),
       isCalled: view.isCalled(machine),
       remark:
-        keptForData.get(machine.id) ?? silenceOf({ machine, node }, terms) ?? remarkOn(machine, prefix, view),
+        keptForData.get(machine.id) ??
+        unreachableMessage({ machine, node }, terms) ??
+        statusMessageOf(machine, prefix, view),
       // Machines are listed in the order in which they were requested or joined, so only later entries can be
       // this machine.
       mayBeAnother:
         machine.node === undefined &&
-        matches.slice(at + 1).some((other) => isNameless(other.machine, prefix)),
+        matches.slice(at + 1).some((other) => lacksMachineId(other.machine, prefix)),
     };
   };
-  const tally = new Tally(pool, nowMs);
+  const tally = new ProvisioningTracker(pool, nowMs);
   const next = matches.flatMap((match, at) => {
-    const sight = sightOf(match, at);
-    const why = match.node ? undefined : whyNone(match, sight.answer, { matches, nodeNamed: view.nodeNamed });
+    const sight = observe(match, at);
+    const why = match.node
+      ? undefined
+      : duplicateNodeError(match, sight.answer, { matches, nodeNamed: view.nodeNamed });
     const machine = why === undefined ? nextMachine(match.machine, sight, terms) : undefined;
     tally.count(match, machine, why === undefined ? sight.answer : { ok: false, message: why });
     return machine ? [{ machine, node: match.node }] : [];
   });
-  const wanted = wantedNodes(pool);
+  const wanted = desiredNodeCount(pool);
   const kept = withoutSurplus(next, wanted, terms);
-  const lacking = machinesLacking({
+  const lacking = machinesToRequest({
     missing: wanted - stayingCount(kept, view),
     awaitedSeconds: kept.flatMap(({ machine }) =>
-      isAwaited(machine) ? secondsOnItsWay(machine, nowMs) : [],
+      isProvisioning(machine) ? provisioningSeconds(machine, nowMs) : [],
     ),
     arrivalSeconds: tally.told().arrivalSeconds,
   });
-  const asked = view.problem || isOver ? [] : tally.ask(kept, lacking, prefix);
-  const all = [...kept, ...asked.map((machine): Match => ({ machine, node: undefined }))];
+  const requested = view.problem || isOver ? [] : tally.ask(kept, lacking, prefix);
+  const all = [...kept, ...requested.map((machine): Match => ({ machine, node: undefined }))];
   const machines = all.map(({ machine }) => machine);
   const nodes = all.flatMap(({ node }) => node ?? []);
   const counts = {
     nodes: nodes.length,
-    ready: nodes.filter((node) => isHeard(node) && !node.spec.unschedulable).length,
-    arriving: machines.filter(isAwaited).length,
+    ready: nodes.filter((node) => isReadyNode(node) && !node.spec.unschedulable).length,
+    arriving: machines.filter(isProvisioning).length,
   };
-  const told = tally.told();
-  const decided = { ...withoutTally(status), ...told, ...counts, machines };
+  const tallied = tally.told();
+  const decided = { ...withoutTally(status), ...tallied, ...counts, machines };
   const conditions = poolConditions(pool, { ...decided, lacking, keptForData, problem: view.problem, nowMs });
   return {
     status: { ...decided, conditions },
@@ -121,12 +132,12 @@ function keptFor(volumes: readonly PersistentVolume[]): string {
   return `is kept because it holds the data of volume ${named}${more}; to release it, delete the claims and any retained volumes`;
 }
 
-function silenceOf({ machine, node }: Match, { lostAfter }: Terms): string | undefined {
+function unreachableMessage({ machine, node }: Match, { lostAfter }: MachineTimeouts): string | undefined {
   if (machine.phase !== 'Joined' || !node || !isMarkedUnreachable(node)) return undefined;
   return `is unreachable; it will be deprovisioned after ${lostAfter} (spec.lostAfter), unless a large part of the cluster is unreachable`;
 }
 
-function remarkOn(machine: Machine, prefix: string, view: PoolView): string | undefined {
+function statusMessageOf(machine: Machine, prefix: string, view: PoolView): string | undefined {
   if (machine.phase === 'Leaving' && machine.node !== undefined) {
     const tasks = view.tasksOn(machine.node);
     if (tasks.length === 0) return undefined;
@@ -137,7 +148,7 @@ function remarkOn(machine: Machine, prefix: string, view: PoolView): string | un
     const more = tasks.length > namedAtMost ? ` and ${tasks.length - namedAtMost} more` : '';
     return `is still running ${words.join(', ')}${more}`;
   }
-  return machine.phase === 'Joined' && isNameless(machine, prefix)
+  return machine.phase === 'Joined' && lacksMachineId(machine, prefix)
     ? 'has no machine id label; start its agent with --labels gantry.dev/machine=<id>'
     : undefined;
 }
@@ -146,9 +157,9 @@ function remarkOn(machine: Machine, prefix: string, view: PoolView): string | un
  * Deprovisions machines whose provisioning failed and that are no longer needed, because the provider may
  * have partly created them.
  */
-function withoutSurplus(matches: Match[], wanted: number, terms: Terms): Match[] {
+function withoutSurplus(matches: Match[], wanted: number, terms: MachineTimeouts): Match[] {
   let surplus =
-    matches.filter(({ machine }) => machine.phase === 'Joined' || isAwaited(machine)).length - wanted;
+    matches.filter(({ machine }) => machine.phase === 'Joined' || isProvisioning(machine)).length - wanted;
   return matches.map((match) => {
     const { id, phase, failures = 0 } = match.machine;
     if (surplus <= 0 || phase !== 'Asked' || failures === 0) return match;

@@ -12,7 +12,7 @@ import { durationMs } from '../../lib/duration.ts';
 import { isMarkedUnreachable } from '../node-lifecycle/heartbeats.ts';
 import { defaultRates, zoneStateOf } from '../node-lifecycle/zones.ts';
 
-export class Losses {
+export class LostNodeTracker {
   /** For each node uid, the monotonic time when the node was first observed to be unreachable. */
   readonly #silentSinceMs = new Map<string, number>();
 
@@ -24,12 +24,12 @@ export class Losses {
     for (const uid of uids) if (!this.#silentSinceMs.has(uid)) this.#silentSinceMs.set(uid, monotonicMs);
     const count = { nodes: all.length, down: silent.length };
     if (silent.length === 0 || zoneStateOf(count, defaultRates) !== 'normal') return () => false;
-    const patienceMs = durationMs(pool.spec.lostAfter) ?? Number.POSITIVE_INFINITY;
+    const lostAfterMs = durationMs(pool.spec.lostAfter) ?? Number.POSITIVE_INFINITY;
     return (node) => {
       const seenMs = this.#silentSinceMs.get(node.metadata.uid ?? '');
       const since = conditionOf(node.status.conditions, 'Ready')?.lastTransitionTime;
       if (!isMarkedUnreachable(node) || seenMs === undefined || since === undefined) return false;
-      return monotonicMs - seenMs >= patienceMs && clock.now() - Date.parse(since) >= patienceMs;
+      return monotonicMs - seenMs >= lostAfterMs && clock.now() - Date.parse(since) >= lostAfterMs;
     };
   }
 }

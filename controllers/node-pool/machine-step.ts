@@ -17,10 +17,10 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 import { backoffMs } from '../../lib/loop.ts';
 
 /** The result of a provision or release call to the provider. */
-export type Answer = { ok: true; node?: string } | { ok: false; message: string };
+export type ProviderResult = { ok: true; node?: string } | { ok: false; message: string };
 
 /** The observed state of a machine and its node. */
-export interface Sight {
+export interface MachineObservation {
   node: Node | undefined;
   /** Whether a live read, not just the cache, confirmed that the machine's node is deleted. */
   isGone: boolean;
@@ -31,7 +31,7 @@ export interface Sight {
   /** Whether the machine holds the only copy of a volume. */
   holdsData: boolean;
   /** The result of the provider call for the machine's current phase, if that call has finished. */
-  answer: Answer | undefined;
+  answer: ProviderResult | undefined;
   isCalled: boolean;
   /** A status message for the machine, such as why it has not been removed yet. */
   remark: string | undefined;
@@ -42,7 +42,7 @@ export interface Sight {
   mayBeAnother: boolean;
 }
 
-export interface Terms {
+export interface MachineTimeouts {
   nowMs: number;
   arrivesWithinMs: number;
   /** The duration as written in the spec, for use in messages. */
@@ -61,21 +61,29 @@ export function pauseMs(failures: number): number {
 }
 
 /** Returns the machine's next state, or undefined if it should be removed from the pool's status. */
-export function nextMachine(machine: Machine, sight: Sight, terms: Terms): Machine | undefined {
+export function nextMachine(
+  machine: Machine,
+  observed: MachineObservation,
+  terms: MachineTimeouts,
+): Machine | undefined {
   switch (machine.phase) {
     case 'Asked':
     case 'Arriving':
-      return awaited(machine, sight, terms);
+      return awaited(machine, observed, terms);
     case 'Joined':
     case 'Leaving':
-      return present(machine, sight, terms);
+      return present(machine, observed, terms);
     case 'Returning':
-      return returned(machine, sight, terms);
+      return returned(machine, observed, terms);
   }
 }
 
-function awaited(machine: Machine, sight: Sight, terms: Terms): Machine | undefined {
-  const { node, answer, mayBeAnother } = sight;
+function awaited(
+  machine: Machine,
+  observed: MachineObservation,
+  terms: MachineTimeouts,
+): Machine | undefined {
+  const { node, answer, mayBeAnother } = observed;
   if (node) return joined(machine, node, terms);
   if (machine.phase === 'Asked') {
     if (answer === undefined) return machine;
@@ -88,9 +96,9 @@ function awaited(machine: Machine, sight: Sight, terms: Terms): Machine | undefi
   return moved(machine, 'Returning', terms, `did not join within ${terms.arrivesWithin}`);
 }
 
-function present(machine: Machine, sight: Sight, terms: Terms): Machine {
-  const { node, isGone, isLost, isToLeave, remark } = sight;
-  if (sight.holdsData)
+function present(machine: Machine, observed: MachineObservation, terms: MachineTimeouts): Machine {
+  const { node, isGone, isLost, isToLeave, remark } = observed;
+  if (observed.holdsData)
     return withRemark(machine.phase === 'Joined' ? machine : moved(machine, 'Joined', terms), remark);
   if (!node) {
     const why = machine.phase === 'Leaving' ? 'is drained' : 'no longer has a node (the Node was deleted)';
@@ -106,37 +114,46 @@ function withRemark({ message: _message, ...rest }: Machine, remark: string | un
   return remark === undefined ? rest : { ...rest, message: remark };
 }
 
-function returned(machine: Machine, sight: Sight, terms: Terms): Machine | undefined {
-  const { node, answer, isCalled, mayBeAnother } = sight;
+function returned(
+  machine: Machine,
+  observed: MachineObservation,
+  terms: MachineTimeouts,
+): Machine | undefined {
+  const { node, answer, isCalled, mayBeAnother } = observed;
   // The machine is deprovisioned. Keep its record until its Node object has been deleted.
   if (answer?.ok) return node ? machine : undefined;
-  if (sight.holdsData && !isCalled) return moved(machine, 'Joined', terms, sight.remark);
+  if (observed.holdsData && !isCalled) return moved(machine, 'Joined', terms, observed.remark);
   if (!node && mayBeAnother) return undefined;
   // The node has recovered and may already be running tasks, so cancel the deprovisioning.
-  if (node && isHeard(node) && !isCalled) return joined(machine, node, terms);
+  if (node && isReadyNode(node) && !isCalled) return joined(machine, node, terms);
   return answer ? failed(machine, answer.message, terms) : machine;
 }
 
-export const isAwaited = ({ phase }: Machine): boolean => phase === 'Asked' || phase === 'Arriving';
+export const isProvisioning = ({ phase }: Machine): boolean => phase === 'Asked' || phase === 'Arriving';
 
 /**
  * Returns the seconds since the provider accepted the request for this machine, or 0 if the machine is not
  * Arriving.
  */
-export function secondsOnItsWay({ phase, since }: Machine, atMs: number): number {
+export function provisioningSeconds({ phase, since }: Machine, atMs: number): number {
   return phase === 'Arriving' ? Math.max(0, atMs - Date.parse(since)) / 1000 : 0;
 }
 
-export function isHeard({ status }: Node): boolean {
+export function isReadyNode({ status }: Node): boolean {
   return conditionOf(status.conditions, 'Ready')?.status === 'True';
 }
 
-function joined(machine: Machine, node: Node, terms: Terms): Machine {
+function joined(machine: Machine, node: Node, terms: MachineTimeouts): Machine {
   return { ...moved(machine, 'Joined', terms), node: node.metadata.name };
 }
 
 /** Returns the machine in a new phase, without the message and failure count of its previous phase. */
-function moved({ id, node }: Machine, phase: Machine['phase'], { nowMs }: Terms, message?: string): Machine {
+function moved(
+  { id, node }: Machine,
+  phase: Machine['phase'],
+  { nowMs }: MachineTimeouts,
+  message?: string,
+): Machine {
   return {
     id,
     phase,
@@ -146,7 +163,7 @@ function moved({ id, node }: Machine, phase: Machine['phase'], { nowMs }: Terms,
   };
 }
 
-function failed(machine: Machine, message: string, { nowMs }: Terms): Machine {
+function failed(machine: Machine, message: string, { nowMs }: MachineTimeouts): Machine {
   const failures = (machine.failures ?? 0) + 1;
   return { ...machine, failures, message, retryTime: timestamp(nowMs + pauseMs(failures)) };
 }

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { machineLabel, poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import type { Machine, Node, NodePool } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
-import { type Answer, isAwaited } from './machine-step.ts';
+import { type ProviderResult, isProvisioning } from './machine-step.ts';
 import type { PoolView } from './view.ts';
 
 /**
@@ -41,7 +41,7 @@ export function matchNodes(pool: NodePool, nodes: readonly Node[], nowMs: number
   const known = (pool.status.machines ?? []).map(
     // A machine that has joined keeps its recorded node. Before it joins, a node's own label takes precedence
     // over the name that the provider returned.
-    (machine): Match => ({ machine, node: isAwaited(machine) ? undefined : take(machine.node) }),
+    (machine): Match => ({ machine, node: isProvisioning(machine) ? undefined : take(machine.node) }),
   );
   for (const match of known) match.node ??= take(labelled(left.values(), match.machine.id));
   for (const match of known) match.node ??= take(match.machine.id) ?? take(match.machine.node);
@@ -49,8 +49,8 @@ export function matchNodes(pool: NodePool, nodes: readonly Node[], nowMs: number
   const others = [...left.values()].filter(({ metadata }) => metadata.labels?.[poolLabel] !== undefined);
   for (const node of others) {
     const { name, labels = {} } = node.metadata;
-    const said = labels[machineLabel];
-    const id = said === undefined || said === '' || ids.has(said) ? name : said;
+    const labelledId = labels[machineLabel];
+    const id = labelledId === undefined || labelledId === '' || ids.has(labelledId) ? name : labelledId;
     if (ids.has(id)) continue;
     ids.add(id);
     known.push({ machine: { id, phase: 'Joined', since: timestamp(nowMs), node: name }, node });
@@ -71,10 +71,14 @@ function labelled(nodes: Iterable<Node>, id: string): string | undefined {
  * Returns an error if the provider responded to a provision request with a node that already exists. Such a
  * machine must be dropped without deprovisioning it, because the node is in use.
  */
-export function whyNone(match: Match, answer: Answer | undefined, seen: Sights): string | undefined {
+export function duplicateNodeError(
+  match: Match,
+  answer: ProviderResult | undefined,
+  seen: MatchContext,
+): string | undefined {
   const { machine } = match;
   const name = machine.phase === 'Arriving' ? machine.node : answer?.ok ? answer.node : undefined;
-  if (name === undefined || !isAwaited(machine)) return undefined;
+  if (name === undefined || !isProvisioning(machine)) return undefined;
   const at = seen.matches.indexOf(match);
   const other = seen.matches.find(({ machine: { node }, ...one }, index) =>
     one.node ? one.node.metadata.name === name : index < at && node === name,
@@ -88,7 +92,7 @@ export function whyNone(match: Match, answer: Answer | undefined, seen: Sights):
     : undefined;
 }
 
-interface Sights {
+interface MatchContext {
   matches: readonly Match[];
   nodeNamed: PoolView['nodeNamed'];
 }
@@ -100,6 +104,6 @@ const skewMs = 60_000;
  * Returns whether the machine is known only by its node's name, with no id from this pool. It could be any of
  * the machines that are still being provisioned.
  */
-export function isNameless({ id, node }: Machine, prefix: string): boolean {
+export function lacksMachineId({ id, node }: Machine, prefix: string): boolean {
   return id === node && !id.startsWith(prefix);
 }

@@ -10,7 +10,7 @@ import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { Job, Node, NodePool, PersistentVolume, Task } from '../../api/kinds/resources.ts';
 import { nodeOfVolume, nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { nodeIndex, nodesOf } from '../../api/kinds/tasks/tasks-by-node.ts';
+import { nodeIndex, nodeIndexKeys } from '../../api/kinds/tasks/tasks-by-node.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import {
@@ -25,8 +25,8 @@ import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { actOnPool } from './act.ts';
 import { ClockJumps } from './clock-jumps.ts';
 import { decidePool } from './decide.ts';
-import { Losses } from './losses.ts';
-import { nextLookMs } from './next-look.ts';
+import { LostNodeTracker } from './losses.ts';
+import { requeueDelayMs } from './next-look.ts';
 import { ProviderCalls } from './provider/calls.ts';
 import type { PoolView } from './view.ts';
 
@@ -43,7 +43,7 @@ export function nodePoolController(
     .index(NodePool, machineIndex, ({ status }) =>
       (status.machines ?? []).flatMap(({ id, node }) => (node === undefined ? [id] : [id, node])),
     )
-    .index(Task, nodeIndex, nodesOf)
+    .index(Task, nodeIndex, nodeIndexKeys)
     .index(PersistentVolume, dataIndex, (volume) => [nodeWithDataOf(volume) ?? []].flat())
     .reads(Job)
     .watches(PersistentVolume, (volume, { cache }) =>
@@ -65,8 +65,11 @@ export function nodePoolController(
  * pool's status.
  */
 function poolsOf({ metadata: { name, labels } }: Node, { cache }: Caches): string[] {
-  const said = labels?.[poolLabel];
-  return [...(said === undefined ? [] : [said]), ...cache(NodePool).by(machineIndex, name).map(keyOf)];
+  const labelledPool = labels?.[poolLabel];
+  return [
+    ...(labelledPool === undefined ? [] : [labelledPool]),
+    ...cache(NodePool).by(machineIndex, name).map(keyOf),
+  ];
 }
 
 /** Passes only node changes that affect a pool, ignoring heartbeats. */
@@ -100,7 +103,7 @@ const whenItComesOrGoes: Predicate<Task> = (change) =>
 
 class PoolReconciler {
   readonly #calls: ProviderCalls;
-  readonly #losses = new Losses();
+  readonly #losses = new LostNodeTracker();
   readonly #jumps = new ClockJumps();
   /** The reason why each task's last eviction was refused, by task uid. */
   readonly #refusals = new Map<string, string>();
@@ -116,7 +119,7 @@ class PoolReconciler {
     const { client, clock, events } = context;
     const calls = this.#calls;
     calls.forget(pool);
-    const view = await this.#look(pool, context);
+    const view = await this.#observe(pool, context);
     const timed = this.#jumps.follow(pool, clock);
     const { status, steps, happenings } = decidePool(timed.pool, view);
     const isNew = !isDeepStrictEqual(status, pool.status);
@@ -139,11 +142,11 @@ class PoolReconciler {
         else this.#refusals.set(uid, why);
       },
     });
-    const afterMs = nextLookMs(recorded, clock.now());
+    const afterMs = requeueDelayMs(recorded, clock.now());
     return afterMs === undefined ? undefined : { requeueAfterMs: afterMs };
   }
 
-  async #look(pool: NodePool, { cache, client, clock }: ReconcileContext): Promise<PoolView> {
+  async #observe(pool: NodePool, { cache, client, clock }: ReconcileContext): Promise<PoolView> {
     const nodes = cache(Node);
     const machines = pool.status.machines ?? [];
     const named = machines.flatMap(({ id, node }) => [nodes.get(id), nodes.get(node ?? id)]);

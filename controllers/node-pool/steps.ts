@@ -2,7 +2,7 @@
  * Derives the steps to execute for a pool's machines from their phases in the pool's status. Pure functions.
  */
 import type { Machine, Node, Task } from '../../api/kinds/resources.ts';
-import { isHeard } from './machine-step.ts';
+import { isReadyNode } from './machine-step.ts';
 import type { Match } from './matching.ts';
 import type { PoolView } from './view.ts';
 
@@ -18,7 +18,7 @@ export type Step =
   | { do: 'delete'; node: Node };
 
 /** Marks a node that has received its pool's labels and taints. The value is the machine id. */
-export const furnishedAnnotation = 'gantry.dev/joined-as';
+export const joinedAsAnnotation = 'gantry.dev/joined-as';
 /**
  * Marks nodes that this controller cordoned for deprovisioning, to distinguish them from nodes that a user
  * cordoned.
@@ -38,12 +38,12 @@ function stepsFor({ machine, node }: Match, view: PoolView): Step[] {
     case 'Joined':
       return node ? [...furnish(node, machine), ...uncordon(node)] : [];
     case 'Leaving':
-      return node ? empty(node, view) : [];
+      return node ? drainSteps(node, view) : [];
     case 'Returning': {
       if (node && view.answerOf(machine)?.ok) return [{ do: 'delete', node }];
       // If the node recovers during deprovisioning, cordon it so that no task starts there until it is clear
       // whether the node stays.
-      const keptFree = node && isHeard(node) ? cordon(node) : [];
+      const keptFree = node && isReadyNode(node) ? cordon(node) : [];
       return isDue(machine, view) ? [{ do: 'release', machine }] : keptFree;
     }
   }
@@ -55,7 +55,7 @@ function isDue(machine: Machine, view: PoolView): boolean {
 }
 
 function furnish(node: Node, machine: Machine): Step[] {
-  const isDone = node.metadata.annotations?.[furnishedAnnotation] === machine.id;
+  const isDone = node.metadata.annotations?.[joinedAsAnnotation] === machine.id;
   return isDone ? [] : [{ do: 'furnish', node, machine }];
 }
 
@@ -71,14 +71,14 @@ function uncordon(node: Node): Step[] {
  * Returns the next steps to drain a node: cordon it, then evict its tasks, then delete it. Tasks without a
  * controller are not evicted, because nothing would recreate them; the drain waits for them to finish.
  */
-function empty(node: Node, view: PoolView): Step[] {
+function drainSteps(node: Node, view: PoolView): Step[] {
   if (!node.spec.unschedulable) return cordon(node);
   const tasks = view.tasksOn(node.metadata.name);
   if (tasks.length === 0) return [{ do: 'deleteEmpty', node }];
   return tasks
-    .filter(({ metadata }) => metadata.deletionTimestamp === undefined && isMadeAnew(metadata))
+    .filter(({ metadata }) => metadata.deletionTimestamp === undefined && hasController(metadata))
     .map((task) => ({ do: 'evict', task }));
 }
 
-const isMadeAnew = ({ ownerReferences = [] }: Task['metadata']): boolean =>
+const hasController = ({ ownerReferences = [] }: Task['metadata']): boolean =>
   ownerReferences.some(({ controller }) => controller);

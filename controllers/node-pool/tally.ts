@@ -2,16 +2,17 @@
  * Counts provisioning failures, collects events, and requests new machines. After each failure, fewer
  * machines are requested and the backoff grows, until a machine joins successfully.
  */
-import { arrivalSecondsAfter } from '../../api/kinds/autoscaling/pool-arrivals.ts';
+import { updateJoinTimeEstimate } from '../../api/kinds/autoscaling/pool-arrivals.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Happening } from '../../client/event-recorder.ts';
-import { type Answer, isAwaited, pauseMs, secondsOnItsWay } from './machine-step.ts';
-import { idPrefix, isNameless, type Match } from './matching.ts';
+import { type ProviderResult, isProvisioning, pauseMs, provisioningSeconds } from './machine-step.ts';
+import { idPrefix, lacksMachineId, type Match } from './matching.ts';
 
-const unsaid = 'is no longer tracked: a node joined without a machine id label and may be this machine';
+const unlabelledNodeMessage =
+  'is no longer tracked: a node joined without a machine id label and may be this machine';
 
-export class Tally {
+export class ProvisioningTracker {
   readonly happenings: Happening[] = [];
   readonly #pool: NodePool;
   readonly #nowMs: number;
@@ -32,23 +33,32 @@ export class Tally {
     this.#arrivalSeconds = arrivalSeconds;
   }
 
-  count({ machine: before, node }: Match, after: Machine | undefined, answer: Answer | undefined): void {
+  count(
+    { machine: before, node }: Match,
+    after: Machine | undefined,
+    answer: ProviderResult | undefined,
+  ): void {
     const { id, phase } = before;
     const now = after?.phase;
-    if (isAwaited(before) && now === 'Joined') {
+    if (isProvisioning(before) && now === 'Joined') {
       this.#failures = 0;
       this.#failure = undefined;
       this.#retryTime = undefined;
       if (phase === 'Arriving') this.#noteArrival(before, node);
-      this.#say('Normal', 'MachineJoined', `machine ${id} joined as node ${after?.node}`);
+      this.#recordEvent('Normal', 'MachineJoined', `machine ${id} joined as node ${after?.node}`);
     } else if (phase === 'Asked' && answer && !answer.ok) this.#fail('MachineNotFetched', id, answer.message);
     else if (phase === 'Arriving' && now !== 'Arriving')
-      this.#miss(before, after?.message ?? (answer?.ok === false ? answer.message : unsaid));
+      this.#miss(before, after?.message ?? (answer?.ok === false ? answer.message : unlabelledNodeMessage));
     else if (phase === 'Returning' && answer && !answer.ok && now === 'Returning')
-      this.#say('Warning', 'MachineNotReturned', `machine ${id}: ${answer.message}`);
-    else if (now === undefined) this.#say('Normal', 'MachineReturned', `machine ${id} was deprovisioned`);
+      this.#recordEvent('Warning', 'MachineNotReturned', `machine ${id}: ${answer.message}`);
+    else if (now === undefined)
+      this.#recordEvent('Normal', 'MachineReturned', `machine ${id} was deprovisioned`);
     else if (phase !== now && (now === 'Leaving' || now === 'Returning'))
-      this.#say('Normal', `Machine${now}`, `machine ${id}${after?.message ? `: ${after.message}` : ''}`);
+      this.#recordEvent(
+        'Normal',
+        `Machine${now}`,
+        `machine ${id}${after?.message ? `: ${after.message}` : ''}`,
+      );
   }
 
   /**
@@ -57,14 +67,14 @@ export class Tally {
    */
   ask(matches: readonly Match[], lacking: number, prefix: string): Machine[] {
     if (this.#retryTime !== undefined && Date.parse(this.#retryTime) > this.#nowMs) return [];
-    const awaited = matches.filter(({ machine }) => isAwaited(machine)).length;
+    const awaited = matches.filter(({ machine }) => isProvisioning(machine)).length;
     const atOnce = Math.max(1, Math.floor((lacking + awaited) / 2 ** this.#failures));
-    const room = this.#pool.spec.max - matches.length;
-    const number = Math.min(lacking, room, this.#failures === 0 ? lacking : atOnce - awaited);
+    const headroom = this.#pool.spec.max - matches.length;
+    const number = Math.min(lacking, headroom, this.#failures === 0 ? lacking : atOnce - awaited);
     const since = timestamp(this.#nowMs);
     return Array.from({ length: Math.max(0, number) }, () => {
       const id = `${prefix}${++this.#asked}`;
-      this.#say('Normal', 'MachineAsked', `requested machine ${id}`);
+      this.#recordEvent('Normal', 'MachineAsked', `requested machine ${id}`);
       return { id, phase: 'Asked', since };
     });
   }
@@ -85,7 +95,10 @@ export class Tally {
    */
   #noteArrival(machine: Machine, node: Match['node']): void {
     const joinedMs = Math.min(this.#nowMs, Date.parse(node?.metadata.creationTimestamp ?? '') || this.#nowMs);
-    this.#arrivalSeconds = arrivalSecondsAfter(this.#arrivalSeconds, secondsOnItsWay(machine, joinedMs));
+    this.#arrivalSeconds = updateJoinTimeEstimate(
+      this.#arrivalSeconds,
+      provisioningSeconds(machine, joinedMs),
+    );
   }
 
   /**
@@ -95,8 +108,10 @@ export class Tally {
   #miss({ id }: Machine, message: string): void {
     const machines = this.#pool.status.machines ?? [];
     const later = machines.slice(machines.findIndex((one) => one.id === id) + 1);
-    const isMadeUpFor = later.some((one) => one.phase === 'Joined' && !isNameless(one, idPrefix(this.#pool)));
-    if (isMadeUpFor) this.#say('Warning', 'MachineNotArrived', `machine ${id} ${message}`);
+    const isMadeUpFor = later.some(
+      (one) => one.phase === 'Joined' && !lacksMachineId(one, idPrefix(this.#pool)),
+    );
+    if (isMadeUpFor) this.#recordEvent('Warning', 'MachineNotArrived', `machine ${id} ${message}`);
     else this.#fail('MachineNotArrived', id, message);
   }
 
@@ -104,10 +119,10 @@ export class Tally {
     this.#failures++;
     this.#failure = `machine ${id} ${message}`;
     this.#retryTime = timestamp(this.#nowMs + pauseMs(this.#failures));
-    this.#say('Warning', reason, this.#failure);
+    this.#recordEvent('Warning', reason, this.#failure);
   }
 
-  #say(type: Happening['type'], reason: string, message: string): void {
+  #recordEvent(type: Happening['type'], reason: string, message: string): void {
     this.happenings.push({ type, reason, message });
   }
 }

@@ -1,6 +1,6 @@
 /** The cluster state, other than the NodePool itself, that decisions about a pool are based on. */
 import type { Machine, Node, PersistentVolume, Task } from '../../api/kinds/resources.ts';
-import type { Answer } from './machine-step.ts';
+import type { ProviderResult } from './machine-step.ts';
 
 export interface PoolView {
   /** The nodes that may belong to the pool. */
@@ -24,7 +24,7 @@ export interface PoolView {
   volumesOn: (node: string) => readonly PersistentVolume[];
   /** Returns the reason why the task's last eviction was refused, if it was. */
   refusalOf: (task: Task) => string | undefined;
-  answerOf: (machine: Machine) => Answer | undefined;
+  answerOf: (machine: Machine) => ProviderResult | undefined;
   isCalled: (machine: Machine) => boolean;
   /** Set if the provider cannot be called at all. The message tells the operator what to fix. */
   problem?: string | undefined;

@@ -40,7 +40,7 @@ export interface OutgoingOptions extends Pick<AddressGuardOptions, 'allowed' | '
 }
 
 /** The kinds that a controller must cache in order to use `outgoing`. */
-export const outgoingReads: readonly Resource<KubeObject>[] = [
+export const outgoingCachedKinds: readonly Resource<KubeObject>[] = [
   Node,
   EndpointSlice,
   Service,
@@ -49,7 +49,7 @@ export const outgoingReads: readonly Resource<KubeObject>[] = [
 ];
 
 export function outgoing({ namespace, ...options }: OutgoingOptions, { cache }: Caches): Outgoing {
-  const closed = () => closedAddresses(namespace, { cache });
+  const closed = () => policyProtectedAddresses(namespace, { cache });
   const guardOf = (port: number): AddressGuard =>
     new AddressGuard({
       ...options,
@@ -76,7 +76,7 @@ export function outgoing({ namespace, ...options }: OutgoingOptions, { cache }: 
  * Returns the addresses of tasks in other namespaces that an ingress NetworkPolicy protects. They are blocked
  * here because their nodes may let the control plane's traffic through.
  */
-function closedAddresses(namespace: string, { cache }: Caches): string[] {
+function policyProtectedAddresses(namespace: string, { cache }: Caches): string[] {
   return cache(NetworkPolicy)
     .list()
     .filter(

@@ -1,18 +1,18 @@
 /** The DNS check of a Probe: looks up a name, optionally on a specific DNS server. */
 import { Resolver } from 'node:dns/promises';
 import { isIP } from 'node:net';
-import { dnsServerOf } from '../../api/kinds/probes/dns-server.ts';
+import { parseDnsServer } from '../../api/kinds/probes/dns-server.ts';
 import type { Probe } from '../../api/kinds/resources.ts';
 import type { Outgoing } from '../outgoing/outgoing.ts';
 
 /** Performs the lookup. Returns an error message if the check fails, or undefined if it passes. */
-export async function askDns(
+export async function checkDns(
   { name, type, answer, server }: NonNullable<Probe['spec']['dns']>,
   { outgoing, signal }: { outgoing: Outgoing; signal: AbortSignal },
 ): Promise<string | undefined> {
   const resolver = new Resolver({ tries: 1 });
   if (server !== undefined) {
-    const known = dnsServerOf(server);
+    const known = parseDnsServer(server);
     if (!known) return `DNS server ${JSON.stringify(server)} is not a valid IP address`;
     const { address, port } = known;
     outgoing.targetOf(address, port);
@@ -22,7 +22,7 @@ export async function askDns(
   signal.addEventListener('abort', cancel, { once: true });
   try {
     const found: unknown = await resolver.resolve(name, type);
-    const texts = (Array.isArray(found) ? found : [found]).map(textOf);
+    const texts = (Array.isArray(found) ? found : [found]).map(formatRecord);
     if (answer === undefined || texts.includes(answer)) return undefined;
     return `the DNS lookup returned ${texts.slice(0, 5).join(', ')}, expected ${answer}`;
   } finally {
@@ -34,7 +34,7 @@ export async function askDns(
  * Formats a DNS record as in a zone file, without the trailing dot: `10 mail.example.com`, `0 5 80
  * web.example.com`.
  */
-function textOf(record: unknown): string {
+function formatRecord(record: unknown): string {
   if (typeof record === 'string') return record;
   // A TXT record arrives in chunks of up to 255 bytes.
   if (Array.isArray(record)) return record.join('');

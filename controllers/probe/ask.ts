@@ -9,11 +9,11 @@ import type { Probe } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { wordsOf } from '../node-pool/provider/request.ts';
+import { sanitizeOutput } from '../node-pool/provider/request.ts';
 import { type Outgoing, portOf } from '../outgoing/outgoing.ts';
-import { askDns } from './ask-dns.ts';
+import { checkDns } from './ask-dns.ts';
 
-export interface Answer {
+export interface CheckResult {
   isGood: boolean;
   /** Why the check failed. */
   message?: string;
@@ -22,7 +22,7 @@ export interface Answer {
   certificateEndTime?: string;
 }
 
-export interface Asking {
+export interface CheckContext {
   outgoing: Outgoing;
   clock: Clock;
   signal: AbortSignal;
@@ -32,13 +32,16 @@ const maxRedirects = 5;
 const maxTextBytes = 1024 * 1024;
 
 /** Runs the check. Failures are returned in the result; the function throws only if `signal` is aborted. */
-export async function ask(spec: Probe['spec'], { outgoing, clock, signal }: Asking): Promise<Answer> {
+export async function runCheck(
+  spec: Probe['spec'],
+  { outgoing, clock, signal }: CheckContext,
+): Promise<CheckResult> {
   const limit = AbortSignal.any([signal, AbortSignal.timeout(spec.timeoutSeconds * 1000)]);
   const startMs = clock.monotonicMs();
-  const told: Pick<Answer, 'certificateEndTime'> = {};
+  const told: Pick<CheckResult, 'certificateEndTime'> = {};
   try {
     const problem = await problemOf(spec, { outgoing, signal: limit, told });
-    const message = problem === undefined ? undefined : wordsOf(problem);
+    const message = problem === undefined ? undefined : sanitizeOutput(problem);
     const latencyMs = Math.round(clock.monotonicMs() - startMs);
     return {
       isGood: message === undefined,
@@ -48,27 +51,34 @@ export async function ask(spec: Probe['spec'], { outgoing, clock, signal }: Aski
     };
   } catch (error) {
     signal.throwIfAborted();
-    const message = limit.aborted ? `no response within ${spec.timeoutSeconds} s` : wordsOf(messageOf(error));
+    const message = limit.aborted
+      ? `no response within ${spec.timeoutSeconds} s`
+      : sanitizeOutput(messageOf(error));
     return { isGood: false, message, latencyMs: Math.round(clock.monotonicMs() - startMs), ...told };
   }
 }
 
-interface Means {
+interface CheckDependencies {
   outgoing: Outgoing;
   signal: AbortSignal;
   told: { certificateEndTime?: string };
 }
 
-function problemOf({ http, tcp, grpc, dns }: Probe['spec'], means: Means): Promise<string | undefined> {
-  if (http) return askHttp(http, means);
-  if (tcp) return askTcp(tcp, means);
-  if (grpc) return askGrpc(grpc, means);
-  return dns ? askDns(dns, means) : Promise.resolve('the probe specifies none of http, tcp, grpc and dns');
+function problemOf(
+  { http, tcp, grpc, dns }: Probe['spec'],
+  dependencies: CheckDependencies,
+): Promise<string | undefined> {
+  if (http) return checkHttp(http, dependencies);
+  if (tcp) return checkTcp(tcp, dependencies);
+  if (grpc) return checkGrpc(grpc, dependencies);
+  return dns
+    ? checkDns(dns, dependencies)
+    : Promise.resolve('the probe specifies none of http, tcp, grpc and dns');
 }
 
-async function askTcp(
+async function checkTcp(
   { host, port }: { host: string; port: number },
-  { outgoing, signal }: Means,
+  { outgoing, signal }: CheckDependencies,
 ): Promise<undefined> {
   const target = outgoing.targetOf(host, port) ?? { address: host, port };
   await new Promise<void>((resolve, reject) => {
@@ -86,9 +96,9 @@ async function askTcp(
   });
 }
 
-async function askGrpc(
+async function checkGrpc(
   { host, port, service = '' }: NonNullable<Probe['spec']['grpc']>,
-  { outgoing, signal }: Means,
+  { outgoing, signal }: CheckDependencies,
 ): Promise<string | undefined> {
   const target = outgoing.targetOf(host, port) ?? {
     address: await addressOf(host, outgoing.lookupFor(port)),
@@ -112,21 +122,27 @@ async function addressOf(host: string, lookup: LookupFunction): Promise<string> 
 
 type HttpSpec = NonNullable<Probe['spec']['http']>;
 
-async function askHttp(http: HttpSpec, means: Means): Promise<string | undefined> {
+async function checkHttp(http: HttpSpec, dependencies: CheckDependencies): Promise<string | undefined> {
   let url = new URL(http.url);
   for (let redirects = 0; redirects <= maxRedirects; redirects++) {
-    const answer = await getOnce(url, http, means);
-    const { statusCode: status = 0, headers } = answer;
-    const isMeant = http.status === undefined ? status >= 200 && status < 300 : status === http.status;
-    if (!isMeant && status >= 300 && status < 400 && URL.canParse(headers.location ?? '', url.href)) {
-      answer.destroy();
+    const response = await getOnce(url, http, dependencies);
+    const { statusCode: status = 0, headers } = response;
+    const isExpectedStatus =
+      http.status === undefined ? status >= 200 && status < 300 : status === http.status;
+    if (
+      !isExpectedStatus &&
+      status >= 300 &&
+      status < 400 &&
+      URL.canParse(headers.location ?? '', url.href)
+    ) {
+      response.destroy();
       url = new URL(headers.location ?? '', url);
       if (!/^https?:$/.test(url.protocol)) return 'redirected to a URL that is not http or https';
       continue;
     }
-    const hasText = !isMeant || http.text === undefined || (await contains(answer, http.text));
-    answer.destroy();
-    if (!isMeant) return `the target responded with HTTP ${status}`;
+    const hasText = !isExpectedStatus || http.text === undefined || (await contains(response, http.text));
+    response.destroy();
+    if (!isExpectedStatus) return `the target responded with HTTP ${status}`;
     return hasText ? undefined : `the response body does not contain ${JSON.stringify(http.text)}`;
   }
   return `more than ${maxRedirects} redirects`;
@@ -135,7 +151,7 @@ async function askHttp(http: HttpSpec, means: Means): Promise<string | undefined
 function getOnce(
   url: URL,
   { caBundle }: HttpSpec,
-  { outgoing, signal, told }: Means,
+  { outgoing, signal, told }: CheckDependencies,
 ): Promise<IncomingMessage> {
   const target = outgoing.targetOf(url.hostname, portOf(url));
   const isSecure = url.protocol === 'https:';
@@ -166,10 +182,10 @@ function getOnce(
 }
 
 /** Returns whether the first `maxTextBytes` of the response body contain the text. Reads no further. */
-async function contains(answer: IncomingMessage, text: string): Promise<boolean> {
+async function contains(response: IncomingMessage, text: string): Promise<boolean> {
   const chunks: Buffer[] = [];
   let bytes = 0;
-  for await (const chunk of answer) {
+  for await (const chunk of response) {
     chunks.push(chunk as Buffer);
     bytes += (chunk as Buffer).length;
     if (bytes >= maxTextBytes) break;

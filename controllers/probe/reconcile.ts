@@ -12,15 +12,15 @@ import {
   type Result,
 } from '../../client/controller.ts';
 import { isWritten } from '../ignoring-changes.ts';
-import { type OutgoingOptions, outgoing, outgoingReads } from '../outgoing/outgoing.ts';
-import { type Answer, type Asking, ask as askService } from './ask.ts';
-import { type ProbeStatus, withAnswer } from './status.ts';
+import { type OutgoingOptions, outgoing, outgoingCachedKinds } from '../outgoing/outgoing.ts';
+import { type CheckResult, type CheckContext, runCheck as askService } from './ask.ts';
+import { type ProbeStatus, statusAfterCheck } from './status.ts';
 
 export interface ProbeOptions extends Pick<OutgoingOptions, 'allowed'> {
-  ask?: (spec: Probe['spec'], asking: Asking) => Promise<Answer>;
+  ask?: (spec: Probe['spec'], asking: CheckContext) => Promise<CheckResult>;
 }
 
-interface Known {
+interface ProbeState {
   uid: string | undefined;
   generation: number | undefined;
   status: ProbeStatus;
@@ -34,25 +34,25 @@ const concurrency = 256;
 const writeMs = 60_000;
 
 export function probeController({ allowed, ask = askService }: ProbeOptions = {}): ControllerDefinition {
-  const memory = new Map<string, Known>();
+  const memory = new Map<string, ProbeState>();
   const definition = controller(Probe).when(generationChanged).options({ name: 'probe', concurrency });
-  for (const kind of outgoingReads) definition.reads(kind);
+  for (const kind of outgoingCachedKinds) definition.reads(kind);
   return definition.reconcileKey((key, context) => {
     const probe = context.cache(Probe).get(key);
     if (probe && probe.metadata.deletionTimestamp === undefined)
-      return look(probe, context, { memory, allowed, ask });
+      return reconcileProbe(probe, context, { memory, allowed, ask });
     memory.delete(key);
     return Promise.resolve(undefined);
   });
 }
 
-type Means = Required<Pick<ProbeOptions, 'ask'>> &
-  Pick<ProbeOptions, 'allowed'> & { memory: Map<string, Known> };
+type ProbeDependencies = Required<Pick<ProbeOptions, 'ask'>> &
+  Pick<ProbeOptions, 'allowed'> & { memory: Map<string, ProbeState> };
 
-async function look(
+async function reconcileProbe(
   probe: Probe,
   context: ReconcileContext,
-  { memory, allowed, ask }: Means,
+  { memory, allowed, ask }: ProbeDependencies,
 ): Promise<Result> {
   const { key, clock, signal } = context;
   const { uid, generation, namespace = '' } = probe.metadata;
@@ -65,20 +65,20 @@ async function look(
   if (waitMs > 0) return { requeueAfterMs: waitMs };
   const { notifications: _theirs, ...stored } = probe.status;
   const before = known?.status ?? stored;
-  const answer = await ask(probe.spec, {
+  const result = await ask(probe.spec, {
     outgoing: outgoing({ namespace, allowed }, context),
     clock,
     signal,
   });
-  const status = withAnswer(probe, before, answer, clock.now());
-  const isNews = status.state !== stored.state || status.observedGeneration !== stored.observedGeneration;
+  const status = statusAfterCheck(probe, before, result, clock.now());
+  const hasChanged = status.state !== stored.state || status.observedGeneration !== stored.observedGeneration;
   const writtenMs = known?.writtenMs ?? Number.NEGATIVE_INFINITY;
   const asked = { uid, generation, status, askedMs, writtenMs };
   // Remember the result before writing, so that it counts and the check is not repeated early even if the
   // write fails.
   memory.set(key, asked);
   const isDue = clock.monotonicMs() - writtenMs >= writeMs;
-  if ((isNews || isDue) && (await write(probe, status, context))) asked.writtenMs = askedMs;
+  if ((hasChanged || isDue) && (await write(probe, status, context))) asked.writtenMs = askedMs;
   return { requeueAfterMs: Math.max(1, askedMs + periodMs - clock.monotonicMs()) };
 }
 

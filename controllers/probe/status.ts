@@ -1,22 +1,22 @@
 /** Computes a Probe's status from the result of a check. Has no side effects. */
-import { withAnswerIn } from '../../api/kinds/probes/availability.ts';
+import { recordCheckResult } from '../../api/kinds/probes/availability.ts';
 import type { Probe } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
-import type { Answer } from './ask.ts';
+import type { CheckResult } from './ask.ts';
 
 export type ProbeStatus = Omit<Probe['status'], 'notifications'>;
 
-export function withAnswer(
+export function statusAfterCheck(
   { spec, metadata }: Probe,
   before: ProbeStatus,
-  answer: Answer,
+  result: CheckResult,
   nowMs: number,
 ): ProbeStatus {
-  const { isGood, message, latencyMs } = answer;
+  const { isGood, message, latencyMs } = result;
   // A successful check always reports the certificate's expiry, if there is one. A failed check may have
   // stopped before the TLS handshake, so keep the previous value.
   const isKnown = !isGood && before.observedGeneration === metadata.generation;
-  const { certificateEndTime = isKnown ? before.certificateEndTime : undefined } = answer;
+  const { certificateEndTime = isKnown ? before.certificateEndTime : undefined } = result;
   const failures = isGood ? 0 : (before.failures ?? 0) + 1;
   // The state does not change until failureThreshold consecutive checks have failed.
   const state = isGood ? 'Up' : failures >= spec.failureThreshold ? 'Down' : before.state;
@@ -32,7 +32,7 @@ export function withAnswer(
     ...(certificateEndTime === undefined ? {} : { certificateEndTime }),
     // Availability history starts with the first success, because a target that was never up is still being
     // set up.
-    ...(isGood || before.history ? { history: withAnswerIn(before.history ?? {}, isGood, nowMs) } : {}),
+    ...(isGood || before.history ? { history: recordCheckResult(before.history ?? {}, isGood, nowMs) } : {}),
     ...(metadata.generation === undefined ? {} : { observedGeneration: metadata.generation }),
   };
 }

@@ -4,9 +4,9 @@
  */
 
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { isFinished, neededAtOnce } from '../../api/kinds/jobs/job-state.ts';
+import { isFinished, concurrencyIgnoringQueue } from '../../api/kinds/jobs/job-state.ts';
 import { isStandalone, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
-import { patientAnnotation, reservationFor } from '../../api/kinds/reservations/reservation-units.ts';
+import { nonPreemptingAnnotation, reservationFor } from '../../api/kinds/reservations/reservation-units.ts';
 import { Framework, Job, type Namespace, type Queue, type Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
@@ -63,7 +63,7 @@ export function standaloneApplicant(task: Task): Applicant {
   const hasOtherGates = isWaiting && (spec.schedulingGates ?? []).length > 1;
   const wanted = metadata.deletionTimestamp === undefined && !hasOtherGates ? 1 : 0;
   // A Reservation's placeholder task (unit) must not preempt any job before the Reservation's start time.
-  const isPatient = isWaiting && metadata.annotations?.[patientAnnotation] !== undefined;
+  const isPatient = isWaiting && metadata.annotations?.[nonPreemptingAnnotation] !== undefined;
   return {
     queue: metadata.labels?.[queueLabel] ?? '',
     uid: metadata.uid ?? '',
@@ -82,7 +82,7 @@ export function standaloneApplicant(task: Task): Applicant {
 function wantedNow(job: Job): number {
   if (isFinished(job) || job.metadata.deletionTimestamp !== undefined) return 0;
   if (job.spec.suspend) return 0;
-  return neededAtOnce(job) + surgeOf(job);
+  return concurrencyIgnoringQueue(job) + surgeOf(job);
 }
 
 /**

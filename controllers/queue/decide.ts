@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
-import { reservationOf, unitIn, unitRooms } from '../../api/kinds/reservations/reservation-units.ts';
+import { reservationOf, unitIn, unitCapacities } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Job, PriorityClass, Queue, Task } from '../../api/kinds/resources.ts';
 import { defaultPriorityClassName } from '../../api/kinds/scheduling/priority-bands.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
@@ -20,10 +20,10 @@ import {
 } from './applicants.ts';
 import type { QueueTerms } from './ledger.ts';
 import { coverageIn, placedUnits, uncoveredPart } from './reservation-cover.ts';
-import { type Applicant, type Leftover, type Shares, shareOut } from './share-out.ts';
+import { type Applicant, type Leftover, type Shares, allocateShares } from './share-out.ts';
 
 /** The maximum number of admission rounds that `settledQueues` simulates. */
-const maxTurns = 100;
+const maxRounds = 100;
 
 export interface QueueView {
   queues: readonly Queue[];
@@ -133,12 +133,12 @@ function sharesOf(
       launched.push({ queue: terms.name, requests: { pods: cover.held + cover.more } });
     }
   }
-  const rooms = unitRooms(keptUnits);
+  const rooms = unitCapacities(keptUnits);
   const leftovers = leftoversOf(
     tasks.filter((task) => !unitIn(rooms, task)),
     jobs,
   );
-  const shares = shareOut({ queues, jobs: [...competing.values()], leftovers, launched });
+  const shares = allocateShares({ queues, jobs: [...competing.values()], leftovers, launched });
   const counts = new Map(shares.tasks);
   for (const [{ uid, wanted, minMember }, free] of covered) {
     const count = (counts.get(uid) ?? 0) + Math.min(free, wanted);
@@ -171,7 +171,7 @@ export function settledQueues(view: QueueView): QueueDecision[] {
       isDeepStrictEqual(job.status.admission, jobs[at]!.status.admission);
     const released = new Set(decisions.flatMap((decision) => decision.released));
     const preempted = new Set(decisions.flatMap((decision) => decision.preempted));
-    if (turn === maxTurns || (next.every(isSame) && released.size + preempted.size === 0)) return decisions;
+    if (turn === maxRounds || (next.every(isSame) && released.size + preempted.size === 0)) return decisions;
     jobs = next;
     tasks = tasks
       .filter((task) => !preempted.has(task))

@@ -9,7 +9,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { frameworkLabel, queueLabel, reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { isFinished, neededAtOnce } from '../../api/kinds/jobs/job-state.ts';
+import { isFinished, concurrencyIgnoringQueue } from '../../api/kinds/jobs/job-state.ts';
 import { isStandalone, queueGate, standaloneLabel } from '../../api/kinds/jobs/queued-task.ts';
 import { queueFinalizer } from '../../api/kinds/names.ts';
 import {
@@ -106,7 +106,9 @@ async function reconcileQueues({ cache, client, events }: Context): Promise<unde
     .list()
     .filter(({ spec }) => spec.queue !== undefined);
   if (
-    !decideQueues({ queues: cached, jobs, priorityClasses, tasks: tasksIn(cached), preexisting }).some(isNews)
+    !decideQueues({ queues: cached, jobs, priorityClasses, tasks: tasksIn(cached), preexisting }).some(
+      needsWrite,
+    )
   )
     return;
   // List the queues first, so that any allocation made after this read causes a conflict when the queue's
@@ -119,7 +121,9 @@ async function reconcileQueues({ cache, client, events }: Context): Promise<unde
     // List standalone tasks live, because the cache may not show the most recently admitted ones.
     ...(await client.list(Task, { labelSelector: `${queueLabel},${standaloneLabel}` })).items,
   ];
-  const decisions = decideQueues({ queues, jobs: items, priorityClasses, tasks, preexisting }).filter(isNews);
+  const decisions = decideQueues({ queues, jobs: items, priorityClasses, tasks, preexisting }).filter(
+    needsWrite,
+  );
   // Write the decisions that take capacity away before the ones that reserve it for other jobs.
   decisions.sort((left, right) => newlyReserved(left.admissions) - newlyReserved(right.admissions));
   for (const decision of decisions) {
@@ -144,7 +148,7 @@ async function launchedTasks(client: Client): Promise<Task[]> {
 
 type Admission = QueueDecision['admissions'][number];
 
-function isNews(decision: QueueDecision): boolean {
+function needsWrite(decision: QueueDecision): boolean {
   const { queue, status, admissions, released, preempted } = decision;
   if (released.length + preempted.length > 0) return true;
   return admissions.some(isChange) || !isDeepStrictEqual(status, queue.status) || isOver(decision);
@@ -156,7 +160,9 @@ function isNews(decision: QueueDecision): boolean {
  */
 function isChange({ job, admission }: Admission): boolean {
   const { admission: before } = job.status;
-  return before ? !isDeepStrictEqual(admission, before) : !isFinished(job) && neededAtOnce(job) > 0;
+  return before
+    ? !isDeepStrictEqual(admission, before)
+    : !isFinished(job) && concurrencyIgnoringQueue(job) > 0;
 }
 
 /** Returns whether a queue that is being deleted has no tasks left, so that its finalizer can be removed. */

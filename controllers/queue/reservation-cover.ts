@@ -12,16 +12,16 @@ import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
 import {
   chooseUnit,
   reservationOf,
-  type UnitRoom,
+  type UnitCapacity,
   unitIn,
-  unitRooms,
+  unitCapacities,
 } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { QueueTerms } from './ledger.ts';
-import { type Applicant, byTurn, type Leftover } from './share-out.ts';
+import { type Applicant, byQueueOrder, type Leftover } from './share-out.ts';
 
 export interface Cover {
   /** How many of the applicant's admitted tasks are covered by the Reservation. */
@@ -68,10 +68,10 @@ export function coverageIn({ limit }: QueueTerms, { applicants, tasks, launched 
     ({ spec, status }) =>
       spec.reservation === undefined && spec.nodeName !== undefined && !isTerminal(status.phase),
   );
-  const rooms = unitRooms([...units, ...bound]);
-  const roomsOf = ({ reservation }: Applicant): UnitRoom[] =>
+  const rooms = unitCapacities([...units, ...bound]);
+  const roomsOf = ({ reservation }: Applicant): UnitCapacity[] =>
     units.filter((unit) => reservationOf(unit) === reservation).map((unit) => rooms.get(keyOf(unit))!);
-  const users = applicants.filter(({ reservation }) => reservation !== undefined).sort(byTurn);
+  const users = applicants.filter(({ reservation }) => reservation !== undefined).sort(byQueueOrder);
   for (const user of users) {
     const own = bound.filter((task) => applicantUid(task) === user.uid);
     const inside = own.filter((task) => unitIn(rooms, task)).length;
@@ -111,7 +111,7 @@ function applicantUid(task: Task): string | undefined {
 }
 
 /** Packs up to `most` tasks into the Reservation's units, as binding would, and returns how many fit. */
-function fill(rooms: readonly UnitRoom[], requests: ResourceAmounts, most: number): number {
+function fill(rooms: readonly UnitCapacity[], requests: ResourceAmounts, most: number): number {
   let count = 0;
   for (; count < most; count++) {
     const room = chooseUnit(rooms, requests);

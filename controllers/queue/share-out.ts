@@ -69,11 +69,11 @@ export interface Applications {
  */
 const portionsPerJob = 100;
 
-export function shareOut(applications: Applications): Shares {
-  return new ShareOut(applications).decide();
+export function allocateShares(applications: Applications): Shares {
+  return new ShareAllocator(applications).decide();
 }
 
-interface Gift {
+interface Grant {
   job: Applicant;
   count: number;
 }
@@ -84,7 +84,7 @@ interface Borrower {
   jobs: Applicant[];
 }
 
-class ShareOut {
+class ShareAllocator {
   readonly #queues: readonly QueueTerms[];
   readonly #jobs = new Map<string, Applicant[]>();
   readonly #leftovers: readonly Leftover[];
@@ -94,7 +94,7 @@ class ShareOut {
   /** The projected usage after all preempted tasks have terminated. */
   readonly #ledger: Ledger;
   readonly #tasks = new Map<Applicant, number>();
-  readonly #gifts: Gift[] = [];
+  readonly #grants: Grant[] = [];
 
   constructor({ queues, jobs, leftovers = [], launched = [] }: Applications) {
     this.#queues = queues;
@@ -102,7 +102,7 @@ class ShareOut {
     this.#launched = launched;
     for (const { requests } of launched) addAmounts(this.#had, requests);
     for (const queue of queues) {
-      const own = jobs.filter((job) => job.queue === queue.name).sort(byTurn);
+      const own = jobs.filter((job) => job.queue === queue.name).sort(byQueueOrder);
       this.#jobs.set(queue.name, own);
       for (const { requests, tasks, reserved, wanted } of own)
         addAmounts(this.#had, requests, Math.min(tasks + reserved, wanted));
@@ -117,8 +117,8 @@ class ShareOut {
     for (const queue of this.#queues) this.#giveReserved(queue);
     for (const queue of this.#queues) this.#giveGuaranteed(queue);
     this.#lend();
-    for (const queue of this.#queues) this.#displace(queue);
-    return this.#whatCanBeNow();
+    for (const queue of this.#queues) this.#preempt(queue);
+    return this.#immediateShares();
   }
 
   #jobsOf({ name }: QueueTerms): readonly Applicant[] {
@@ -136,7 +136,7 @@ class ShareOut {
 
   #give(queue: QueueTerms, job: Applicant, count: number): void {
     this.#set(queue, job, this.#countOf(job) + count);
-    this.#gifts.push({ job, count });
+    this.#grants.push({ job, count });
   }
 
   #giveReserved(queue: QueueTerms): void {
@@ -150,7 +150,7 @@ class ShareOut {
   #giveGuaranteed(queue: QueueTerms): void {
     const borrowers = this.#queues
       .filter((other) => other !== queue)
-      .map((other) => ({ queue: other, jobs: this.#atWork(other) }));
+      .map((other) => ({ queue: other, jobs: this.#jobsWithTasks(other) }));
     for (const job of this.#jobsOf(queue)) {
       const { requests, wanted } = job;
       const own = Math.min(
@@ -160,7 +160,7 @@ class ShareOut {
       const count = this.#wholePortion(job, Math.min(own, wanted - this.#countOf(job)));
       if (count === 0) continue;
       const shortOf = (): string[] => this.#ledger.shortOf(queue, requests, count);
-      for (let short = shortOf(); short.length > 0 && this.#takeBack(borrowers, short); ) short = shortOf();
+      for (let short = shortOf(); short.length > 0 && this.#reclaim(borrowers, short); ) short = shortOf();
       const possible = this.#wholePortion(job, Math.min(count, this.#ledger.room(queue, requests)));
       if (possible > 0) this.#give(queue, job, possible);
     }
@@ -172,7 +172,7 @@ class ShareOut {
   }
 
   /** Returns the queue's jobs that have admitted tasks, in queue order. */
-  #atWork(queue: QueueTerms): Applicant[] {
+  #jobsWithTasks(queue: QueueTerms): Applicant[] {
     return this.#jobsOf(queue).filter((job) => this.#countOf(job) > 0);
   }
 
@@ -182,14 +182,14 @@ class ShareOut {
    */
   #lastOf(jobs: Applicant[], resources: readonly string[]): Applicant | undefined {
     while (jobs.length > 0 && this.#countOf(jobs.at(-1)!) === 0) jobs.pop();
-    return jobs.findLast((job) => this.#countOf(job) > 0 && asksFor(job, resources));
+    return jobs.findLast((job) => this.#countOf(job) > 0 && requestsAny(job, resources));
   }
 
   /**
    * Reclaims one task, or a whole gang, from the last job of the queue that has borrowed the most. Returns
    * false if no queue has borrowed the missing resources.
    */
-  #takeBack(borrowers: readonly Borrower[], short: readonly string[]): boolean {
+  #reclaim(borrowers: readonly Borrower[], short: readonly string[]): boolean {
     const inTurn = borrowers.toSorted(
       (left, right) => this.#ledger.borrowedShare(right.queue) - this.#ledger.borrowedShare(left.queue),
     );
@@ -228,17 +228,17 @@ class ShareOut {
     return true;
   }
 
-  #displace(queue: QueueTerms): void {
+  #preempt(queue: QueueTerms): void {
     for (const job of this.#jobsOf(queue)) {
       if (this.#countOf(job) >= job.wanted) continue;
       const last = this.#jobsOf(queue).findLast((one) => this.#countOf(one) > 0);
       // Jobs are sorted by priority, so if this job has nothing to preempt, no later job does either.
       const limit = victimLimit(job.priority);
       if (!last || last.priority >= limit) return;
-      const lesser = this.#atWork(queue).filter(({ priority }) => priority < limit);
+      const lesser = this.#jobsWithTasks(queue).filter(({ priority }) => priority < limit);
       while (this.#countOf(job) < job.wanted) {
         const portion = Math.max(1, job.minMember - this.#countOf(job));
-        if (!this.#makeRoom(queue, { job, portion, lesser })) break;
+        if (!this.#freeCapacity(queue, { job, portion, lesser })) break;
         this.#give(queue, job, portion);
       }
     }
@@ -248,7 +248,7 @@ class ShareOut {
    * Frees capacity for `portion` more tasks by preempting lower-priority jobs, last in queue order first. If
    * that is not enough, undoes the preemptions and returns false.
    */
-  #makeRoom(
+  #freeCapacity(
     queue: QueueTerms,
     { job, portion, lesser }: { job: Applicant; portion: number; lesser: Applicant[] },
   ): boolean {
@@ -275,7 +275,7 @@ class ShareOut {
    * Applies the grants in order, as far as they fit alongside the tasks that have not terminated yet. The
    * remainder becomes reserved.
    */
-  #whatCanBeNow(): Shares {
+  #immediateShares(): Shares {
     const ledger = new Ledger(this.#queues, this.#had);
     const terms = new Map(this.#queues.map((queue) => [queue.name, queue]));
     chargeAll(ledger, this.#queues, [...this.#leftovers, ...this.#launched]);
@@ -288,7 +288,7 @@ class ShareOut {
         tasks.set(job.uid, Math.min(job.tasks, this.#countOf(job)));
       }
     }
-    for (const { job, count } of this.#gifts) {
+    for (const { job, count } of this.#grants) {
       const queue = terms.get(job.queue)!;
       const [before, counted] = [tasks.get(job.uid)!, held.get(job.uid)!];
       const most = counted - before + ledger.room(queue, job.requests);
@@ -311,11 +311,11 @@ function chargeAll(ledger: Ledger, queues: readonly QueueTerms[], tasks: readonl
     if (terms.has(queue)) ledger.charge(terms.get(queue)!, requests, 1);
 }
 
-function asksFor({ requests }: Applicant, resources: readonly string[]): boolean {
+function requestsAny({ requests }: Applicant, resources: readonly string[]): boolean {
   return resources.some((resource) => (requests[resource] ?? 0) > 0);
 }
 
-export function byTurn(left: Applicant, right: Applicant): number {
+export function byQueueOrder(left: Applicant, right: Applicant): number {
   return (
     right.priority - left.priority ||
     left.createdMs - right.createdMs ||

@@ -20,7 +20,7 @@ export interface WhyWaiting {
   ideas: { text: string; tasks: number }[];
 }
 
-interface Idea {
+interface Suggestion {
   text: string;
   view: QueueView;
 }
@@ -36,7 +36,7 @@ export function whyWaiting(view: QueueView, job: Job): WhyWaiting {
   if (queue.metadata.deletionTimestamp !== undefined)
     return { message: `queue ${name} is being deleted and admits no tasks`, ideas: [] };
   const { tasks: now, used, usedByAll } = outcomeOf(view, job);
-  const working = (ideas: readonly Idea[]): WhyWaiting['ideas'] =>
+  const working = (ideas: readonly Suggestion[]): WhyWaiting['ideas'] =>
     ideas
       .map(({ text, view: changed }) => ({ text, tasks: outcomeOf(changed, job).tasks }))
       .filter(({ tasks }) => tasks > now);
@@ -72,13 +72,13 @@ function outcomeOf(view: QueueView, { metadata, spec }: Job): Outcome {
   };
 }
 
-interface Place {
+interface QueueUsage {
   queue: Queue;
   used: ResourceAmounts;
   requests: ResourceAmounts;
 }
 
-function endsOfOthers(view: QueueView, job: Job): Idea[] {
+function endsOfOthers(view: QueueView, job: Job): Suggestion[] {
   return view.jobs
     .filter((other) => other.metadata.uid !== job.metadata.uid && (other.status.admission?.tasks ?? 0) > 0)
     .slice(0, maxTries)
@@ -89,7 +89,7 @@ function endsOfOthers(view: QueueView, job: Job): Idea[] {
 }
 
 /** Suggests raising the queue's limit or guarantee by enough to fit one more task. */
-function largerQueues(view: QueueView, { queue, used, requests }: Place): Idea[] {
+function largerQueues(view: QueueView, { queue, used, requests }: QueueUsage): Suggestion[] {
   const { name } = queue.metadata;
   const enough = (resource: string): string =>
     formatAmount(resource, (used[resource] ?? 0) + (requests[resource] ?? 0));
@@ -118,7 +118,10 @@ function largerQueues(view: QueueView, { queue, used, requests }: Place): Idea[]
 }
 
 /** Suggests lowering the task's requests to what remains under the queue's limit. */
-function smallerTasks(view: QueueView, { job, queue, used, requests }: Place & { job: Job }): Idea[] {
+function smallerTasks(
+  view: QueueView,
+  { job, queue, used, requests }: QueueUsage & { job: Job },
+): Suggestion[] {
   const limit = resourceAmounts(queue.spec.limit);
   return Object.entries(requests).flatMap(([resource, amount]) => {
     const left = (limit[resource] ?? 0) - (used[resource] ?? 0);
@@ -129,7 +132,9 @@ function smallerTasks(view: QueueView, { job, queue, used, requests }: Place & {
         text: `if each of its tasks requested ${resource} <= ${smaller[resource]}`,
         view: {
           ...view,
-          jobs: view.jobs.map((one) => (one.metadata.uid === job.metadata.uid ? asking(one, smaller) : one)),
+          jobs: view.jobs.map((one) =>
+            one.metadata.uid === job.metadata.uid ? withRequests(one, smaller) : one,
+          ),
         },
       },
     ];
@@ -140,7 +145,7 @@ function smallerTasks(view: QueueView, { job, queue, used, requests }: Place & {
  * Returns the job with its container's requests overridden by `smaller`. A job with several containers is
  * returned unchanged.
  */
-function asking(job: Job, smaller: Record<string, string>): Job {
+function withRequests(job: Job, smaller: Record<string, string>): Job {
   const { template } = job.spec;
   const [first, ...others] = template.spec.containers;
   if (!first || others.length > 0) return job;
@@ -153,7 +158,11 @@ function asking(job: Job, smaller: Record<string, string>): Job {
 }
 
 /** Describes how much is left of each resource that is insufficient for one more task. */
-function fullOf(view: QueueView, { queue, used, requests }: Place, usedByAll: ResourceAmounts): string[] {
+function fullOf(
+  view: QueueView,
+  { queue, used, requests }: QueueUsage,
+  usedByAll: ResourceAmounts,
+): string[] {
   const full = (most: ResourceAmounts, taken: ResourceAmounts, text: (all: string) => string): string[] =>
     Object.entries(requests).flatMap(([resource, amount]) => {
       const all = most[resource] ?? Number.POSITIVE_INFINITY;

@@ -16,14 +16,18 @@
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
 import { acceptedCondition } from '../../api/kinds/reservations/reservation-units.ts';
-import { isDaily, type Window, windowOf } from '../../api/kinds/reservations/reservation-window.ts';
+import {
+  isDaily,
+  type Window,
+  currentOrNextWindow,
+} from '../../api/kinds/reservations/reservation-window.ts';
 import type { Reservation, Task } from '../../api/kinds/resources.ts';
 import { withCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
 import { durationMs } from '../../lib/duration.ts';
 import type { Forecast } from './forecast.ts';
-import { hasSize, isAsWanted, isPatient, unitDraft } from './units.ts';
+import { hasSize, matchesSpec, isNonPreempting, unitDraft } from './units.ts';
 
 export interface ReservationView {
   reservation: Reservation;
@@ -59,7 +63,7 @@ const lostAfterMs = 60_000;
 /** How often to re-evaluate a Reservation that lacks capacity. */
 const retryMs = 60_000;
 
-interface Verdict {
+interface Acceptance {
   isAccepted: boolean;
   reason: string;
   message: string;
@@ -73,7 +77,7 @@ interface Verdict {
 
 export function decideReservation(view: ReservationView): ReservationDecision {
   const { reservation, units, nowMs } = view;
-  const window = windowOf(reservation.spec, nowMs);
+  const window = currentOrNextWindow(reservation.spec, nowMs);
   if (!window) {
     const message = `the reservation expired at ${reservation.spec.until}; tasks that used it keep their resources`;
     return outcome(view, { isAccepted: false, reason: 'Over', message }, { delete: units });
@@ -82,18 +86,18 @@ export function decideReservation(view: ReservationView): ReservationDecision {
   const hasJustEnded = isEarly && Date.parse(reservation.status.until ?? '') <= nowMs;
   const good = units.filter(
     (unit) =>
-      isAsWanted(unit, reservation.spec) &&
+      matchesSpec(unit, reservation.spec) &&
       (unit.spec.nodeName !== undefined || hasSize(unit, reservation.spec)) &&
       !isLost(view, unit) &&
       !(hasJustEnded && view.isOnPassingNode(unit)) &&
-      (isEarly || !isPatient(unit)),
+      (isEarly || !isNonPreempting(unit)),
   );
   const placed = good.filter(({ spec }) => spec.nodeName !== undefined).length;
-  const verdict = judge(view, { window, isEarly, placed, isNew: units.length === 0 });
-  const isRefused = verdict.reason === 'TooLarge' || verdict.reason === 'NoRoom';
+  const acceptance = evaluate(view, { window, isEarly, placed, isNew: units.length === 0 });
+  const isRefused = acceptance.reason === 'TooLarge' || acceptance.reason === 'NoRoom';
   const taken = new Set(units.map(({ spec }) => spec.index));
-  const wanted = isRefused ? 0 : (verdict.deferred?.meanwhile ?? reservation.spec.count);
-  return outcome(view, isRefused ? verdict : withQueue(verdict, good), {
+  const wanted = isRefused ? 0 : (acceptance.deferred?.meanwhile ?? reservation.spec.count);
+  return outcome(view, isRefused ? acceptance : withQueue(acceptance, good), {
     window,
     placed,
     resize: good.filter((unit) => !hasSize(unit, reservation.spec)),
@@ -106,12 +110,12 @@ export function decideReservation(view: ReservationView): ReservationDecision {
 }
 
 /** Marks the Reservation as Waiting while a queue has not admitted some of its units. */
-function withQueue(verdict: Verdict, units: readonly Task[]): Verdict {
+function withQueue(acceptance: Acceptance, units: readonly Task[]): Acceptance {
   const waiting = units.filter(waitsForQueue);
   const queue = waiting[0]?.metadata.labels?.[queueLabel];
-  if (queue === undefined) return verdict;
+  if (queue === undefined) return acceptance;
   const message = `queue ${JSON.stringify(queue)} has not admitted ${waiting.length} of its units; 'gantry get queues' shows the limit and the usage`;
-  return { ...verdict, isAccepted: false, reason: 'Waiting', message, earliestMs: undefined };
+  return { ...acceptance, isAccepted: false, reason: 'Waiting', message, earliestMs: undefined };
 }
 
 /**
@@ -140,17 +144,17 @@ function isLost({ silentSince, nowMs }: ReservationView, unit: Task): boolean {
   return sinceMs !== undefined && sinceMs + lostAfterMs <= nowMs;
 }
 
-interface Standing {
+interface PlacementState {
   window: Window;
   isEarly: boolean;
   placed: number;
   isNew: boolean;
 }
 
-function judge(
+function evaluate(
   { reservation: { spec }, forecastAt, units, nowMs }: ReservationView,
-  { window, isEarly, placed, isNew }: Standing,
-): Verdict {
+  { window, isEarly, placed, isNew }: PlacementState,
+): Acceptance {
   const { count } = spec;
   const from = isEarly ? timestamp(window.fromMs) : undefined;
   if (placed === count)
@@ -201,7 +205,7 @@ interface Outcome {
 
 function outcome(
   { reservation, units, tasks, silentSince, nowMs }: ReservationView,
-  { isAccepted, reason, message, earliestMs, deferred }: Verdict,
+  { isAccepted, reason, message, earliestMs, deferred }: Acceptance,
   { window, placed = 0, delete: gone, resize = [], create = [] }: Outcome,
 ): ReservationDecision {
   const { conditions } = reservation.status;

@@ -5,18 +5,18 @@
  */
 
 import { templateNode, templateResources } from '../../api/kinds/autoscaling/pool-template.ts';
-import { deadlineOf } from '../../api/kinds/jobs/job-state.ts';
+import { jobDeadlineMs } from '../../api/kinds/jobs/job-state.ts';
 import type { Taint } from '../../api/kinds/nodes/node.ts';
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { matchesNodeTerms, tolerates } from '../../api/kinds/nodes/node-match.ts';
 import type { Job, Node, NodePool, Reservation, Task } from '../../api/kinds/resources.ts';
-import { isWorthMachines, victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
+import { affectsClusterAutoscaling, victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { addAmounts, formatAmount, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
 
-export interface CellView {
+export interface ForecastCluster {
   nodes: readonly Node[];
   pools: readonly NodePool[];
   /** The names of nodes that their pools would deprovision when idle. */
@@ -31,7 +31,7 @@ export interface CellView {
  * The request to forecast: the Reservation's unit count, size and placement constraints, and the priority
  * that determines which tasks it can preempt.
  */
-export interface Wish {
+export interface ForecastRequest {
   spec: Reservation['spec'];
   priority: number;
 }
@@ -54,7 +54,7 @@ export interface Forecast {
   pools: readonly NodePool[];
 }
 
-interface Room {
+interface MachineCapacity {
   amounts: ResourceAmounts;
   staying: readonly Task[];
   /** The number of identical machines that this entry represents. */
@@ -62,19 +62,24 @@ interface Room {
   isStanding: boolean;
 }
 
-export function forecast(wish: Wish, cell: CellView, atMs: number): Forecast {
-  const size = resourceAmounts(wish.spec.resources);
-  const pools = isWorthMachines(wish.priority) ? cell.pools.filter((pool) => suits(wish, pool)) : [];
-  const rooms = [...roomsOfNodes(wish, cell), ...pools.map((pool) => roomToFetch(pool, cell.nodes))];
+export function forecast(request: ForecastRequest, cluster: ForecastCluster, atMs: number): Forecast {
+  const size = resourceAmounts(request.spec.resources);
+  const pools = affectsClusterAutoscaling(request.priority)
+    ? cluster.pools.filter((pool) => suits(request, pool))
+    : [];
+  const rooms = [
+    ...capacityOfNodes(request, cluster),
+    ...pools.map((pool) => provisionableCapacity(pool, cluster.nodes)),
+  ];
   const takenAt = (tasks: readonly Task[], ms: number): ResourceAmounts => {
     const taken: ResourceAmounts = {};
-    for (const task of tasks) if (cell.endOf(task) > ms) addAmounts(taken, taskRequests(task.spec));
+    for (const task of tasks) if (cluster.endOf(task) > ms) addAmounts(taken, taskRequests(task.spec));
     return taken;
   };
-  const countAt = (ms: number, among: readonly Room[] = rooms): number =>
+  const countAt = (ms: number, among: readonly MachineCapacity[] = rooms): number =>
     among.reduce((sum, room) => sum + room.machines * fits(size, room.amounts, takenAt(room.staying, ms)), 0);
   const ends = rooms
-    .flatMap(({ staying }) => staying.map(cell.endOf))
+    .flatMap(({ staying }) => staying.map(cluster.endOf))
     .filter((ms) => ms > atMs && Number.isFinite(ms));
   const times = [atMs, ...[...new Set(ends)].sort((left, right) => left - right)];
   const standing = rooms.filter(({ isStanding }) => isStanding);
@@ -82,17 +87,20 @@ export function forecast(wish: Wish, cell: CellView, atMs: number): Forecast {
     count: countAt(atMs),
     standing: countAt(atMs, standing),
     most: countAt(Number.POSITIVE_INFINITY),
-    lack: lackOf(wish, rooms, cell.nodes),
-    earliestMs: firstOf(times, (ms) => countAt(ms) >= wish.spec.count),
+    lack: lackOf(request, rooms, cluster.nodes),
+    earliestMs: firstOf(times, (ms) => countAt(ms) >= request.spec.count),
     pools: pools.filter(({ spec }) => fits(size, resourceAmounts(templateResources(spec.template)), {}) > 0),
   };
 }
 
-function roomsOfNodes(wish: Wish, { nodes, tasksOn, passing }: CellView): Room[] {
-  const limit = victimLimit(wish.priority);
-  const isFetchedFor = isWorthMachines(wish.priority);
+function capacityOfNodes(
+  request: ForecastRequest,
+  { nodes, tasksOn, passing }: ForecastCluster,
+): MachineCapacity[] {
+  const limit = victimLimit(request.priority);
+  const isFetchedFor = affectsClusterAutoscaling(request.priority);
   return nodes
-    .filter((node) => isOpen(node) && isSuitable(wish.spec, node))
+    .filter((node) => isOpen(node) && isSuitable(request.spec, node))
     .map(({ metadata: { name }, status }) => ({
       amounts: resourceAmounts(status.allocatable),
       staying: tasksOn(name).filter((task) => staysFor(task, limit)),
@@ -101,7 +109,7 @@ function roomsOfNodes(wish: Wish, { nodes, tasksOn, passing }: CellView): Room[]
     }));
 }
 
-function suits({ spec }: Wish, pool: NodePool): boolean {
+function suits({ spec }: ForecastRequest, pool: NodePool): boolean {
   const { deletionTimestamp, name } = pool.metadata;
   return deletionTimestamp === undefined && pool.spec.max > 0 && isSuitable(spec, templateNode(pool, name));
 }
@@ -110,7 +118,7 @@ function suits({ spec }: Wish, pool: NodePool): boolean {
  * Returns the capacity that a pool can still provision. Starting, draining and unreachable machines count as
  * provisionable, because they will soon be ready or be replaced.
  */
-function roomToFetch({ metadata, spec }: NodePool, nodes: readonly Node[]): Room {
+function provisionableCapacity({ metadata, spec }: NodePool, nodes: readonly Node[]): MachineCapacity {
   const there = nodes.filter((node) => node.metadata.labels?.[poolLabel] === metadata.name && isOpen(node));
   const amounts = resourceAmounts(templateResources(spec.template));
   return { amounts, staying: [], machines: Math.max(0, spec.max - there.length), isStanding: false };
@@ -119,7 +127,7 @@ function roomToFetch({ metadata, spec }: NodePool, nodes: readonly Node[]): Room
 /**
  * Returns the names of each pool's newest nodes beyond its `min`. These nodes are deprovisioned when idle.
  */
-export function passingNodes(nodes: readonly Node[], pools: readonly NodePool[]): Set<string> {
+export function removableNodes(nodes: readonly Node[], pools: readonly NodePool[]): Set<string> {
   const ageOf = ({ metadata }: Node): string => `${metadata.creationTimestamp} ${metadata.name}`;
   const passing = pools.flatMap(({ metadata, spec }) =>
     nodes
@@ -130,7 +138,11 @@ export function passingNodes(nodes: readonly Node[], pools: readonly NodePool[])
   return new Set(passing.map(({ metadata }) => metadata.name));
 }
 
-function lackOf({ spec }: Wish, rooms: readonly Room[], nodes: readonly Node[]): string | undefined {
+function lackOf(
+  { spec }: ForecastRequest,
+  rooms: readonly MachineCapacity[],
+  nodes: readonly Node[],
+): string | undefined {
   const closed = nodes.filter((node) => !isOpen(node) && admits(spec, node)).length;
   if (closed > 0) return `${closed} ${closed === 1 ? 'node is' : 'nodes are'} cordoned or not ready`;
   if (rooms.length === 0)
@@ -151,15 +163,15 @@ function isOpen({ spec, status }: Node): boolean {
   return !spec.unschedulable && isConditionTrue(status.conditions, 'Ready');
 }
 
-function isSuitable(wish: Wish['spec'], node: Node): boolean {
-  const { tolerations = [] } = wish;
-  const isBorne = (taint: Taint): boolean =>
+function isSuitable(request: ForecastRequest['spec'], node: Node): boolean {
+  const { tolerations = [] } = request;
+  const isTolerated = (taint: Taint): boolean =>
     taint.effect === 'PreferNoSchedule' || tolerates(tolerations, taint);
-  return admits(wish, node) && (node.spec.taints ?? []).every(isBorne);
+  return admits(request, node) && (node.spec.taints ?? []).every(isTolerated);
 }
 
 /** Returns whether a node's name and labels match the Reservation's nodeSelector and node affinity. */
-function admits({ nodeSelector = {}, affinity }: Wish['spec'], { metadata }: Node): boolean {
+function admits({ nodeSelector = {}, affinity }: ForecastRequest['spec'], { metadata }: Node): boolean {
   const { name, labels = {} } = metadata;
   const terms = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms;
   return (
@@ -187,7 +199,7 @@ export function endOf({ spec, status }: Task, job: Job | undefined): number {
     activeDeadlineSeconds === undefined || Number.isNaN(startedMs)
       ? Number.POSITIVE_INFINITY
       : startedMs + activeDeadlineSeconds * 1000;
-  return Math.min(ownMs, (job && deadlineOf(job)) ?? Number.POSITIVE_INFINITY);
+  return Math.min(ownMs, (job && jobDeadlineMs(job)) ?? Number.POSITIVE_INFINITY);
 }
 
 function fits(size: ResourceAmounts, room: ResourceAmounts, taken: ResourceAmounts): number {

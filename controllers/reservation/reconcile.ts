@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
-import { isDaily, windowOf } from '../../api/kinds/reservations/reservation-window.ts';
+import { isDaily, currentOrNextWindow } from '../../api/kinds/reservations/reservation-window.ts';
 import { Job, Node, NodePool, PriorityClass, Reservation, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -23,7 +23,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { hasUnreachableTaint } from '../node-lifecycle/decide.ts';
 import { decideReservation, withRefusal } from './decide.ts';
-import { endOf, forecast, passingNodes } from './forecast.ts';
+import { endOf, forecast, removableNodes } from './forecast.ts';
 import { silentSince, unitOfSize } from './units.ts';
 
 const byNode = 'node of reservations';
@@ -133,7 +133,7 @@ async function createUnits(
 }
 
 function passingOf({ cache }: Pick<Context, 'cache'>): Set<string> {
-  return passingNodes(cache(Node).list(), cache(NodePool).list());
+  return removableNodes(cache(Node).list(), cache(NodePool).list());
 }
 
 /**
@@ -166,7 +166,7 @@ function forecastFor(reservation: Reservation, { cache, clock }: Context, atMs: 
   const unitEnd = ({ metadata, spec }: Task): number => {
     const other = cache(Reservation).get(`${metadata.namespace}/${spec.reservation}`);
     if (!other || isDaily(other.spec)) return Number.POSITIVE_INFINITY;
-    return windowOf(other.spec, clock.now())?.untilMs ?? clock.now();
+    return currentOrNextWindow(other.spec, clock.now())?.untilMs ?? clock.now();
   };
   return forecast(
     { spec: reservation.spec, priority: cache(PriorityClass).get(priorityClassName)?.value ?? 0 },

@@ -3,7 +3,7 @@
  * units match the spec. Pure functions.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { patientAnnotation } from '../../api/kinds/reservations/reservation-units.ts';
+import { nonPreemptingAnnotation } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Node, Reservation, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
@@ -12,17 +12,17 @@ import type { Draft } from '../../client/client.ts';
 import { hasUnreachableTaint } from '../node-lifecycle/decide.ts';
 
 /**
- * Builds the placeholder task for one unit. If `isPatient` is true, the unit takes only free capacity and
+ * Builds the placeholder task for one unit. If `isNonPreempting` is true, the unit takes only free capacity and
  * does not preempt other tasks yet.
  */
-export function unitDraft(reservation: Reservation, index: number, isPatient: boolean): Draft<Task> {
+export function unitDraft(reservation: Reservation, index: number, isNonPreempting: boolean): Draft<Task> {
   const { metadata, spec } = reservation;
   return {
     metadata: {
       namespace: metadata.namespace,
       name: `${metadata.name}-unit-${index}`,
       ownerReferences: [ownerReference(reservation)],
-      ...(isPatient ? { annotations: { [patientAnnotation]: 'true' } } : {}),
+      ...(isNonPreempting ? { annotations: { [nonPreemptingAnnotation]: 'true' } } : {}),
     },
     spec: {
       reservation: metadata.name,
@@ -55,7 +55,7 @@ function placementOf(spec: Placement): Placement {
  * Returns whether a unit is active and matches the Reservation's count and placement constraints. Its size is
  * not checked.
  */
-export function isAsWanted({ metadata, spec, status }: Task, wanted: Reservation['spec']): boolean {
+export function matchesSpec({ metadata, spec, status }: Task, wanted: Reservation['spec']): boolean {
   return (
     metadata.deletionTimestamp === undefined &&
     !isTerminal(status.phase) &&
@@ -80,8 +80,8 @@ export function unitOfSize({ metadata, spec }: Task, { resources }: Reservation[
   return { metadata: { uid: metadata.uid }, spec: { containers } };
 }
 
-export function isPatient({ metadata, spec }: Task): boolean {
-  return spec.nodeName === undefined && metadata.annotations?.[patientAnnotation] !== undefined;
+export function isNonPreempting({ metadata, spec }: Task): boolean {
+  return spec.nodeName === undefined && metadata.annotations?.[nonPreemptingAnnotation] !== undefined;
 }
 
 /**

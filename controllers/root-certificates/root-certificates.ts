@@ -40,14 +40,14 @@ export const rootCertificatesController = (certificate?: RootCertificates) =>
         metadata.name === credentialsRecord.name && metadata.namespace === credentialsRecord.namespace,
     )
     .reconcile(async (namespace, context) =>
-      keepCertificate(
+      publishCertificate(
         namespace,
         typeof certificate === 'function' ? await certificate() : certificate,
         context,
       ),
     );
 
-async function keepCertificate(
+async function publishCertificate(
   { metadata: { name: namespace, deletionTimestamp } }: Namespace,
   certificate: string | undefined,
   { client, cache }: Pick<ReconcileContext, 'client' | 'cache'>,

@@ -3,7 +3,7 @@
  * Pure functions.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { runPolicyAnnotation, usualRunPolicy } from '../../api/kinds/names.ts';
+import { runPolicyAnnotation, defaultRunPolicy } from '../../api/kinds/names.ts';
 import type { ControllerRevision, Job, StatefulSet } from '../../api/kinds/resources.ts';
 import type { PodTemplate } from '../../api/kinds/workloads/pod-template.ts';
 import type { Draft } from '../../client/client.ts';
@@ -22,7 +22,7 @@ export interface Versions {
 /**
  * Returns the desired spec of the StatefulSet's Gantry Job, or undefined if the job is already up to date.
  */
-export function wantedJobSpec(
+export function desiredJobSpec(
   set: StatefulSet,
   { update, current }: Versions,
   { job, haveNetworks }: { job: Job | undefined; haveNetworks: boolean },
@@ -39,7 +39,7 @@ export function wantedJobSpec(
   const isPartial = partition > 0 && current !== update;
   const wanted = {
     ...(job?.spec ?? { type: 'Service' }),
-    runPolicy: set.metadata.annotations?.[runPolicyAnnotation] ?? usualRunPolicy,
+    runPolicy: set.metadata.annotations?.[runPolicyAnnotation] ?? defaultRunPolicy,
     replicas,
     template: templateFor(update),
     update: {

@@ -5,10 +5,10 @@
  */
 import { ControllerRevision, StatefulSet } from '../../api/kinds/resources.ts';
 import { revisionLabel } from '../workloads/job-of.ts';
-import { keepJob } from '../workloads/owned.ts';
+import { syncJob } from '../workloads/owned.ts';
 import { dropOldRevisions, newestRevision } from '../workloads/revisions.ts';
 import { type WorkloadContext, workloadController } from '../workloads/workload-controller.ts';
-import { wantedJobSpec } from './decide-job.ts';
+import { desiredJobSpec } from './decide-job.ts';
 import { statefulSetStatus } from './status.ts';
 
 const hashLabel = 'controller.kubernetes.io/hash';
@@ -30,8 +30,8 @@ async function reconcileStatefulSet(
   if (!update) return undefined;
   const current = revisions.find(({ metadata }) => metadata.name === set.status.currentRevision) ?? update;
   const versions = { update, current };
-  const spec = wantedJobSpec(set, versions, { job, haveNetworks });
-  if (spec) await keepJob(set, { job, spec }, context);
+  const spec = desiredJobSpec(set, versions, { job, haveNetworks });
+  if (spec) await syncJob(set, { job, spec }, context);
   const facts = context.podFacts();
   const used = new Set(facts.map(({ task }) => task.metadata.labels?.[revisionLabel]));
   const unused = revisions.filter(

@@ -8,7 +8,7 @@ import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 
 type Taint = NonNullable<Node['spec']['taints']>[number];
 
-export interface Departures {
+export interface TaintEvictions {
   now: { task: Task; taint: Taint }[];
   /**
    * The milliseconds until the next eviction is due, or undefined if the current taints cause no further
@@ -19,9 +19,9 @@ export interface Departures {
 
 export const evicts = ({ effect }: Taint): boolean => effect === 'NoExecute';
 
-export function decideDepartures(node: Node, tasks: readonly Task[], nowMs: number): Departures {
+export function decideTaintEvictions(node: Node, tasks: readonly Task[], nowMs: number): TaintEvictions {
   const taints = (node.spec.taints ?? []).filter(evicts);
-  const departures: Departures = { now: [], nextMs: undefined };
+  const departures: TaintEvictions = { now: [], nextMs: undefined };
   if (taints.length === 0) return departures;
   for (const task of tasks) {
     if (task.metadata.deletionTimestamp !== undefined || isTerminal(task.status.phase)) continue;

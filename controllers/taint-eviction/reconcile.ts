@@ -5,7 +5,7 @@
  */
 import { Node, Task } from '../../api/kinds/resources.ts';
 import { disruptionCondition } from '../../api/kinds/tasks/task-phase.ts';
-import { nodeIndex, nodesOf } from '../../api/kinds/tasks/tasks-by-node.ts';
+import { nodeIndex, nodeIndexKeys } from '../../api/kinds/tasks/tasks-by-node.ts';
 import { withCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import {
@@ -15,7 +15,7 @@ import {
   type ReconcileContext,
 } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { decideDepartures, evicts } from './decide.ts';
+import { decideTaintEvictions, evicts } from './decide.ts';
 
 const againMs = 250;
 
@@ -24,7 +24,7 @@ type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'events'>;
 export const taintEvictionController = () =>
   controller(Node)
     .when(generationChanged)
-    .index(Task, nodeIndex, nodesOf)
+    .index(Task, nodeIndex, nodeIndexKeys)
     .watches(Task, taintedNodeOf, (change) => change.type !== 'updated' || isNewlyBound(change))
     .options({ name: 'taint-eviction' })
     .reconcile(reconcileNode);
@@ -49,7 +49,7 @@ async function reconcileNode(node: Node, context: Context): Promise<{ requeueAft
     return undefined;
   }
   const { name } = node.metadata;
-  const { now, nextMs } = decideDepartures(node, cache(Task).by(nodeIndex, name), clock.now());
+  const { now, nextMs } = decideTaintEvictions(node, cache(Task).by(nodeIndex, name), clock.now());
   for (const { task, taint } of now)
     await ignoringChanges(() => evict(task, `node ${name} has taint ${taint.key}:NoExecute`, context));
   // Check again shortly, because an eviction is skipped if the task changed concurrently.

@@ -2,8 +2,8 @@
  * Computes a job's vertical autoscaling conditions, RecommendationProvided and RightSized. Pure functions.
  */
 
-import { isSizedByUse, sizingOf } from '../../api/kinds/autoscaling/sized-tasks.ts';
-import { whyNoStandIn } from '../../api/kinds/disruptions/stand-in.ts';
+import { isAutoSized, sizingPolicy } from '../../api/kinds/autoscaling/sized-tasks.ts';
+import { whyCannotSurge } from '../../api/kinds/disruptions/stand-in.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { conditionOf, type NewCondition, withCondition } from '../../api/meta/conditions.ts';
 import type { SizingPlan } from './decide.ts';
@@ -29,14 +29,14 @@ export function withSizing(
   nowMs: number,
 ): Job['status']['conditions'] {
   const { status } = job;
-  const resources = sizingOf(job);
+  const resources = sizingPolicy(job);
   const own = [recommended, sized];
   const others = (status.conditions ?? []).filter(({ type }) => !own.includes(type));
   if (!resources || resources.mode === 'Off')
     return others.length === status.conditions?.length ? status.conditions : others;
   const wanted = [
     recommendedCondition(job),
-    ...(isSizedByUse(job) && status.recommendation ? [sizedCondition(job, plan, refusal)] : []),
+    ...(isAutoSized(job) && status.recommendation ? [sizedCondition(job, plan, refusal)] : []),
   ];
   return wanted.reduce((conditions, next) => {
     const known = conditionOf(conditions, next.type);
@@ -75,7 +75,7 @@ function sizedCondition(job: Job, { waiting }: SizingPlan, refusal: string | und
     Object.keys(uncappedTarget).some((resource) => !scaledBy.includes(resource)),
   );
   if (waiting.length > 0) {
-    const why = whyNoStandIn(job);
+    const why = whyCannotSurge(job);
     const next =
       why === undefined
         ? 'If this persists, the tasks will be moved to other nodes.'

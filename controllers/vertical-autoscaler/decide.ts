@@ -12,8 +12,13 @@
  */
 
 import type { Recommendation } from '../../api/kinds/autoscaling/job-sizing.ts';
-import { isSizedByUse, sizedResources, sizesOf, withSizes } from '../../api/kinds/autoscaling/sized-tasks.ts';
-import { whyNoStandIn } from '../../api/kinds/disruptions/stand-in.ts';
+import {
+  isAutoSized,
+  sizedResources,
+  requestOverrides,
+  withSizes,
+} from '../../api/kinds/autoscaling/sized-tasks.ts';
+import { whyCannotSurge } from '../../api/kinds/disruptions/stand-in.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-container.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
@@ -21,7 +26,7 @@ import { qosClass } from '../../api/kinds/tasks/task-qos.ts';
 import { resizePending } from '../../api/kinds/tasks/task-resize.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
-import { toldOf } from './measured.ts';
+import { reportedUsageOf } from './measured.ts';
 import { rounded } from './recommend.ts';
 
 export interface Resize {
@@ -38,7 +43,7 @@ export interface SizingPlan {
 }
 
 /** How long a pending resize waits for capacity on its node before the task is moved. */
-const patienceMs = 5 * 60_000;
+const resizeTimeoutMs = 5 * 60_000;
 const ownMargin = 1.15;
 /** A request is lowered only if the new value is at most this fraction of the current one. */
 const worthwhile = 0.9;
@@ -51,14 +56,14 @@ const fitting = new WeakMap<Task, Recommendation>();
 
 export function decideSizes(job: Job, tasks: readonly Task[], nowMs: number): SizingPlan {
   const plan: SizingPlan = { resizes: [], waiting: [] };
-  if (!job.status.recommendation || !isSizedByUse(job)) return plan;
+  if (!job.status.recommendation || !isAutoSized(job)) return plan;
   const stuck: Task[] = [];
   for (const task of tasks) {
     if (task.metadata.deletionTimestamp !== undefined || isTerminal(task.status.phase)) continue;
     const pending = conditionOf(task.status.conditions, resizePending);
     if (pending?.status === 'True') {
       plan.waiting.push(task);
-      if (nowMs - Date.parse(pending.lastTransitionTime ?? '') >= patienceMs) stuck.push(task);
+      if (nowMs - Date.parse(pending.lastTransitionTime ?? '') >= resizeTimeoutMs) stuck.push(task);
     }
     if (fitting.get(task) === job.status.recommendation) continue;
     const spec = withSizes(task.spec, (container) => ownSizes(job, task, container));
@@ -78,13 +83,13 @@ export function decideSizes(job: Job, tasks: readonly Task[], nowMs: number): Si
  * enough for its own usage.
  */
 function ownSizes(job: Job, task: Task, container: Container): ResourceAmounts {
-  const sizes = sizesOf(job, container);
+  const sizes = requestOverrides(job, container);
   if (Object.keys(sizes).length === 0) return sizes;
   const has = resourceAmounts(container.resources.requests);
-  const told = toldOf(task, container.name);
+  const reported = reportedUsageOf(task, container.name);
   const used: ResourceAmounts = {
-    cpu: told?.p95['cpu'] ?? Number.POSITIVE_INFINITY,
-    memory: told?.peak['memory'] ?? Number.POSITIVE_INFINITY,
+    cpu: reported?.p95['cpu'] ?? Number.POSITIVE_INFINITY,
+    memory: reported?.peak['memory'] ?? Number.POSITIVE_INFINITY,
   };
   for (const name of sizedResources) {
     const [wanted, now = 0] = [sizes[name], has[name]];
@@ -136,5 +141,5 @@ function pairs(before: Task['spec'], next: Task['spec']): [Container, Container]
 function mayMove(job: Job): boolean {
   const { replicas = 0, readyReplicas = 0, updatedReplicas = 0, leavingReplicas = 0 } = job.status;
   const isWhole = readyReplicas === replicas && updatedReplicas === replicas && leavingReplicas === 0;
-  return isWhole && whyNoStandIn(job) === undefined;
+  return isWhole && whyCannotSurge(job) === undefined;
 }

@@ -2,24 +2,28 @@
  * Accumulates the usage history of a job's containers and how long they have been observed. Each reconcile
  * adds to the history. Periods without measurements neither add to it nor make it decay. Pure functions.
  */
-import { type Fading, type UsageForecast, withUses } from '../../api/kinds/autoscaling/usage-forecast.ts';
+import {
+  type ForecastDecay,
+  type UsageForecast,
+  withUsageSamples,
+} from '../../api/kinds/autoscaling/usage-forecast.ts';
 import type { MeasuredTasks } from './measured.ts';
 
-export interface ContainerEvidence {
+export interface ContainerUsageHistory {
   /** The total time for which the container has been observed. */
   seconds: number;
   cpu: UsageForecast;
   memory: UsageForecast;
 }
 
-export interface Evidence {
+export interface UsageHistory {
   /** The time of the first measurement. */
   sinceMs: number;
   /** The time of the latest update to this history. */
   atMs: number;
   /** The number of measured tasks that ran to completion. */
   runs: number;
-  containers: Readonly<Record<string, ContainerEvidence>>;
+  containers: Readonly<Record<string, ContainerUsageHistory>>;
 }
 
 const hourMs = 3600_000;
@@ -28,34 +32,34 @@ const hourMs = 3600_000;
  * Decay half-lives. 24 hours captures daily usage patterns. Memory peaks decay more slowly, because too
  * little memory gets a container OOM-killed.
  */
-const fading: Record<'cpu' | 'memory', Fading> = {
+const fading: Record<'cpu' | 'memory', ForecastDecay> = {
   cpu: { halfLifeMs: 24 * hourMs, peakHalfLifeMs: 6 * hourMs },
   memory: { halfLifeMs: 24 * hourMs, peakHalfLifeMs: 48 * hourMs },
 };
 
 /** The most observation time that one reconcile can add, however long ago the previous reconcile was. */
-export const longestLookMs = 300_000;
+export const maxObservationMs = 300_000;
 
 export function withMeasured(
-  evidence: Evidence | undefined,
+  evidence: UsageHistory | undefined,
   { containers: measured, runs }: MeasuredTasks,
   nowMs: number,
-): Evidence | undefined {
+): UsageHistory | undefined {
   if (measured.size === 0) return evidence && paused(evidence, nowMs);
   const before = evidence ?? { sinceMs: nowMs, atMs: nowMs, runs: 0, containers: {} };
   const { sinceMs, atMs } = before;
   // Do not decay the history over a longer gap. The gap may be a clock jump, which must not erase the peaks
   // at once.
-  const watched = paused(before, Math.max(atMs, nowMs - longestLookMs)).containers;
-  const passedSeconds = Math.min(longestLookMs, Math.max(0, nowMs - atMs)) / 1000;
-  const seen = [...measured].map(([name, { cpu, memory }]): [string, ContainerEvidence] => {
+  const watched = paused(before, Math.max(atMs, nowMs - maxObservationMs)).containers;
+  const passedSeconds = Math.min(maxObservationMs, Math.max(0, nowMs - atMs)) / 1000;
+  const seen = [...measured].map(([name, { cpu, memory }]): [string, ContainerUsageHistory] => {
     const known = watched[name] ?? unknown(nowMs);
     return [
       name,
       {
         seconds: known.seconds + passedSeconds,
-        cpu: withUses(known.cpu, { ...cpu, atMs: nowMs }, fading.cpu),
-        memory: withUses(known.memory, { ...memory, atMs: nowMs }, fading.memory),
+        cpu: withUsageSamples(known.cpu, { ...cpu, atMs: nowMs }, fading.cpu),
+        memory: withUsageSamples(known.memory, { ...memory, atMs: nowMs }, fading.memory),
       },
     ];
   });
@@ -68,7 +72,7 @@ export function withMeasured(
 }
 
 /** Advances the history's timestamps to `nowMs` without applying any decay. */
-export function paused({ containers, ...evidence }: Evidence, nowMs: number): Evidence {
+export function paused({ containers, ...evidence }: UsageHistory, nowMs: number): UsageHistory {
   const moved = Object.entries(containers).map(([name, { seconds, cpu, memory }]) => [
     name,
     { seconds, cpu: { ...cpu, atMs: nowMs }, memory: { ...memory, atMs: nowMs } },
@@ -76,7 +80,7 @@ export function paused({ containers, ...evidence }: Evidence, nowMs: number): Ev
   return { ...evidence, atMs: nowMs, containers: Object.fromEntries(moved) };
 }
 
-function unknown(atMs: number): ContainerEvidence {
+function unknown(atMs: number): ContainerUsageHistory {
   const nothing = { atMs, peak: 0, weights: {} };
   return { seconds: 0, cpu: nothing, memory: nothing };
 }

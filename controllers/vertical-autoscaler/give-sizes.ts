@@ -11,7 +11,7 @@ import type { Events } from '../workloads/told-owner.ts';
 import type { Resize, SizingPlan } from './decide.ts';
 
 /** The maximum number of resizes per reconcile, since each one causes several writes in the cluster. */
-const resizesPerTurn = 100;
+const resizesPerReconcile = 100;
 const resizesAtOnce = 10;
 
 export interface Outcome {
@@ -25,13 +25,17 @@ interface Context {
   events: Events;
 }
 
-export async function giveSizes(job: Job, { resizes, move }: SizingPlan, context: Context): Promise<Outcome> {
-  const turn = resizes.slice(0, resizesPerTurn);
+export async function applySizes(
+  job: Job,
+  { resizes, move }: SizingPlan,
+  context: Context,
+): Promise<Outcome> {
+  const batch = resizes.slice(0, resizesPerReconcile);
   let refusal: string | undefined;
   let done = 0;
-  for (let from = 0; from < turn.length && refusal === undefined; from += resizesAtOnce) {
+  for (let from = 0; from < batch.length && refusal === undefined; from += resizesAtOnce) {
     const refusals = await Promise.all(
-      turn.slice(from, from + resizesAtOnce).map((one) => resize(one, context.client)),
+      batch.slice(from, from + resizesAtOnce).map((one) => resize(one, context.client)),
     );
     refusal = refusals.find((problem) => problem !== undefined);
     done += refusals.filter((problem) => problem === undefined).length;
@@ -40,10 +44,10 @@ export async function giveSizes(job: Job, { resizes, move }: SizingPlan, context
     const message = `Resized ${done === 1 ? '1 task' : `${done} tasks`} to match measured usage`;
     context.events.record(job, { type: 'Normal', reason: 'Resized', message });
   }
-  if (move) await leave(job, move, context);
+  if (move) await moveTask(job, move, context);
   return {
     ...(refusal === undefined ? {} : { refusal }),
-    isMore: refusal === undefined && turn.length < resizes.length,
+    isMore: refusal === undefined && batch.length < resizes.length,
   };
 }
 
@@ -71,7 +75,7 @@ async function resize({ task, spec }: Resize, client: Context['client']): Promis
 /**
  * Evicts a task so that its replacement starts with the recommended size on a node that has capacity for it.
  */
-async function leave(job: Job, task: Task, { client, events }: Context): Promise<void> {
+async function moveTask(job: Job, task: Task, { client, events }: Context): Promise<void> {
   const { name, uid } = task.metadata;
   const why = 'its node lacks capacity for the recommended resources';
   try {

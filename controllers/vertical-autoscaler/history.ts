@@ -4,7 +4,7 @@
  */
 import type { Recommendation } from '../../api/kinds/autoscaling/job-sizing.ts';
 import type { UsageForecast } from '../../api/kinds/autoscaling/usage-forecast.ts';
-import type { ContainerEvidence, Evidence } from './evidence.ts';
+import type { ContainerUsageHistory, UsageHistory } from './evidence.ts';
 
 /** A packed usage histogram: the peak, followed by pairs of bucket and weight. */
 type Packed = number[];
@@ -16,14 +16,14 @@ interface Stored {
 }
 
 interface Restored {
-  evidence: Evidence;
+  evidence: UsageHistory;
   writtenMs: number;
 }
 
 /** Buckets with less than this fraction of the total weight are omitted. The peak is always stored. */
 const leastShare = 0.002;
 
-export function historyOf({ atMs, runs, containers }: Evidence): string {
+export function historyOf({ atMs, runs, containers }: UsageHistory): string {
   const packed = Object.entries(containers).map(([name, { seconds, cpu, memory }]) => [
     name,
     { seconds: Math.round(seconds), cpu: packedForecast(cpu), memory: packedForecast(memory) },
@@ -38,7 +38,7 @@ export function historyOf({ atMs, runs, containers }: Evidence): string {
 export function evidenceOf({ history = '', since }: Recommendation, nowMs: number): Restored | undefined {
   const stored = parsed(history);
   if (!stored) return undefined;
-  const containers: Record<string, ContainerEvidence> = {};
+  const containers: Record<string, ContainerUsageHistory> = {};
   for (const [name, { seconds, cpu, memory }] of Object.entries(stored.containers))
     containers[name] = { seconds, cpu: forecastOf(cpu, nowMs), memory: forecastOf(memory, nowMs) };
   const evidence = { sinceMs: Date.parse(since), atMs: nowMs, runs: stored.runs, containers };

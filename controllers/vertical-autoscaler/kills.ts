@@ -3,7 +3,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import type { ContainerStatus } from '../../api/kinds/tasks/task-schema.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 
-export interface Kill {
+export interface OomKill {
   /** Identifies one OOM kill, so that it is counted only once. */
   key: string;
   container: string;
@@ -18,10 +18,10 @@ export interface Kill {
 const growth = 1.2;
 const leastGrowthBytes = 100 * 1024 ** 2;
 
-export function killsOf({ metadata, spec, status }: Task): Kill[] {
+export function oomKillsOf({ metadata, spec, status }: Task): OomKill[] {
   const statuses = [status.containerStatuses ?? [], status.initContainerStatuses ?? []];
   // Fast path: most tasks have no OOM-killed container.
-  if (!statuses.some((some) => some.some(wasKilled))) return [];
+  if (!statuses.some((some) => some.some(wasOomKilled))) return [];
   return statuses.flat().flatMap((container) => {
     const ended = endOf(container);
     if (ended?.reason !== reason) return [];
@@ -37,7 +37,7 @@ export function killsOf({ metadata, spec, status }: Task): Kill[] {
   });
 }
 
-export const wasKilled = (container: ContainerStatus): boolean => endOf(container)?.reason === reason;
+export const wasOomKilled = (container: ContainerStatus): boolean => endOf(container)?.reason === reason;
 
 const reason = 'OOMKilled';
 

@@ -10,7 +10,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-container.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
-import { type Kill, killsOf } from './kills.ts';
+import { type OomKill, oomKillsOf } from './kills.ts';
 
 export interface Use {
   amount: number;
@@ -33,7 +33,7 @@ export interface Span {
   toMs: number;
 }
 
-interface Told {
+interface ReportedUsage {
   p50: ResourceAmounts;
   p95: ResourceAmounts;
   peak: ResourceAmounts;
@@ -57,7 +57,7 @@ const usualShare = 0.95;
 /**
  * Caches parsed usage reports, because every reconcile reads the same report until the agent sends a new one.
  */
-const parsed = new WeakMap<Quantiles, Told>();
+const parsed = new WeakMap<Quantiles, ReportedUsage>();
 
 export interface MeasuredTasks {
   containers: ReadonlyMap<string, MeasuredContainer>;
@@ -79,7 +79,7 @@ interface Gathered {
 export function measuredUse(
   tasks: readonly Task[],
   span: Span,
-  isNews: (kill: Kill) => boolean,
+  isNewKill: (kill: OomKill) => boolean,
 ): MeasuredTasks {
   const all = new Map<string, Gathered>();
   let runs = 0;
@@ -89,13 +89,13 @@ export function measuredUse(
     return gathered;
   };
   for (const task of tasks) {
-    for (const kill of killsOf(task).filter(isNews))
+    for (const kill of oomKillsOf(task).filter(isNewKill))
       of(kill.container).memory.push({ amount: kill.bytes, seconds: 1 });
     const seconds = countedSeconds(task, span);
     if (seconds <= 0) continue;
     if (task.status.phase === 'Succeeded') runs += 1;
-    for (const container of lastingContainers(task.spec)) {
-      const told = toldOf(task, container.name);
+    for (const container of longRunningContainers(task.spec)) {
+      const told = reportedUsageOf(task, container.name);
       if (told) gather(of(container.name), { told, container, seconds });
     }
   }
@@ -104,7 +104,7 @@ export function measuredUse(
 
 function gather(
   { cpu, now, memory }: Gathered,
-  { told, container, seconds }: { told: Told; container: Container; seconds: number },
+  { told, container, seconds }: { told: ReportedUsage; container: Container; seconds: number },
 ): void {
   const { p50, p95, peak } = told;
   cpu.push({ amount: p50['cpu'] ?? 0, seconds: seconds * 0.5 });
@@ -120,7 +120,7 @@ function summedUp({ cpu, now, memory }: Gathered): MeasuredContainer {
 }
 
 /** Returns the reported usage of one of a task's containers, or undefined if none has been reported. */
-export function toldOf({ spec, status: { usage } }: Task, name: string): Told | undefined {
+export function reportedUsageOf({ spec, status: { usage } }: Task, name: string): ReportedUsage | undefined {
   if (!usage) return undefined;
   const own = usage.containers?.find((container) => container.name === name);
   if (own) return amountsOf(own);
@@ -129,7 +129,10 @@ export function toldOf({ spec, status: { usage } }: Task, name: string): Told | 
 }
 
 /** Returns the long-running containers: regular containers and sidecars, but not other init containers. */
-export function lastingContainers({ containers, initContainers = [] }: Task['spec']): readonly Container[] {
+export function longRunningContainers({
+  containers,
+  initContainers = [],
+}: Task['spec']): readonly Container[] {
   const sidecars = initContainers.filter(({ restartPolicy }) => restartPolicy === 'Always');
   return sidecars.length === 0 ? containers : [...containers, ...sidecars];
 }
@@ -146,7 +149,7 @@ function countedSeconds({ status }: Task, { fromMs, toMs }: Span): number {
   return Math.min(passed, status.usage?.windowSeconds ?? 0);
 }
 
-function amountsOf(quantiles: Quantiles): Told {
+function amountsOf(quantiles: Quantiles): ReportedUsage {
   const known = parsed.get(quantiles);
   if (known) return known;
   const { p50, p95, peak } = quantiles;

@@ -6,27 +6,27 @@ import type { Recommendation } from '../../api/kinds/autoscaling/job-sizing.ts';
 import { CronJob, type Job, type Task } from '../../api/kinds/resources.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import type { ObjectReader } from '../../client/object-cache.ts';
-import { type Evidence, longestLookMs, withMeasured } from './evidence.ts';
+import { type UsageHistory, maxObservationMs, withMeasured } from './evidence.ts';
 import { evidenceOf } from './history.ts';
-import { type Kill, killsOf } from './kills.ts';
+import { type OomKill, oomKillsOf } from './kills.ts';
 import { measuredUse } from './measured.ts';
 
 interface Known {
   uid: string | undefined;
-  evidence: Evidence | undefined;
+  evidence: UsageHistory | undefined;
   /** OOM kills before this time were already counted by a previous leader. */
   sinceMs: number;
   kills: ReadonlySet<string>;
   refusal?: string;
 }
 
-export interface Look {
+export interface UsageObservation {
   jobs: ObjectReader<Job>;
   tasks: readonly Task[];
   nowMs: number;
 }
 
-export class Memory {
+export class UsageTracker {
   readonly #jobs = new Map<string, Known>();
 
   knows(key: string): boolean {
@@ -41,16 +41,16 @@ export class Memory {
    * Adds the tasks' latest usage to the job's history and returns the history, or undefined if nothing has
    * been measured yet.
    */
-  look(key: string, job: Job, { jobs, tasks, nowMs }: Look): Evidence | undefined {
+  look(key: string, job: Job, { jobs, tasks, nowMs }: UsageObservation): UsageHistory | undefined {
     const { uid } = job.metadata;
     const before = this.#jobs.get(key);
     const known = before && before.uid === uid ? before : remembered(job, jobs, nowMs);
-    const isNews = (kill: Kill): boolean => !known.kills.has(kill.key) && kill.atMs >= known.sinceMs;
+    const isNewKill = (kill: OomKill): boolean => !known.kills.has(kill.key) && kill.atMs >= known.sinceMs;
     // With no history yet, count the reported usage over the longest allowed observation period.
-    const fromMs = known.evidence?.atMs ?? nowMs - longestLookMs;
-    const measured = measuredUse(tasks, { fromMs, toMs: nowMs }, isNews);
+    const fromMs = known.evidence?.atMs ?? nowMs - maxObservationMs;
+    const measured = measuredUse(tasks, { fromMs, toMs: nowMs }, isNewKill);
     const evidence = withMeasured(known.evidence, measured, nowMs);
-    const kills = new Set(tasks.flatMap(killsOf).map((kill) => kill.key));
+    const kills = new Set(tasks.flatMap(oomKillsOf).map((kill) => kill.key));
     this.#jobs.set(key, { ...known, evidence, kills });
     return evidence;
   }

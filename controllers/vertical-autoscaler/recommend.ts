@@ -17,8 +17,16 @@ import type {
   JobResources,
   Recommendation,
 } from '../../api/kinds/autoscaling/job-sizing.ts';
-import { boundsOf, type SizedResource, sizedResources } from '../../api/kinds/autoscaling/sized-tasks.ts';
-import { type Caution, expectedUse, type UsageForecast } from '../../api/kinds/autoscaling/usage-forecast.ts';
+import {
+  requestBounds,
+  type SizedResource,
+  sizedResources,
+} from '../../api/kinds/autoscaling/sized-tasks.ts';
+import {
+  type ForecastSafety,
+  expectedUsage,
+  type UsageForecast,
+} from '../../api/kinds/autoscaling/usage-forecast.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-container.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
@@ -29,11 +37,11 @@ import {
   resourceList,
   smallerAmounts,
 } from '../../api/meta/quantity.ts';
-import type { ContainerEvidence, Evidence } from './evidence.ts';
+import type { ContainerUsageHistory, UsageHistory } from './evidence.ts';
 import { historyOf } from './history.ts';
-import { lastingContainers } from './measured.ts';
+import { longRunningContainers } from './measured.ts';
 
-export interface Circumstances {
+export interface RecommendOptions {
   /**
    * The minimum (`least`) and maximum (`most`) container requests that the namespace's LimitRanges and the
    * node sizes allow.
@@ -47,7 +55,7 @@ export interface Circumstances {
   nowMs: number;
 }
 
-const caution: Record<SizedResource, Caution> = {
+const caution: Record<SizedResource, ForecastSafety> = {
   cpu: { quantile: 0.95, margin: 0 },
   memory: { quantile: 0.99, margin: 0 },
 };
@@ -65,7 +73,7 @@ const [daySeconds, leastDays] = [86_400, 1 / 1440];
  * Hysteresis thresholds, as ratios of the new recommendation to the current one. The threshold for increases
  * is tighter, because too few resources is worse than waste.
  */
-const kept = { missing: 1.045, wasted: 0.9, upper: 0.8 };
+const hysteresis = { missing: 1.045, wasted: 0.9, upper: 0.8 };
 
 interface Bounds {
   least: ResourceAmounts;
@@ -85,17 +93,17 @@ interface Amounts extends Bounds {
  */
 export function recommend(
   job: Job,
-  evidence: Evidence,
-  { least, most, scaledBy, resources, nowMs }: Circumstances,
+  evidence: UsageHistory,
+  { least, most, scaledBy, resources, nowMs }: RecommendOptions,
 ): Recommendation | undefined {
   const before = job.status.recommendation;
   const allowed = job.spec.resources ?? resources;
-  const containers = lastingContainers(job.spec.template.spec).flatMap((container) => {
+  const containers = longRunningContainers(job.spec.template.spec).flatMap((container) => {
     const { name } = container;
     const own = evidence.containers[name];
     const known = before?.containers.find((each) => each.name === name);
     if (!own) return [];
-    const { min, max } = boundsOf(allowed, name);
+    const { min, max } = requestBounds(allowed, name);
     const isCounted = job.spec.queue !== undefined && allowed?.mode === 'Auto';
     const bounds = {
       least: largerAmounts(min, least),
@@ -133,7 +141,7 @@ function countedFor({ resources }: Container): ResourceAmounts {
 }
 
 interface Subject {
-  own: ContainerEvidence;
+  own: ContainerUsageHistory;
   known: ContainerRecommendation | undefined;
   bounds: Bounds;
   runs: number;
@@ -168,7 +176,7 @@ function recommendationOf(
 }
 
 function wantedOf(resource: SizedResource, forecast: UsageForecast, days: number) {
-  const use = expectedUse(forecast, caution[resource]);
+  const use = expectedUsage(forecast, caution[resource]);
   const target = rounded(resource, Math.max(smallest[resource], use * margin));
   const spare = Math.max(tolerated, 1 / Math.max(leastDays, days));
   return {
@@ -178,7 +186,7 @@ function wantedOf(resource: SizedResource, forecast: UsageForecast, days: number
   };
 }
 
-function daysOf({ seconds }: ContainerEvidence, runs: number): number {
+function daysOf({ seconds }: ContainerUsageHistory, runs: number): number {
   return seconds / daySeconds + runs / runsPerDay;
 }
 
@@ -204,8 +212,8 @@ function stillHolds(known: ContainerRecommendation, fresh: Amounts): boolean {
     // A recommendation that is capped by a bound must match that bound exactly, with no hysteresis.
     const isCapped = fresh.uncappedTarget[name] !== undefined;
     if (isCapped || capped[name] !== undefined) return isCapped && was === now;
-    const isNarrower = (fresh.upperBound[name] ?? 0) < (upper[name] ?? 0) * kept.upper;
-    return now <= was * kept.missing && now >= was * kept.wasted && !isNarrower;
+    const isNarrower = (fresh.upperBound[name] ?? 0) < (upper[name] ?? 0) * hysteresis.upper;
+    return now <= was * hysteresis.missing && now >= was * hysteresis.wasted && !isNarrower;
   });
 }
 

@@ -21,33 +21,33 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../client/controller.ts';
-import { toldOwner } from '../workloads/told-owner.ts';
+import { withOwnerEvents } from '../workloads/told-owner.ts';
 import { annotatedSizing, workloads } from './annotated-sizing.ts';
 import { withSizing } from './conditions.ts';
 import { decideSizes, type SizingPlan } from './decide.ts';
-import { giveSizes } from './give-sizes.ts';
-import { wasKilled } from './kills.ts';
+import { applySizes } from './give-sizes.ts';
+import { wasOomKilled } from './kills.ts';
 import { LargestNode } from './largest-node.ts';
-import { Memory } from './memory.ts';
+import { UsageTracker } from './memory.ts';
 import { recommend } from './recommend.ts';
 import { requestableIn } from './requestable.ts';
 import { autoscalerIndex, scaledBy, targetsOf } from './scaled-by.ts';
 
-const lookMs = 60_000;
+const intervalMs = 60_000;
 /** The requeue delay when work remains after a reconcile. */
 const soonMs = 2000;
 
 /** Passes a task change if a container was OOM-killed and the container statuses have changed. */
 const whenKilled: Predicate<Task> = (change) => {
   const { containerStatuses = [] } = change.object.status;
-  if (change.type === 'deleted' || !containerStatuses.some(wasKilled)) return false;
+  if (change.type === 'deleted' || !containerStatuses.some(wasOomKilled)) return false;
   return (
     change.type !== 'updated' || !isDeepStrictEqual(containerStatuses, change.old.status.containerStatuses)
   );
 };
 
-export function rightSizeController(): ControllerDefinition {
-  const [memory, largest] = [new Memory(), new LargestNode()];
+export function verticalAutoscalerController(): ControllerDefinition {
+  const [memory, largest] = [new UsageTracker(), new LargestNode()];
   const jobs = controller(Job);
   for (const workload of workloads) jobs.reads(workload);
   return jobs
@@ -66,7 +66,7 @@ export function rightSizeController(): ControllerDefinition {
 }
 
 interface Known {
-  memory: Memory;
+  memory: UsageTracker;
   largest: LargestNode;
 }
 
@@ -91,13 +91,13 @@ async function look(job: Job, context: ReconcileContext, known: Known): Promise<
     memory.forget(key);
     return undefined;
   }
-  const { refusal, isMore } = await giveSizes(written, plan, {
+  const { refusal, isMore } = await applySizes(written, plan, {
     client: context.client,
-    events: toldOwner(context.events, job),
+    events: withOwnerEvents(context.events, job),
   });
   memory.setRefusal(key, refusal);
   // Add jitter, so that jobs created at the same time are not all reconciled at once.
-  return { requeueAfterMs: isMore ? soonMs : lookMs * (0.9 + 0.2 * random.next()) };
+  return { requeueAfterMs: isMore ? soonMs : intervalMs * (0.9 + 0.2 * random.next()) };
 }
 
 const nothingToDo: SizingPlan = { resizes: [], waiting: [] };

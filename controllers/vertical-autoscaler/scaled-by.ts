@@ -3,7 +3,7 @@
  * requests, so the vertical autoscaler must not change those requests, or the two autoscalers would work
  * against each other.
  */
-import { scaledShares } from '../../api/kinds/jobs/job-state.ts';
+import { utilizationTargets } from '../../api/kinds/jobs/job-state.ts';
 import { HorizontalPodAutoscaler, type Job } from '../../api/kinds/resources.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
@@ -30,6 +30,6 @@ export function scaledBy(job: Job, { cache }: Pick<ReconcileContext, 'cache'>): 
     const measured = resource ?? containerResource;
     return measured?.target.type === 'Utilization' ? [measured.name] : [];
   });
-  const own = job.spec.scale ? Object.keys(scaledShares(job.spec.scale)) : [];
+  const own = job.spec.scale ? Object.keys(utilizationTargets(job.spec.scale)) : [];
   return [...new Set([...own, ...names])].sort();
 }

@@ -49,14 +49,14 @@ export function decideClaim(
   const wanted = claimStatus(claim, { volume: own, isLost: loss !== undefined });
   if (!isDeepStrictEqual(wanted, claim.status)) {
     const isNew = wanted.phase !== claim.status.phase;
-    return [{ do: 'setStatus', status: wanted }, ...(isNew ? tellPhase(claim, wanted.phase, loss) : [])];
+    return [{ do: 'setStatus', status: wanted }, ...(isNew ? phaseEvents(claim, wanted.phase, loss) : [])];
   }
   if (own) return [];
   const free = spec.volumeName === undefined ? reserved : volume ? [volume] : [];
   const [candidate] = free.filter((one) => isFreeFor(one, claim));
   if (candidate) return [{ do: 'bind', volume: candidate }];
   if (wanted.phase === 'Lost' || spec.volumeName !== undefined) return [];
-  return [waitsForConsumer ? waitsForTask : nobodyMakesIt(claim)];
+  return [waitsForConsumer ? waitsForTask : noProvisionerEvent(claim)];
 }
 
 const waitsForTask: ClaimAction = {
@@ -66,7 +66,7 @@ const waitsForTask: ClaimAction = {
   message: 'waiting for first consumer to be created before binding',
 };
 
-function nobodyMakesIt({ spec }: PersistentVolumeClaim): ClaimAction {
+function noProvisionerEvent({ spec }: PersistentVolumeClaim): ClaimAction {
   const named = JSON.stringify(spec.storageClassName ?? '');
   const message = `no PersistentVolume is reserved for this claim (spec.claimRef), and storage class ${named} does not provision volumes`;
   return { do: 'tell', type: 'Normal', reason: 'FailedBinding', message };
@@ -83,7 +83,11 @@ function lossOf(volume: PersistentVolume, isNodeGone: boolean): string | undefin
   return isDataMissing(volume) ? `${place}, and that directory is missing; restore it` : undefined;
 }
 
-function tellPhase({ spec }: PersistentVolumeClaim, phase: string, loss: string | undefined): ClaimAction[] {
+function phaseEvents(
+  { spec }: PersistentVolumeClaim,
+  phase: string,
+  loss: string | undefined,
+): ClaimAction[] {
   if (phase === 'Lost')
     return [
       {

@@ -53,9 +53,9 @@ function statusBefore(
   steps: ReadonlyMap<string, StepStatus>,
 ): StepStatus {
   const waitedFor = after.flatMap((other) => steps.get(other) ?? []);
-  const isHopeless =
+  const mustSkip =
     when === 'Succeeded' && waitedFor.some(({ phase }) => phase === 'Failed' || phase === 'Skipped');
-  if (isHopeless) return { name, phase: 'Skipped' };
+  if (mustSkip) return { name, phase: 'Skipped' };
   return { name, phase: waitedFor.every(isOver) ? 'Running' : 'Waiting' };
 }
 

@@ -15,11 +15,11 @@ import { decideWorkflow, jobNameOf } from './decide.ts';
 /**
  * Filters out job updates that only report task progress. A workflow only needs to know when a job finishes.
  */
-const whenItEnds: Predicate<Job> = (change) =>
+const whenJobFinishes: Predicate<Job> = (change) =>
   change.type !== 'updated' || isFinished(change.old) !== isFinished(change.object);
 
 export const workflowController = controller(Workflow)
-  .owns(Job, whenItEnds)
+  .owns(Job, whenJobFinishes)
   .options({ name: 'workflow' })
   .reconcile(reconcileWorkflow);
 

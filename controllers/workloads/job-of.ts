@@ -8,14 +8,14 @@
 import { createHash } from 'node:crypto';
 import { maxJobNameLength } from '../../api/kinds/jobs/job-labels.ts';
 import { followAnnotation, workloadAnnotation } from '../../api/kinds/names.ts';
-import { workloadText } from '../../api/kinds/pods/pod-owner.ts';
-import { withGates } from '../../api/kinds/pods/pod-refusals.ts';
+import { workloadAnnotationValue } from '../../api/kinds/pods/pod-owner.ts';
+import { withUnsupportedFieldGates } from '../../api/kinds/pods/pod-refusals.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { settingsAnnotation } from '../../api/kinds/tasks/task-settings.ts';
 import type { PodTemplate } from '../../api/kinds/workloads/pod-template.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
-import { tiedTo } from '../job/node-fit.ts';
+import { pinnedToNode } from '../job/node-fit.ts';
 
 export { podHashLabel } from '../../api/kinds/workloads/versions.ts';
 
@@ -50,7 +50,7 @@ export function followOf({ metadata }: KubeObject): { follow?: 'settings' } {
   return metadata.annotations?.[followAnnotation] === 'settings' ? { follow: 'settings' } : {};
 }
 
-export interface Wishes {
+export interface WorkloadJobOptions {
   /** The workload that owns the pods. */
   workload: KubeObject;
   /** The number of pods. If unset, one pod runs on every node. */
@@ -61,7 +61,13 @@ export interface Wishes {
   haveNetworks: boolean;
 }
 
-export function jobSpecOf({ workload, replicas, update, template, haveNetworks }: Wishes): JobSpec {
+export function jobSpecOf({
+  workload,
+  replicas,
+  update,
+  template,
+  haveNetworks,
+}: WorkloadJobOptions): JobSpec {
   const size =
     replicas === undefined ? ({ type: 'PerNode' } as const) : ({ type: 'Service', replicas } as const);
   return { ...size, update, template: taskTemplateOf(belongingTo(workload, template), haveNetworks) };
@@ -72,18 +78,27 @@ export function jobSpecOf({ workload, replicas, update, template, haveNetworks }
  * api/kinds/pods/pod-owner.ts).
  */
 export function belongingTo(workload: KubeObject, template: PodTemplate): PodTemplate {
-  const annotations = { ...template.metadata.annotations, [workloadAnnotation]: workloadText(workload) };
+  const annotations = {
+    ...template.metadata.annotations,
+    [workloadAnnotation]: workloadAnnotationValue(workload),
+  };
   return { ...template, metadata: { ...template.metadata, annotations } };
 }
 
 /** Converts a pod template to a task template. */
 export function taskTemplateOf({ metadata, spec }: PodTemplate, haveNetworks: boolean): JobSpec['template'] {
-  const { securityContext = {}, dnsPolicy, nodeName, serviceAccount: _, ...rest } = withGates(spec);
+  const {
+    securityContext = {},
+    dnsPolicy,
+    nodeName,
+    serviceAccount: _,
+    ...rest
+  } = withUnsupportedFieldGates(spec);
   // Strip the annotation that pins ConfigMap and Secret revisions. A pod template must not set it, because
   // its author's permissions are not checked.
   const { labels = {}, annotations: { [settingsAnnotation]: _pins, ...annotations } = {} } = metadata;
   const placed = (taskSpec: TaskSpec): TaskSpec =>
-    typeof nodeName === 'string' ? tiedTo(nodeName, taskSpec) : taskSpec;
+    typeof nodeName === 'string' ? pinnedToNode(nodeName, taskSpec) : taskSpec;
   return {
     metadata: { labels, annotations },
     spec: placed({

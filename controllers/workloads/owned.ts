@@ -15,7 +15,7 @@ const parameters = { fieldValidation: 'Ignore' } as const;
  * Creates or updates the workload's Gantry Job. On failure, records a FailedCreate event on the workload and
  * rethrows.
  */
-export async function keepJob(
+export async function syncJob(
   owner: KubeObject,
   wanted: Parameters<typeof writeJob>[1],
   { client, events }: Pick<ReconcileContext, 'client' | 'events'>,

@@ -24,7 +24,7 @@ export const madeFor = ({ metadata, spec }: Task): string[] =>
 /**
  * Passes task updates that change the labels or the owner, which can cause a pod to be adopted or released.
  */
-export const changesHands: Predicate<Task> = (change) =>
+export const affectsOwnership: Predicate<Task> = (change) =>
   change.type === 'updated' &&
   (!isDeepStrictEqual(change.object.metadata.labels, change.old.metadata.labels) ||
     controllerOf(change.object)?.uid !== controllerOf(change.old)?.uid);
@@ -34,7 +34,7 @@ export const orphansIndex = 'orphans';
 export const orphansOf = (task: Task): string[] =>
   task.spec.job === undefined && !controllerOf(task) ? [task.metadata.namespace ?? ''] : [];
 
-export async function settlePods(
+export async function syncPodOwnership(
   workload: KubeObject,
   job: Job | undefined,
   { cache, client }: Pick<ReconcileContext, 'cache' | 'client'>,

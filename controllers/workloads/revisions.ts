@@ -9,7 +9,7 @@ import type { PodTemplate } from '../../api/kinds/workloads/pod-template.ts';
 import { type KubeObject, ownerReference } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { sorted } from '../sorted.ts';
+import { withSortedKeys } from '../sorted.ts';
 import { createOwned } from './owned.ts';
 
 export interface Versioned extends KubeObject {
@@ -116,7 +116,7 @@ function asGoWrites({ spec: { template } }: RevisionData): RevisionData {
       ...(initContainers ? { initContainers: withResources(initContainers) } : {}),
     },
   };
-  return sorted({ spec: { template: written } }) as RevisionData;
+  return withSortedKeys({ spec: { template: written } }) as RevisionData;
 }
 
 function hashOf(owner: Versioned, collisionCount: number): string {

@@ -18,7 +18,7 @@ export function ownersOfJob<T extends KubeObject>({ kind }: Resource<T>): KeyMap
  * Returns whether every node can give tasks their own network. Otherwise, a pod that needs one could get
  * stuck on a node that cannot.
  */
-export function allGiveNetworks(nodes: readonly Node[]): boolean {
+export function allNodesSupportNetworks(nodes: readonly Node[]): boolean {
   return (
     nodes.length > 0 && nodes.every(({ status }) => isConditionTrue(status.conditions, taskNetworksCondition))
   );

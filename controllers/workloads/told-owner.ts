@@ -18,7 +18,7 @@ export function workloadOf(job: Job): KubeObject | undefined {
   return { apiVersion, kind, metadata: { name, uid, ...(namespace === undefined ? {} : { namespace }) } };
 }
 
-export function toldOwner(events: Events, job: Job): Events {
+export function withOwnerEvents(events: Events, job: Job): Events {
   const workload = workloadOf(job);
   if (!workload) return events;
   return {

@@ -15,9 +15,9 @@ import {
 } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { factsOf, type TaskFacts } from '../job/task-facts.ts';
-import { TurnPacer } from '../job/turn-pacer.ts';
-import { madeFor, madeForIndex, orphansIndex, orphansOf, settlePods } from './pod-ownership.ts';
-import { allGiveNetworks, ownersOfJob } from './surroundings.ts';
+import { ReconcilePacer } from '../job/turn-pacer.ts';
+import { madeFor, madeForIndex, orphansIndex, orphansOf, syncPodOwnership } from './pod-ownership.ts';
+import { allNodesSupportNetworks, ownersOfJob } from './surroundings.ts';
 
 interface Workload extends KubeObject {
   status: object;
@@ -52,7 +52,7 @@ export function workloadController<T extends Workload>(
   resource: Resource<T>,
   { name, versions, adopters, others, reconcile }: Work<T>,
 ): ControllerDefinition {
-  const pacer = new TurnPacer();
+  const pacer = new ReconcilePacer();
   const builder = controller(resource)
     .owns(Job)
     .reads(Node)
@@ -68,9 +68,9 @@ export function workloadController<T extends Workload>(
       const pauseMs = pacer.pauseMs(key, clock.monotonicMs());
       if (pauseMs > 0) return { requeueAfterMs: pauseMs };
       if (workload.metadata.deletionTimestamp !== undefined) return undefined;
-      const surroundings = surroundedBy(workload, context);
-      await settlePods(workload, surroundings.job, context);
-      const status = await reconcile(workload, surroundings);
+      const workloadContext = workloadContextOf(workload, context);
+      await syncPodOwnership(workload, workloadContext.job, context);
+      const status = await reconcile(workload, workloadContext);
       if (status && !isDeepStrictEqual(status, workload.status))
         await ignoringChanges(() => client.updateStatus(resource, { ...workload, status }));
       const tasks = cache(Job).ownedBy(workload)[0]?.status.replicas ?? 0;
@@ -79,7 +79,7 @@ export function workloadController<T extends Workload>(
     });
 }
 
-function surroundedBy(workload: KubeObject, context: ReconcileContext): WorkloadContext {
+function workloadContextOf(workload: KubeObject, context: ReconcileContext): WorkloadContext {
   const { cache, clock } = context;
   const [job] = cache(Job).ownedBy(workload);
   const nodes = cache(Node).list();
@@ -87,7 +87,7 @@ function surroundedBy(workload: KubeObject, context: ReconcileContext): Workload
     ...context,
     job,
     nodes,
-    haveNetworks: allGiveNetworks(nodes),
+    haveNetworks: allNodesSupportNetworks(nodes),
     podFacts: () => (job ? factsOf(job, cache(Task).ownedBy(job), clock.now()) : []),
   };
 }

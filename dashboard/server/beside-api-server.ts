@@ -4,7 +4,7 @@
  */
 
 import { rm } from 'node:fs/promises';
-import { gantryVersion, ofThisBuild } from '../../api/kinds/version.ts';
+import { gantryVersion, withBuildMetadata } from '../../api/kinds/version.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { providersOf } from '../../client/access/provider-login.ts';
 import type { Client } from '../../client/client.ts';
@@ -15,10 +15,10 @@ import type { Clock } from '../../lib/clock.ts';
 import { Discovery } from '../../operations/objects/discovery.ts';
 import { loginPaths, nameOf, serveLogin } from './login-routes.ts';
 import { dashboardServer } from './routes.ts';
-import { TokenDoor } from './token-door.ts';
+import { TokenAuthenticator } from './token-door.ts';
 import { createViewer, type Viewer, type ViewerConnection } from './viewer.ts';
 
-export interface BesideOptions {
+export interface ClusterDashboardOptions {
   /** The URL of the API server, `https://host:port`. */
   server: string;
   /** Returns the current CA bundle of the API server, in PEM format. */
@@ -32,20 +32,20 @@ export interface BesideOptions {
 }
 
 /** Starts the server. Resolves once it is listening. */
-export async function serveBesideApiServer(options: BesideOptions): Promise<HttpServer> {
+export async function serveClusterDashboard(options: ClusterDashboardOptions): Promise<HttpServer> {
   const { socket, files, signal, clock } = options;
-  const nobody = async (): Promise<ClusterConfig> => ({
+  const anonymousConfig = async (): Promise<ClusterConfig> => ({
     server: options.server,
     namespace: 'default',
     ca: await options.ca(),
   });
-  const door = new TokenDoor(async (token) => {
-    const config = { ...(await nobody()), token };
-    await askOnce(config, nameOf);
+  const door = new TokenAuthenticator(async (token) => {
+    const config = { ...(await anonymousConfig()), token };
+    await requestOnce(config, nameOf);
     return viewerWith(config, options);
   }, clock);
   const server = dashboardServer({ door, files, signal, clock, open: loginPaths });
-  serveLogin(server, door, async () => askOnce(await nobody(), providersOf));
+  serveLogin(server, door, async () => requestOnce(await anonymousConfig(), providersOf));
   // Remove the socket file that a killed process may have left behind.
   await rm(socket, { force: true });
   await server.listen({ path: socket });
@@ -53,7 +53,7 @@ export async function serveBesideApiServer(options: BesideOptions): Promise<Http
 }
 
 /** Runs one request and closes the connection, because unauthenticated users can trigger these requests. */
-async function askOnce<T>(config: ClusterConfig, ask: (client: Client) => Promise<T>): Promise<T> {
+async function requestOnce<T>(config: ClusterConfig, ask: (client: Client) => Promise<T>): Promise<T> {
   const client = connect(config);
   try {
     return await ask(client);
@@ -62,8 +62,8 @@ async function askOnce<T>(config: ClusterConfig, ask: (client: Client) => Promis
   }
 }
 
-function viewerWith(config: ClusterConfig, { signal, clock }: BesideOptions): Viewer {
-  const client = connect(config, { userAgent: `gantry/${ofThisBuild(`v${gantryVersion}`)}` });
+function viewerWith(config: ClusterConfig, { signal, clock }: ClusterDashboardOptions): Viewer {
+  const client = connect(config, { userAgent: `gantry/${withBuildMetadata(`v${gantryVersion}`)}` });
   const connection: ViewerConnection = {
     client,
     discovery: new Discovery(client, clock),

@@ -13,7 +13,7 @@ import { type HttpServer, listenOn } from '../../client/transport/http-server.ts
 import { systemClock } from '../../lib/clock.ts';
 import { isSameSecret } from '../../lib/same-secret.ts';
 import type { Output } from '../../lib/terminal/output.ts';
-import type { Door } from './door.ts';
+import type { Authenticator } from './door.ts';
 import { dashboardServer } from './routes.ts';
 import type { Viewer } from './viewer.ts';
 
@@ -33,7 +33,12 @@ export async function dashboard(
   output: Pick<Output, 'out' | 'err'>,
 ): Promise<number> {
   const secret = randomBytes(24).toString('base64url');
-  const server = dashboardServer({ door: doorFor(viewer, secret), files, signal, clock: systemClock });
+  const server = dashboardServer({
+    door: keyAuthenticator(viewer, secret),
+    files,
+    signal,
+    clock: systemClock,
+  });
   const port = await listen(server, wanted);
   output.out(`Dashboard: http://${address}:${port}/#key=${secret}\n`);
   if (!signal.aborted) await once(signal, 'abort');
@@ -41,7 +46,7 @@ export async function dashboard(
   return 0;
 }
 
-function doorFor(viewer: Viewer, secret: string): Door {
+function keyAuthenticator(viewer: Viewer, secret: string): Authenticator {
   return {
     originOf({ headers, socket }) {
       const host = `${address}:${socket.localPort}`;

@@ -5,7 +5,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Viewer } from './viewer.ts';
 
-export interface Door {
+export interface Authenticator {
   /**
    * Returns the origin of the dashboard's pages. Throws ApiError Forbidden if the request is addressed to
    * another host.
@@ -17,10 +17,10 @@ export interface Door {
    * Returns the user of a key that has passed `requireKey`. Rejects with ApiError Unauthorized if the key
    * belongs to no user.
    */
-  viewerOf(key: string): Promise<Admitted>;
+  viewerOf(key: string): Promise<AuthenticatedViewer>;
 }
 
-export interface Admitted extends Viewer {
+export interface AuthenticatedViewer extends Viewer {
   /** Identifies the key: equal for all requests with the same key, and different for any other key. */
   id: string;
 }

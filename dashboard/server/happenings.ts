@@ -1,24 +1,24 @@
 /** Queries the timeline for the dashboard's history views. */
 
-import type { Happening } from '../../api/kinds/history/journal-entry.ts';
+import type { TimelineEntry } from '../../api/kinds/history/journal-entry.ts';
 import { queryTimeline } from '../../operations/history/timeline.ts';
 import type { ClusterAccess } from '../../operations/objects/cluster-access.ts';
 
-const mostHappenings = 1000;
+const maxEntries = 1000;
 
 /**
  * Returns the timeline of one object, or of the cluster. The cluster's timeline omits task entries unless
  * they report a failure.
  */
-export async function happeningsOf(
+export async function timelineEntries(
   access: ClusterAccess,
   { target, namespace, from }: { target: string | undefined; namespace: string | undefined; from: number },
   signal: AbortSignal,
-): Promise<Happening[]> {
+): Promise<TimelineEntry[]> {
   const selection = target === undefined ? { targets: [], only: 'notable' as const } : { targets: [target] };
   const { entries } = await queryTimeline(
     access,
-    { ...selection, namespace, from, limit: mostHappenings },
+    { ...selection, namespace, from, limit: maxEntries },
     signal,
   );
   return entries.map((entry) => {

@@ -11,7 +11,7 @@
 import { beginLogin, finishLogin, type Provider, renewTokens } from '../../client/access/provider-login.ts';
 import type { Client } from '../../client/client.ts';
 import type { HttpServer } from '../../client/transport/http-server.ts';
-import { type Door, keyOf } from './door.ts';
+import { type Authenticator, keyOf } from './door.ts';
 import { fieldsIn, invalid } from './read-action.ts';
 
 export const loginPaths = ['/login', '/login/begin', '/login/finish', '/login/renew'];
@@ -24,7 +24,11 @@ interface Step {
   text: (field: string) => string;
 }
 
-export function serveLogin(server: HttpServer, door: Door, providers: () => Promise<Provider[]>): void {
+export function serveLogin(
+  server: HttpServer,
+  door: Authenticator,
+  providers: () => Promise<Provider[]>,
+): void {
   const serve = (path: string, answer: (step: Step) => Promise<object>) =>
     server.post<{ Body: string | undefined }>(path, async ({ body = '', raw }) => {
       const fields = fieldsIn(body);

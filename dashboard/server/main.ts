@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { Command } from 'commander';
 import { systemClock } from '../../lib/clock.ts';
 import { processLogger } from '../../lib/process-logger.ts';
-import { serveBesideApiServer } from './beside-api-server.ts';
+import { serveClusterDashboard } from './beside-api-server.ts';
 
 const { server, caFile, socket } = new Command('gantry-dashboard')
   .requiredOption('--server <url>', 'URL of the API server, such as https://127.0.0.1:6443 (required)')
@@ -29,7 +29,7 @@ try {
   const ca = (): Promise<string> => readFile(caFile, 'utf8');
   await ca();
   const files = join(import.meta.dirname, '../../web');
-  const served = await serveBesideApiServer({
+  const served = await serveClusterDashboard({
     server,
     ca,
     socket,

@@ -12,7 +12,7 @@ export interface ActionRequest {
   force?: boolean;
 }
 
-export const mostActionBytes = 10_000;
+export const maxActionBytes = 10_000;
 
 /** Parses the request body. Throws ApiError BadRequest if it is invalid. */
 export function readAction(text: string): ActionRequest {

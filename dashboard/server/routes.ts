@@ -35,14 +35,14 @@ import type { Clock } from '../../lib/clock.ts';
 import { explain } from '../../operations/why/explain.ts';
 import { explanationJson } from '../../operations/why/explanation-json.ts';
 import { actionResponse } from './action-response.ts';
-import { type Door, keyOf } from './door.ts';
-import { mostActionBytes, readAction } from './read-action.ts';
-import { SharedAnswers } from './shared-answers.ts';
+import { type Authenticator, keyOf } from './door.ts';
+import { maxActionBytes, readAction } from './read-action.ts';
+import { ResponseCache } from './shared-answers.ts';
 import { acceptShell } from './shell.ts';
 import type { About, Viewer } from './viewer.ts';
 
-export interface DashboardSetting {
-  door: Door;
+export interface DashboardServerOptions {
+  door: Authenticator;
   /** The directory that contains the built web pages. */
   files: string;
   signal: AbortSignal;
@@ -92,11 +92,11 @@ const headers = {
 };
 
 /** Creates the server, which is not listening yet. Routes receive request bodies as text. */
-export function dashboardServer(setting: DashboardSetting): HttpServer {
+export function dashboardServer(setting: DashboardServerOptions): HttpServer {
   const server = httpServer({
     admit: (request) => admit(request, setting),
     headers,
-    bodyLimitBytes: mostActionBytes,
+    bodyLimitBytes: maxActionBytes,
   });
   server.removeAllContentTypeParsers();
   server.addContentTypeParser(
@@ -109,10 +109,10 @@ export function dashboardServer(setting: DashboardSetting): HttpServer {
     const isName = (part: unknown): boolean => /^\w[\w.-]*$/.test(String(part));
     if (!is404 && !Object.values(Object(params)).every(isName)) throw notShown(url);
   });
-  const answers = new SharedAnswers(setting.clock);
-  servePages(server, setting.files, answers);
-  serveObjects(server, setting, answers);
-  serveQuestions(server, setting, answers);
+  const cache = new ResponseCache(setting.clock);
+  servePages(server, setting.files, cache);
+  serveObjects(server, setting, cache);
+  servePerUserRoutes(server, setting, cache);
   serveActions(server, setting.door);
   server.setNotFoundHandler(({ url }) => {
     throw notShown(url);
@@ -125,7 +125,7 @@ export function dashboardServer(setting: DashboardSetting): HttpServer {
  * Checks the method, key and origin of a request. Actions must come from the dashboard's own pages; scripts
  * cannot forge the Origin header.
  */
-function admit(request: IncomingMessage, { door, open = [] }: DashboardSetting): void {
+function admit(request: IncomingMessage, { door, open = [] }: DashboardServerOptions): void {
   const { method, url = '' } = request;
   const origin = door.originOf(request);
   const [path = ''] = url.split('?', 1);
@@ -141,25 +141,29 @@ function admit(request: IncomingMessage, { door, open = [] }: DashboardSetting):
     throw new ApiError('Forbidden', `actions are accepted only from pages of ${origin}`);
 }
 
-function servePages(server: HttpServer, files: string, answers: SharedAnswers): void {
+function servePages(server: HttpServer, files: string, cache: ResponseCache): void {
   for (const [path, [file, type]] of pages)
     server.get(path, async (_request, reply) => {
       // The terminal emulator needs inline styles. That page contains nothing else.
       if (file === 'shell.html')
         reply.header('content-security-policy', `${policy}; style-src 'self' 'unsafe-inline'`);
       reply.type(type).header('cache-control', 'no-cache');
-      return answers.send(reply, () => readFile(join(files, file)));
+      return cache.send(reply, () => readFile(join(files, file)));
     });
 }
 
-function serveObjects(server: HttpServer, { door, signal }: DashboardSetting, answers: SharedAnswers): void {
+function serveObjects(
+  server: HttpServer,
+  { door, signal }: DashboardServerOptions,
+  cache: ResponseCache,
+): void {
   for (const path of readable)
     server.get(path, async (request, reply) => {
       const { id, client } = await door.viewerOf(keyOf(request));
       const make = () => read(client, request.url, signal);
       reply.type('application/json');
       const isPast = pastParameters.some((name) => queryOf(request).has(name));
-      return isPast ? answers.send(reply, make, id) : answers.sendToReader(reply, make, id);
+      return isPast ? cache.send(reply, make, id) : cache.sendToReader(reply, make, id);
     });
   server.get(logPath, async (request, reply) => {
     const { client } = await door.viewerOf(keyOf(request));
@@ -170,10 +174,10 @@ function serveObjects(server: HttpServer, { door, signal }: DashboardSetting, an
 }
 
 /** Adds the routes whose responses depend on the user, and are therefore cached per user. */
-function serveQuestions(
+function servePerUserRoutes(
   server: HttpServer,
-  { door, signal, clock }: DashboardSetting,
-  answers: SharedAnswers,
+  { door, signal, clock }: DashboardServerOptions,
+  cache: ResponseCache,
 ): void {
   const serve = <Params = unknown>(
     path: string,
@@ -181,7 +185,7 @@ function serveQuestions(
   ) =>
     server.get<{ Params: Params }>(path, async (request, reply) => {
       const viewer = await door.viewerOf(keyOf(request));
-      return answers.send(reply.type('application/json'), () => make(request, viewer), viewer.id);
+      return cache.send(reply.type('application/json'), () => make(request, viewer), viewer.id);
     });
   serve('/measurements', ({ url }, { client }) => read(client, url, signal));
   serve('/timeline', async (request, { timeline }) => JSON.stringify(await timeline(aboutIn(request))));
@@ -214,7 +218,7 @@ async function read(client: Client, url: string, signal: AbortSignal): Promise<B
   return shown === null ? answer : JSON.stringify(JSON.parse(answer.toString()), shown.split(','));
 }
 
-function serveActions(server: HttpServer, door: Door): void {
+function serveActions(server: HttpServer, door: Authenticator): void {
   server.post<{ Body: string | undefined }>('/actions', async (request, reply) => {
     const { runAction } = await door.viewerOf(keyOf(request));
     const action = readAction(request.body ?? '');

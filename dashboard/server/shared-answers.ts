@@ -8,16 +8,16 @@ import { constants, gzip } from 'node:zlib';
 import type { HttpReply } from '../../client/transport/http-server.ts';
 import type { Clock } from '../../lib/clock.ts';
 
-interface SharedAnswer {
+interface CachedResponse {
   /** The ETag, a hash of the body. */
   tag: string;
   text: Buffer;
   packed: Buffer;
 }
 
-interface Asked {
+interface CacheEntry {
   atMs: number;
-  answer: Promise<SharedAnswer>;
+  answer: Promise<CachedResponse>;
   /** The size of the cached response. Unset until the response has arrived. */
   bytes?: number;
 }
@@ -25,22 +25,22 @@ interface Asked {
 type Make = () => Promise<Buffer | string>;
 
 /** How long a response stays in the cache if no page requests it again. */
-const keptMs = 60_000;
-const mostKeptBytes = 128 * 1024 * 1024;
+const entryTtlMs = 60_000;
+const maxCacheBytes = 128 * 1024 * 1024;
 /**
  * How long a successful authorization is cached. A user who loses a permission can see shared responses for
  * this long.
  */
-const provenMs = 30_000;
+const authorizationTtlMs = 30_000;
 /** The fastest gzip level compresses well enough. */
 const level = constants.Z_BEST_SPEED;
 
-export class SharedAnswers {
+export class ResponseCache {
   readonly #clock: Clock;
   /** Cached responses by cache key, oldest first. */
-  readonly #asked = new Map<string, Asked>();
+  readonly #entries = new Map<string, CacheEntry>();
   /** When the API server last authorized each user for each URL. */
-  readonly #provenAtMs = new Map<string, number>();
+  readonly #authorizedAtMs = new Map<string, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -52,7 +52,10 @@ export class SharedAnswers {
    */
   async send(reply: HttpReply, make: Make, whose?: string): Promise<HttpReply> {
     const { url } = reply.request;
-    return sendAnswer(reply, await this.#latest(whose === undefined ? url : `${whose} ${url}`, reply, make));
+    return sendResponse(
+      reply,
+      await this.#latest(whose === undefined ? url : `${whose} ${url}`, reply, make),
+    );
   }
 
   /**
@@ -66,52 +69,52 @@ export class SharedAnswers {
     // The shared request may have failed because another user lost a permission, so retry with this user's
     // credentials.
     const shared =
-      this.#provenAtMs.has(proof) && (await this.#latest(url, reply, make).catch(() => undefined));
-    if (shared) return sendAnswer(reply, shared);
-    this.#provenAtMs.delete(proof);
-    const own = await answerOf(make, this.#asked.get(url)?.answer);
-    this.#provenAtMs.set(proof, nowMs);
+      this.#authorizedAtMs.has(proof) && (await this.#latest(url, reply, make).catch(() => undefined));
+    if (shared) return sendResponse(reply, shared);
+    this.#authorizedAtMs.delete(proof);
+    const own = await buildResponse(make, this.#entries.get(url)?.answer);
+    this.#authorizedAtMs.set(proof, nowMs);
     this.#keep(url, { atMs: nowMs, answer: Promise.resolve(own) });
-    return sendAnswer(reply, own);
+    return sendResponse(reply, own);
   }
 
-  #latest(question: string, { request }: HttpReply, make: Make): Promise<SharedAnswer> {
+  #latest(cacheKey: string, { request }: HttpReply, make: Make): Promise<CachedResponse> {
     const maxAgeSeconds = Number(/\bmax-age=(\d+)/.exec(request.headers['cache-control'] ?? '')?.[1] ?? 0);
     const nowMs = this.#forgetOld();
-    const known = this.#asked.get(question);
+    const known = this.#entries.get(cacheKey);
     if (known && nowMs - known.atMs < maxAgeSeconds * 1000) return known.answer;
-    const answer = answerOf(make, known?.answer);
-    this.#keep(question, { atMs: nowMs, answer });
+    const answer = buildResponse(make, known?.answer);
+    this.#keep(cacheKey, { atMs: nowMs, answer });
     return answer;
   }
 
-  #keep(question: string, asked: Asked): void {
-    this.#asked.delete(question);
-    this.#asked.set(question, asked);
+  #keep(cacheKey: string, asked: CacheEntry): void {
+    this.#entries.delete(cacheKey);
+    this.#entries.set(cacheKey, asked);
     asked.answer.then(
       ({ text, packed }) => {
         asked.bytes = text.length + packed.length;
       },
       // Report a failure to the requests that are waiting for it, but do not cache it.
-      () => this.#asked.get(question) === asked && this.#asked.delete(question),
+      () => this.#entries.get(cacheKey) === asked && this.#entries.delete(cacheKey),
     );
   }
 
   /** Evicts expired and excess entries. Returns the current monotonic time. */
   #forgetOld(): number {
     const nowMs = this.#clock.monotonicMs();
-    for (const [proof, atMs] of this.#provenAtMs)
-      if (nowMs - atMs >= provenMs) this.#provenAtMs.delete(proof);
+    for (const [proof, atMs] of this.#authorizedAtMs)
+      if (nowMs - atMs >= authorizationTtlMs) this.#authorizedAtMs.delete(proof);
     let bytes = 0;
-    for (const [question, { atMs, bytes: own = 0 }] of [...this.#asked].reverse()) {
+    for (const [cacheKey, { atMs, bytes: own = 0 }] of [...this.#entries].reverse()) {
       bytes += own;
-      if (nowMs - atMs > keptMs || bytes > mostKeptBytes) this.#asked.delete(question);
+      if (nowMs - atMs > entryTtlMs || bytes > maxCacheBytes) this.#entries.delete(cacheKey);
     }
     return nowMs;
   }
 }
 
-function sendAnswer(reply: HttpReply, { tag, text, packed }: SharedAnswer): HttpReply {
+function sendResponse(reply: HttpReply, { tag, text, packed }: CachedResponse): HttpReply {
   const { headers } = reply.request;
   reply.headers({ etag: tag, vary: 'accept-encoding' });
   if (headers['if-none-match'] === tag) return reply.code(304).send();
@@ -119,7 +122,10 @@ function sendAnswer(reply: HttpReply, { tag, text, packed }: SharedAnswer): Http
   return reply.header('content-encoding', 'gzip').send(packed);
 }
 
-async function answerOf(make: Make, before: Promise<SharedAnswer> | undefined): Promise<SharedAnswer> {
+async function buildResponse(
+  make: Make,
+  before: Promise<CachedResponse> | undefined,
+): Promise<CachedResponse> {
   const text = Buffer.from(await make());
   const tag = `"${createHash('sha256').update(text).digest('base64url')}"`;
   const known = await before?.catch(() => undefined);

@@ -10,7 +10,7 @@ import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { channel, exitCodeOf, socketOptions } from '../../api/meta/streams/stream-channels.ts';
 import { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import { systemClock } from '../../lib/clock.ts';
-import type { Door } from './door.ts';
+import type { Authenticator } from './door.ts';
 import type { ShellPlace } from './viewer.ts';
 
 const protocol = 'gantry.shell';
@@ -25,7 +25,7 @@ const webSockets = new WebSocketServer({
 /** Upgrades the connection. Never rejects: a refused request gets an HTTP error and its socket is closed. */
 export async function acceptShell(
   { request, socket, head }: { request: IncomingMessage; socket: Duplex; head: Buffer },
-  door: Door,
+  door: Authenticator,
 ): Promise<void> {
   socket.on('error', () => socket.destroy());
   try {
@@ -44,7 +44,7 @@ export async function acceptShell(
   }
 }
 
-function keyOf(request: IncomingMessage, door: Door): string {
+function keyOf(request: IncomingMessage, door: Authenticator): string {
   const { headers } = request;
   const origin = door.originOf(request);
   if (headers.origin !== origin)

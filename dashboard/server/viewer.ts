@@ -5,7 +5,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { ClusterAccess } from '../../operations/objects/cluster-access.ts';
 import { openExec } from '../../operations/tasks/open-exec.ts';
 import { type ActionObserver, allowedActions, runAction } from './actions.ts';
-import { happeningsOf } from './happenings.ts';
+import { timelineEntries } from './happenings.ts';
 import type { ActionRequest } from './read-action.ts';
 
 export interface Viewer {
@@ -52,7 +52,7 @@ export function createViewer(
 ): Viewer {
   return {
     client: connection.client,
-    timeline: (about) => happeningsOf(connection, { ...about, from: clock.now() - dayMs }, signal),
+    timeline: (about) => timelineEntries(connection, { ...about, from: clock.now() - dayMs }, signal),
     allowedActions: (about) => allowedActions(connection.client, about),
     openShell: ({ namespace, task, container }) =>
       openExec({ ...connection, namespace }, { task, container }, shell),

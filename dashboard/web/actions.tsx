@@ -4,7 +4,7 @@
  */
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { actionTexts } from './action-texts.ts';
-import { askForText } from './ask.ts';
+import { streamText } from './ask.ts';
 import { usePolled } from './polled.ts';
 
 interface ActionsProps {
@@ -48,7 +48,7 @@ export function Actions({ target, namespace, replicas, without = [], shells = []
         </a>
       ))}
       {asked && (
-        <Question
+        <ConfirmDialog
           key={asked}
           {...{ action: asked, target, namespace, replicas }}
           close={() => ask(undefined)}
@@ -58,16 +58,16 @@ export function Actions({ target, namespace, replicas, without = [], shells = []
   );
 }
 
-interface QuestionProps extends Omit<ActionsProps, 'without' | 'shells'> {
+interface ConfirmDialogProps extends Omit<ActionsProps, 'without' | 'shells'> {
   action: string;
   close: () => void;
 }
 
-function Question({ action, target, namespace, replicas, close }: QuestionProps) {
+function ConfirmDialog({ action, target, namespace, replicas, close }: ConfirmDialogProps) {
   const dialog = useRef<HTMLDialogElement>(null);
   const [count, setCount] = useState(replicas ?? 1);
   const [force, setForce] = useState(false);
-  const [said, setSaid] = useState<string>();
+  const [output, setOutput] = useState<string>();
   const [isBusy, setBusy] = useState(false);
   const [leaving] = useState(() => new AbortController());
   useEffect(() => {
@@ -77,7 +77,7 @@ function Question({ action, target, namespace, replicas, close }: QuestionProps)
   const [type = ''] = target.split('/');
   const { button, text, command } = actionTexts[type]![action]!;
   // A drain that fails after its response has begun ends the text with an error line.
-  const [, progress, failure] = /^(.*?)((?<=^|\n)error: .*)?$/s.exec(said ?? '') ?? [];
+  const [, progress, failure] = /^(.*?)((?<=^|\n)error: .*)?$/s.exec(output ?? '') ?? [];
   const flags = [
     ...(action === 'scale' ? [`--replicas ${count}`] : []),
     ...(force ? ['--force'] : []),
@@ -85,10 +85,10 @@ function Question({ action, target, namespace, replicas, close }: QuestionProps)
   ];
   const act = async (): Promise<void> => {
     setBusy(true);
-    setSaid('');
+    setOutput('');
     const choices = { ...(action === 'scale' ? { replicas: count } : {}), ...(force ? { force } : {}) };
-    const add = (part: string): void => setSaid((before = '') => before + part);
-    await askForText('/actions', add, {
+    const add = (part: string): void => setOutput((before = '') => before + part);
+    await streamText('/actions', add, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
       signal: leaving.signal,
@@ -139,13 +139,13 @@ function Question({ action, target, namespace, replicas, close }: QuestionProps)
         </p>
       )}
       <p class="choices">
-        {said === undefined && (
+        {output === undefined && (
           <button type="button" onClick={() => void act()}>
             {button}
           </button>
         )}
         <button type="button" onClick={() => dialog.current?.close()}>
-          {said === undefined ? 'Cancel' : 'Close'}
+          {output === undefined ? 'Cancel' : 'Close'}
         </button>
       </p>
     </dialog>

@@ -4,7 +4,7 @@
  */
 import type { Status } from '../../api/meta/api-error.ts';
 
-export class Refusal extends Error {
+export class RequestError extends Error {
   readonly isUnauthorized: boolean;
 
   constructor(message: string, status: number) {
@@ -17,12 +17,12 @@ export class Refusal extends Error {
  * Returns the response if it is successful or 304 Not Modified. Otherwise throws an error with the server's
  * message.
  */
-export async function answerTo(path: string, request: RequestInit = {}, key?: string): Promise<Response> {
+export async function sendRequest(path: string, request: RequestInit = {}, key?: string): Promise<Response> {
   const headers = {
     ...(request.headers as Record<string, string>),
     ...(key === undefined ? {} : { authorization: `Bearer ${key}` }),
   };
   const answer = await fetch(`.${path}`, { ...request, headers });
   if (answer.ok || answer.status === 304) return answer;
-  throw new Refusal(((await answer.json()) as Status).message ?? answer.statusText, answer.status);
+  throw new RequestError(((await answer.json()) as Status).message ?? answer.statusText, answer.status);
 }

@@ -1,5 +1,5 @@
 /** Authenticated requests from the pages to the dashboard's server. */
-import { answerTo, Refusal } from './answer.ts';
+import { sendRequest, RequestError } from './answer.ts';
 import { currentKey, hasLogin } from './login/key.ts';
 import { logOut, renewLogin } from './login/provider.ts';
 
@@ -7,31 +7,32 @@ import { logOut, renewLogin } from './login/provider.ts';
  * Sends a request with the current key, and renews an expired login if possible. Throws an Error with the
  * server's message.
  */
-export async function ask(path: string, request: RequestInit = {}): Promise<Response> {
+export async function authenticatedRequest(path: string, request: RequestInit = {}): Promise<Response> {
   const key = currentKey();
   try {
-    return await answerTo(path, request, key);
+    return await sendRequest(path, request, key);
   } catch (error) {
     if (!endsLogin(error)) throw error;
     await renewLogin(key);
     if (currentKey() === '') throw error;
   }
-  return answerTo(path, request, currentKey()).catch((error: unknown) => {
+  return sendRequest(path, request, currentKey()).catch((error: unknown) => {
     // The provider may keep issuing tokens that the cluster no longer accepts.
     if (endsLogin(error)) logOut();
     throw error;
   });
 }
 
-const endsLogin = (error: unknown): boolean => hasLogin && error instanceof Refusal && error.isUnauthorized;
+const endsLogin = (error: unknown): boolean =>
+  hasLogin && error instanceof RequestError && error.isUnauthorized;
 
 /** Streams the response, calling `take` with each chunk of text. */
-export async function askForText(
+export async function streamText(
   path: string,
   take: (text: string) => void,
   request: RequestInit = {},
 ): Promise<void> {
-  const { body } = await ask(path, request);
+  const { body } = await authenticatedRequest(path, request);
   const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
   for (let part = await reader?.read(); part && !part.done; part = await reader?.read()) take(part.value);
 }

@@ -1,13 +1,13 @@
 /** Bar charts for a job's progress and for resource utilization. */
-import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
-import { type Fullness, segmentsOf } from './figures.ts';
+import { type Utilization, segmentsOf } from './figures.ts';
 
 /** Shows the job's tasks by state. Tasks that are desired but do not exist leave the bar empty. */
 export function JobBar({ job }: { job: Job }) {
   const segments = segmentsOf(job);
   const shown = segments.reduce((sum, { count }) => sum + count, 0);
-  const all = Math.max(wantedTasks(job), shown, 1);
+  const all = Math.max(desiredTaskCount(job), shown, 1);
   const title = segments.map(({ state, count }) => `${count} ${state}`).join(', ') || 'no tasks';
   return (
     <div class="bar" title={title}>
@@ -18,7 +18,7 @@ export function JobBar({ job }: { job: Job }) {
   );
 }
 
-export function FullnessBar({ of: { part, marks = [], text } }: { of: Fullness }) {
+export function UtilizationBar({ of: { part, marks = [], text } }: { of: Utilization }) {
   return (
     <div class="bar" title={text}>
       <i class={part > 0.9 ? 'pending' : 'running'} style={{ width: percent(part) }} />

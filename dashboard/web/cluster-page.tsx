@@ -1,11 +1,11 @@
 /** The cluster page: metrics and timeline of the last day. */
-import { Past } from './history/past.tsx';
+import { HistoryView } from './history/past.tsx';
 
 export function ClusterPage() {
   return (
     <>
       <h1>Cluster</h1>
-      <Past of="cluster" />
+      <HistoryView of="cluster" />
     </>
   );
 }

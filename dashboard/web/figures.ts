@@ -1,8 +1,8 @@
 /** Pure functions that compute the figures shown on the pages. */
 
-import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
+import { sumAllocatedResources } from '../../api/kinds/reservations/taken-room.ts';
 import type { Job, Node, Queue, Task } from '../../api/kinds/resources.ts';
-import { expectedUseOf, roomOf } from '../../api/kinds/scheduling/reclaimed-resources.ts';
+import { expectedNodeUsage, schedulableCapacity } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
@@ -62,7 +62,7 @@ export interface NodeMetrics {
   usage: ResourceList;
 }
 
-export interface Fullness {
+export interface Utilization {
   resource: string;
   /** The filled fraction of the bar, from 0 to 1. */
   part: number;
@@ -75,7 +75,7 @@ export interface Fullness {
  * Returns a bar for each resource that the queue guarantees or limits. A bar ends at the limit or, without
  * one, at the larger of guarantee and usage.
  */
-export function queueFullness({ spec, status }: Pick<Queue, 'spec' | 'status'>): Fullness[] {
+export function queueUtilization({ spec, status }: Pick<Queue, 'spec' | 'status'>): Utilization[] {
   const used = resourceAmounts(status.used);
   const own = resourceAmounts(spec.guaranteed);
   const limit = resourceAmounts(spec.limit);
@@ -96,14 +96,14 @@ export function queueFullness({ spec, status }: Pick<Queue, 'spec' | 'status'>):
  * Returns a bar for each resource of a node, including reclaimed resources: the requested amount, with a
  * marker at the forecast usage. `used` is the current usage of all tasks.
  */
-export function nodeFullness(
+export function nodeUtilization(
   status: Node['status'],
   tasks: readonly Pick<Task, 'metadata' | 'spec'>[],
   used: ResourceAmounts = {},
-): Fullness[] {
-  const taken = takenRoom(tasks);
-  const expected: ResourceAmounts = status.reclaimable ? expectedUseOf(taken, status) : {};
-  return Object.entries(roomOf(status)).map(([resource, all]) => {
+): Utilization[] {
+  const taken = sumAllocatedResources(tasks);
+  const expected: ResourceAmounts = status.reclaimable ? expectedNodeUsage(taken, status) : {};
+  return Object.entries(schedulableCapacity(status)).map(([resource, all]) => {
     const requested = taken[resource] ?? 0;
     const use = expected[resource];
     const forecast =

@@ -2,7 +2,7 @@
 import { frameworkLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { Framework } from '../../api/kinds/resources.ts';
 import { Events } from './events.tsx';
-import { Answer } from './parts.tsx';
+import { Loaded } from './parts.tsx';
 import { usePolled } from './polled.ts';
 import { Tasks } from './tasks.tsx';
 
@@ -14,7 +14,7 @@ export function FrameworkPage({ namespace, name }: { namespace: string; name: st
       <h1>
         {namespace}/{name}
       </h1>
-      <Answer of={framework}>{(found) => <p>{factsOf(found).join(' · ')}</p>}</Answer>
+      <Loaded of={framework}>{(found) => <p>{factsOf(found).join(' · ')}</p>}</Loaded>
       <Tasks path={`${path}/tasks`} labelSelector={`${frameworkLabel}=${name}`} />
       {framework.data && (
         <Events path={`/api/v1/namespaces/${namespace}/events`} uid={framework.data.metadata.uid} />

@@ -5,8 +5,8 @@ import { conditionOf } from '../../api/meta/conditions.ts';
 import { Actions } from './actions.tsx';
 import { JobBar } from './bars.tsx';
 import { Events } from './events.tsx';
-import { Past } from './history/past.tsx';
-import { Answer } from './parts.tsx';
+import { HistoryView } from './history/past.tsx';
+import { Loaded } from './parts.tsx';
 import { usePolled, usePolledList } from './polled.ts';
 import { Tasks } from './tasks.tsx';
 import { Why } from './why.tsx';
@@ -22,27 +22,27 @@ export function JobPage({ namespace, name }: { namespace: string; name: string }
       <h1>
         {namespace}/{name}
       </h1>
-      <Answer of={job}>
+      <Loaded of={job}>
         {(found) => (
           <>
             <JobBar job={found} />
             <p>{[found.status.phase, `${readiness(found)} tasks`, ...messagesOf(found)].join(' · ')}</p>
           </>
         )}
-      </Answer>
+      </Loaded>
       {job.data && (
         <Actions
           target={`job/${name}`}
           namespace={namespace}
           replicas={job.data.spec.replicas}
-          without={pointlessFor(job.data)}
+          without={inapplicableActions(job.data)}
         />
       )}
       {isQueued && <Why path={`/why/${namespace}/job/${name}`} />}
       {!isQueued && hasPending && <WhyUnplaced {...{ namespace, labelSelector }} path={`${path}/tasks`} />}
-      <Past of="job" namespace={namespace} name={name} target={`job/${name}`}>
+      <HistoryView of="job" namespace={namespace} name={name} target={`job/${name}`}>
         <Tasks path={`${path}/tasks`} labelSelector={labelSelector} />
-      </Past>
+      </HistoryView>
       {job.data && <Events path={`/api/v1/namespaces/${namespace}/events`} uid={job.data.metadata.uid} />}
     </>
   );
@@ -68,7 +68,7 @@ function WhyUnplaced({
  * Returns the actions that do not apply to the job: only services can be scaled, and only an update whose
  * canaries are ready can be promoted.
  */
-function pointlessFor({ spec, status }: Job): string[] {
+function inapplicableActions({ spec, status }: Job): string[] {
   const isWaiting = conditionOf(status.conditions, 'Progressing')?.reason === 'CanariesReady';
   return [...(spec.type === 'Service' ? [] : ['scale']), ...(isWaiting ? [] : ['promote'])];
 }

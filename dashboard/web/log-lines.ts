@@ -9,7 +9,7 @@ export interface LogEnd {
   rest: string;
 }
 
-export const mostLines = 5000;
+export const maxLines = 5000;
 /** Longer lines are split, because some programs never write a line break. */
 const longestLine = 10_000;
 const pieces = new RegExp(`[^]{1,${longestLine}}`, 'g');
@@ -19,5 +19,5 @@ export function withText({ lines, rest }: LogEnd, text: string): LogEnd {
     .split('\n')
     .flatMap((line) => (line.length <= longestLine ? [line] : (line.match(pieces) ?? [])));
   const last = parts.pop() ?? '';
-  return { lines: [...lines, ...parts].slice(-mostLines), rest: last };
+  return { lines: [...lines, ...parts].slice(-maxLines), rest: last };
 }

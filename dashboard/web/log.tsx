@@ -4,8 +4,8 @@
  */
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { systemClock, type Timer } from '../../lib/clock.ts';
-import { askForText } from './ask.ts';
-import { type LogEnd, mostLines, withText } from './log-lines.ts';
+import { streamText } from './ask.ts';
+import { type LogEnd, maxLines, withText } from './log-lines.ts';
 
 interface LogProps {
   /** The API path of the task's log. */
@@ -23,13 +23,13 @@ const typingMs = 300;
 export function Log({ path, containers, query = {} }: LogProps) {
   const [container = '', choose] = useState(containers[0]);
   const [typed, type] = useState('');
-  const word = useLater(typed, typingMs);
+  const word = useDebounced(typed, typingMs);
   const isGone = 'uid' in query;
   const parameters = new URLSearchParams({
     container,
     ...query,
     ...(isGone ? {} : { follow: 'true', followRestarts: 'true' }),
-    ...(word === '' ? { tailLines: firstLines } : { grep: word, tailLines: String(mostLines) }),
+    ...(word === '' ? { tailLines: firstLines } : { grep: word, tailLines: String(maxLines) }),
   });
   const { lines, problem, isOver } = useLines(`${path}?${parameters}`);
   const end = useFollowedEnd(lines);
@@ -102,7 +102,7 @@ function useLines(path: string): Lines {
       log = withText(log, text);
       drawing ??= systemClock.after(drawEveryMs, () => draw());
     };
-    askForText(path, take, { signal: leaving.signal })
+    streamText(path, take, { signal: leaving.signal })
       .then(() => draw({ isOver: true }))
       .catch((error: Error) => draw({ isOver: true, problem: error.message }));
     return () => {
@@ -132,7 +132,7 @@ function useFollowedEnd(lines: readonly string[]) {
 }
 
 /** Debounces a value: returns it once it has been unchanged for `ms` milliseconds. */
-function useLater<T>(value: T, ms: number): T {
+function useDebounced<T>(value: T, ms: number): T {
   const [later, setLater] = useState(value);
   useEffect(() => {
     const timer = systemClock.after(ms, () => setLater(value));

@@ -34,7 +34,7 @@ export function TaskName({ of: { metadata, spec } }: { of: Task }) {
 }
 
 /** Renders the children with the polled data, and the error message if the last request failed. */
-export function Answer<T>({
+export function Loaded<T>({
   of: { data, error },
   children,
 }: {
@@ -61,7 +61,7 @@ export function Listed<T>({
   children: (items: T[]) => ComponentChildren;
 }) {
   return (
-    <Answer of={of}>
+    <Loaded of={of}>
       {({ items, metadata: { continue: next, remainingItemCount: count } }) => (
         <>
           {children(items)}
@@ -72,7 +72,7 @@ export function Listed<T>({
           )}
         </>
       )}
-    </Answer>
+    </Loaded>
   );
 }
 

@@ -5,7 +5,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { ObjectList } from '../../api/meta/object-meta.ts';
 import { systemClock, type Timer } from '../../lib/clock.ts';
-import { ask } from './ask.ts';
+import { authenticatedRequest } from './ask.ts';
 
 export interface Polled<T> {
   /** The last successful response. It is kept when later requests fail. */
@@ -31,7 +31,10 @@ export function usePolled<T>(path: string, { everyMs = 3000 }: PollOptions = {})
     const answer = async (): Promise<Polled<T>> => {
       // Except on the first request, accept a response that the server cached for another viewer.
       const again = { 'cache-control': `max-age=${Math.floor(pauseMs / 1000) - 1}` };
-      const given = await ask(path, tag === null ? {} : { headers: { ...again, 'if-none-match': tag } });
+      const given = await authenticatedRequest(
+        path,
+        tag === null ? {} : { headers: { ...again, 'if-none-match': tag } },
+      );
       if (given.status === 304) return {};
       const text = await given.text();
       const data = JSON.parse(text) as T;

@@ -1,8 +1,8 @@
 /** The queues page: the usage of each queue compared with its guarantee and limit. */
 import type { Queue } from '../../api/kinds/resources.ts';
 import { addressOf } from './address.ts';
-import { FullnessBar } from './bars.tsx';
-import { queueFullness } from './figures.ts';
+import { UtilizationBar } from './bars.tsx';
+import { queueUtilization } from './figures.ts';
 import { Listed, Table } from './parts.tsx';
 import { usePolledList } from './polled.ts';
 
@@ -20,10 +20,10 @@ export function Queues() {
                   <a href={addressOf('queues', name)}>{name}</a>
                 </td>
                 <td>
-                  {queueFullness({ spec, status }).map((fullness) => (
+                  {queueUtilization({ spec, status }).map((fullness) => (
                     <div key={fullness.resource}>
                       {fullness.text}
-                      <FullnessBar of={fullness} />
+                      <UtilizationBar of={fullness} />
                     </div>
                   ))}
                 </td>

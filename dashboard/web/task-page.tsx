@@ -1,13 +1,13 @@
 /** The page of a task: its status, history, log and events. */
 
-import type { Happening } from '../../api/kinds/history/journal-entry.ts';
+import type { TimelineEntry } from '../../api/kinds/history/journal-entry.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { Actions } from './actions.tsx';
 import { addressOf } from './address.ts';
 import { Events } from './events.tsx';
 import { requestsText } from './figures.ts';
-import { Past } from './history/past.tsx';
+import { HistoryView } from './history/past.tsx';
 import { Log } from './log.tsx';
 import { usePolled } from './polled.ts';
 import { containersOf } from './tasks.tsx';
@@ -29,8 +29,8 @@ export function TaskPage({ namespace, name }: { namespace: string; name: string 
           shells={present.status.phase === 'Running' ? present.spec.containers.map((one) => one.name) : []}
         />
       )}
-      {task.error && <Gone namespace={namespace} name={name} problem={task.error} />}
-      <Past of="task" namespace={namespace} name={name} target={`task/${name}`} />
+      {task.error && <DeletedTask namespace={namespace} name={name} problem={task.error} />}
+      <HistoryView of="task" namespace={namespace} name={name} target={`task/${name}`} />
       {present && (
         <>
           <Log key={present.metadata.uid} path={`${path}/log`} containers={containersOf(present)} />
@@ -42,9 +42,9 @@ export function TaskPage({ namespace, name }: { namespace: string; name: string 
 }
 
 /** Shows the log of a deleted task, which its node retains. */
-function Gone({ namespace, name, problem }: { namespace: string; name: string; problem: string }) {
+function DeletedTask({ namespace, name, problem }: { namespace: string; name: string; problem: string }) {
   const query = new URLSearchParams({ namespace, target: `task/${name}` });
-  const happened = usePolled<Happening[]>(`/timeline?${query}`, { everyMs: 60_000 });
+  const happened = usePolled<TimelineEntry[]>(`/timeline?${query}`, { everyMs: 60_000 });
   const { ended } = happened.data?.findLast((each) => each.ended) ?? {};
   if (!ended) return <p class="error">{problem}</p>;
   const path = `/apis/gantry.dev/v1/namespaces/${namespace}/tasks/${name}/log`;

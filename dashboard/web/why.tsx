@@ -2,12 +2,12 @@
  * Shows the result of `gantry why`: how many nodes each filter rejected, what the closest node lacks, and
  * which changes would let the task run.
  */
-import { FullnessBar, percent } from './bars.tsx';
+import { UtilizationBar, percent } from './bars.tsx';
 import { shownAmount } from './figures.ts';
-import { Answer } from './parts.tsx';
+import { Loaded } from './parts.tsx';
 import { usePolled } from './polled.ts';
 
-interface Answered {
+interface WhyResponse {
   /** Reasons why the explanation may be incomplete. */
   warnings?: string[];
   message?: string;
@@ -36,11 +36,11 @@ export function Why({ path }: { path: string }) {
   return (
     <section class="why">
       <h2>Why is it pending?</h2>
-      <Answer of={usePolled<Answered>(path, { everyMs })}>
+      <Loaded of={usePolled<WhyResponse>(path, { everyMs })}>
         {({ message, explanation, ideas = [], counterfactuals = [], warnings = [] }) => (
           <>
             <p>{message ?? explanation?.message}</p>
-            {explanation && !message && <Refusals of={explanation} />}
+            {explanation && !message && <Rejections of={explanation} />}
             {ideas.length + counterfactuals.length > 0 && <h3>It would run</h3>}
             <ul>
               {ideas.map(({ text, tasks }) => (
@@ -55,12 +55,12 @@ export function Why({ path }: { path: string }) {
             ))}
           </>
         )}
-      </Answer>
+      </Loaded>
     </section>
   );
 }
 
-function Refusals({ of: { total = 0, rejected = [], closest } }: { of: Explanation }) {
+function Rejections({ of: { total = 0, rejected = [], closest } }: { of: Explanation }) {
   return (
     <dl class="bars">
       {rejected.map(({ filter, reason, count }) => (
@@ -83,7 +83,7 @@ function Refusals({ of: { total = 0, rejected = [], closest } }: { of: Explanati
               {resource} on {closest?.node}, the closest node
             </dt>
             <dd>
-              <FullnessBar of={{ resource, part: free / Math.max(1, requested), text }} />
+              <UtilizationBar of={{ resource, part: free / Math.max(1, requested), text }} />
             </dd>
             <dd>{text}</dd>
           </div>

@@ -88,7 +88,7 @@ async function unpack(
       await makeDirectory(target);
       return true;
     case 'symlink':
-      if (leadsOut(entry.linkPath, path)) {
+      if (pointsOutside(entry.linkPath, path)) {
         // The symlink is the only entry that was requested, so fail instead of skipping it.
         if (path === '') throw escapes(entry.path);
         onSkip(`skipped ${entry.path}: a symbolic link that points outside the copy, to ${entry.linkPath}`);
@@ -116,7 +116,7 @@ async function writeFile(entry: ArchiveEntry, target: string): Promise<void> {
   await pipeline(Readable.from(entry.body()), file.createWriteStream());
 }
 
-function leadsOut(linkPath: string, path: string): boolean {
+function pointsOutside(linkPath: string, path: string): boolean {
   const depth = path.split(sep).length - 1;
   const words = linkPath.split('/').filter((word) => word !== '' && word !== '.');
   const climbs = words.findIndex((word) => word !== '..');

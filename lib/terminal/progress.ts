@@ -21,7 +21,7 @@ export async function withProgress<T>(
   work: () => Promise<T>,
 ): Promise<T> {
   const over = new AbortController();
-  const telling = tell(io, describe, { clock, signal: over.signal });
+  const telling = showProgress(io, describe, { clock, signal: over.signal });
   try {
     return await work();
   } finally {
@@ -30,7 +30,7 @@ export async function withProgress<T>(
   }
 }
 
-async function tell(
+async function showProgress(
   io: ProgressOutput,
   describe: () => string,
   { clock, signal }: { clock: Clock; signal: AbortSignal },

@@ -6,31 +6,37 @@
 import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import { type Random, shuffled } from '../../lib/random.ts';
-import { isFor, ownerOf, plainRoom, reservedAs, reservedFor } from '../reservations/reserved-room.ts';
+import {
+  isRoleOrSubrole,
+  ownerOf,
+  withoutReservations,
+  reservedAs,
+  reservedFor,
+} from '../reservations/reserved-room.ts';
 import type { FrameworkView, NodeView, Unwanted } from './cell-view.ts';
-import type { News } from './news.ts';
-import { covers, type OfferedRoom, offeredResources, type RoleTerms } from './offered-room.ts';
-import type { Patience } from './patience.ts';
-import { atOnce, type Refusals } from './refusals.ts';
+import type { DemandChanges } from './news.ts';
+import { covers, type OfferedResources, offeredResources, type RolePolicy } from './offered-room.ts';
+import type { OfferThrottle } from './patience.ts';
+import { firstRank, type DeclineFilters } from './refusals.ts';
 import { isBelowGuarantee, offerable, queueOf, withinLimit } from './role-terms.ts';
 import { type Contender, ShareTree } from './share-tree.ts';
 
 export interface AllocationView {
   nodes: ReadonlyMap<string, NodeView>;
   frameworks: ReadonlyMap<string, FrameworkView>;
-  queues: ReadonlyMap<string, RoleTerms>;
-  refusals: Refusals;
-  patience: Patience;
+  queues: ReadonlyMap<string, RolePolicy>;
+  refusals: DeclineFilters;
+  patience: OfferThrottle;
   random: Random;
   nowMs: number;
-  news: News;
+  news: DemandChanges;
   /** The cluster's region. If undefined, nodes in all regions are treated alike. */
   region: string | undefined;
 }
 
-interface Seat extends Contender {
+interface Candidate extends Contender {
   view: FrameworkView;
-  refusals: ReturnType<Refusals['of']>;
+  refusals: ReturnType<DeclineFilters['of']>;
   takesGpus: boolean;
   takesRemote: boolean;
   /** The maximum number of outstanding offers for this framework. */
@@ -38,29 +44,29 @@ interface Seat extends Contender {
 }
 
 interface Choice {
-  seat: Seat;
+  seat: Candidate;
   amounts: ResourceAmounts;
 }
 
 /** The resources to offer, and whether only roles below their guarantee are eligible. */
-interface Question {
+interface OfferQuery {
   amounts: ResourceAmounts;
   isGuaranteed: boolean;
 }
 
 /** Creates the offers for one cycle and records each in the view of its node and its framework. */
-export function allocate(view: AllocationView): OfferedRoom[] {
+export function allocate(view: AllocationView): OfferedResources[] {
   return new Allocation(view).run();
 }
 
 class Allocation {
   readonly #view: AllocationView;
-  readonly #tree: ShareTree<Seat>;
+  readonly #tree: ShareTree<Candidate>;
   /** Resource usage by queue, including outstanding offers. */
   readonly #used = new Map<string, ResourceAmounts>();
   /** The queues that are below their guarantee. */
   readonly #short = new Set<string>();
-  readonly #offers: OfferedRoom[] = [];
+  readonly #offers: OfferedResources[] = [];
 
   constructor(view: AllocationView) {
     this.#view = view;
@@ -68,10 +74,10 @@ class Allocation {
     for (const { room } of view.nodes.values())
       for (const name of offeredResources) total[name] = (total[name] ?? 0) + (room.total[name] ?? 0);
     this.#tree = new ShareTree(total, (role) => view.queues.get(role)?.weight ?? 1);
-    this.#seatAll();
+    this.#addCandidates();
   }
 
-  run(): OfferedRoom[] {
+  run(): OfferedResources[] {
     const { nodes, queues, random } = this.#view;
     const inOrder = shuffled([...nodes], random);
     for (const name of queues.keys()) if (this.#isShort(name)) this.#short.add(name);
@@ -81,19 +87,19 @@ class Allocation {
     return this.#offers;
   }
 
-  #seatAll(): void {
+  #addCandidates(): void {
     const { frameworks, queues } = this.#view;
     const known = new Map<string, ResourceAmounts>();
     for (const [framework, view] of frameworks) {
       for (const role of new Set([...view.roles, ...view.used.keys()])) {
-        this.#seat(framework, view, role);
+        this.#addCandidate(framework, view, role);
         const sum = known.get(queueOf(role)) ?? {};
         addAmounts(sum, view.used.get(role) ?? {});
         known.set(queueOf(role), sum);
       }
     }
     for (const { name, used = {} } of queues.values()) {
-      this.#tree.addUse(name, beyond(used, known.get(name)));
+      this.#tree.addUse(name, subtractAmounts(used, known.get(name)));
       this.#used.set(name, this.#tree.usedBy(name));
     }
     this.#view.news.setLimits(this.#limits());
@@ -111,7 +117,7 @@ class Allocation {
     return limits;
   }
 
-  #seat(framework: string, view: FrameworkView, role: string): void {
+  #addCandidate(framework: string, view: FrameworkView, role: string): void {
     const { refusals, patience } = this.#view;
     // Avoid object spread: this object is read for every node, and objects built with spread are slow to
     // read.
@@ -175,8 +181,8 @@ class Allocation {
     const { queues, refusals } = this.#view;
     const hasGpus = (node.room.total[gpuMilli] ?? 0) > 0;
     let choice: Choice | undefined;
-    const isTaken = (seat: Seat): boolean => {
-      if (!isFor(owner, seat.role) || seat.view.offers.size >= seat.most) return false;
+    const isTaken = (seat: Candidate): boolean => {
+      if (!isRoleOrSubrole(owner, seat.role) || seat.view.offers.size >= seat.most) return false;
       const queue = queues.get(queueOf(seat.role));
       const all = hasGpus && !seat.takesGpus ? undefined : offerable(left);
       const free = all && queue ? withinLimit(all, queue, this.#used.get(queue.name)!) : all;
@@ -200,7 +206,7 @@ class Allocation {
     return holds ? unwanted : undefined;
   }
 
-  #next(name: string, node: NodeView, { amounts, isGuaranteed }: Question): Choice | undefined {
+  #next(name: string, node: NodeView, { amounts, isGuaranteed }: OfferQuery): Choice | undefined {
     const { queues, refusals, news, region = node.room.region } = this.#view;
     const hasGpus = (node.room.total[gpuMilli] ?? 0) > 0;
     const isRemote = node.room.region !== undefined && node.room.region !== region;
@@ -210,7 +216,7 @@ class Allocation {
     let untilMs = unwanted?.untilMs ?? Number.POSITIVE_INFINITY;
     let most: ResourceAmounts | undefined;
     let queueNews = 0;
-    const isTaken = (seat: Seat): boolean => {
+    const isTaken = (seat: Candidate): boolean => {
       if (unwanted && Math.max(seat.view.news, queueNews) <= unwanted.news) return false;
       if ((hasGpus && !seat.takesGpus) || (isRemote && !seat.takesRemote)) return false;
       const refusedMs = seat.view.offers.size < seat.most ? refusals.untilMs(seat.refusals, name, most!) : 1;
@@ -218,7 +224,7 @@ class Allocation {
       if (refusedMs > 0) return false;
       const turn = refusals.turn(seat.refusals, name, most!);
       if (turn < choiceTurn) [choice, choiceTurn] = [{ seat, amounts: most! }, turn];
-      return turn === atOnce;
+      return turn === firstRank;
     };
     this.#tree.first(isTaken, (role) => {
       if (isGuaranteed && !this.#short.has(role)) return false;
@@ -230,7 +236,7 @@ class Allocation {
     if (!choice && !isGuaranteed) node.unwanted = { amounts, untilMs, news: news.count };
     // In the guarantee pass, skip frameworks that have repeatedly declined, so that an unused guarantee does
     // not block other roles.
-    return isGuaranteed && choiceTurn !== atOnce ? undefined : choice;
+    return isGuaranteed && choiceTurn !== firstRank ? undefined : choice;
   }
 
   #offer(name: string, node: NodeView, { seat, amounts }: Choice): void {
@@ -242,7 +248,7 @@ class Allocation {
     node.offers.add(offer);
     view.offers.add(offer);
     view.made.set(role, (view.made.get(role) ?? 0) + 1);
-    this.#tree.offered(seat, node.room.hasReserved ? plainRoom(amounts) : amounts);
+    this.#tree.offered(seat, node.room.hasReserved ? withoutReservations(amounts) : amounts);
     const queue = queueOf(role);
     if (this.#short.has(queue) && !this.#isShort(queue)) this.#short.delete(queue);
     this.#offers.push(offer);
@@ -250,7 +256,7 @@ class Allocation {
 }
 
 /** Subtracts `part` from `all` for each resource, with a minimum of zero. */
-function beyond(all: ResourceAmounts, part: ResourceAmounts = {}): ResourceAmounts {
+function subtractAmounts(all: ResourceAmounts, part: ResourceAmounts = {}): ResourceAmounts {
   return Object.fromEntries(
     Object.entries(all).map(([name, amount]) => [name, Math.max(0, amount - (part[name] ?? 0))]),
   );

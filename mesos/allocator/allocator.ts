@@ -12,16 +12,16 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Random } from '../../lib/random.ts';
 import { allocate } from './allocation.ts';
 import { FrameworkView, NodeView } from './cell-view.ts';
-import { News } from './news.ts';
+import { DemandChanges } from './news.ts';
 import {
   covers,
-  type FrameworkTerms,
+  type FrameworkOfferOptions,
   type OfferedNode,
-  type OfferedRoom,
-  type RoleTerms,
+  type OfferedResources,
+  type RolePolicy,
 } from './offered-room.ts';
-import { Patience } from './patience.ts';
-import { Refusals } from './refusals.ts';
+import { OfferThrottle } from './patience.ts';
+import { DeclineFilters } from './refusals.ts';
 
 export interface AllocatorOptions {
   clock: Pick<Clock, 'monotonicMs'>;
@@ -43,19 +43,19 @@ export class Allocator {
   readonly #timeoutMs: number;
   readonly #nodes = new Map<string, NodeView>();
   readonly #frameworks = new Map<string, FrameworkView>();
-  #queues = new Map<string, RoleTerms>();
+  #queues = new Map<string, RolePolicy>();
   /** The outstanding offers in creation order, each with its creation time. */
-  readonly #offers = new Map<OfferedRoom, number>();
-  readonly #refusals: Refusals;
-  readonly #patience: Patience;
-  readonly #news = new News();
-  #void: OfferedRoom[] = [];
+  readonly #offers = new Map<OfferedResources, number>();
+  readonly #refusals: DeclineFilters;
+  readonly #throttle: OfferThrottle;
+  readonly #demandChanges = new DemandChanges();
+  #rescinded: OfferedResources[] = [];
 
   constructor(options: AllocatorOptions) {
     this.#options = options;
     this.#timeoutMs = options.offerTimeoutMs ?? 60_000;
-    this.#refusals = new Refusals(options.clock);
-    this.#patience = new Patience(options.clock, this.#timeoutMs * timeoutsRemembered);
+    this.#refusals = new DeclineFilters(options.clock);
+    this.#throttle = new OfferThrottle(options.clock, this.#timeoutMs * timeoutsRemembered);
   }
 
   /** Adds or updates a node. Rescinds offers that no longer fit in its free resources. */
@@ -63,22 +63,22 @@ export class Allocator {
     const node = this.#nodes.get(name) ?? new NodeView(room);
     node.change(room);
     this.#nodes.set(name, node);
-    for (const offer of node.withoutRoom()) this.#makeVoid(offer);
+    for (const offer of node.withoutRoom()) this.#rescind(offer);
   }
 
   /** Removes a node that was deleted or can no longer be offered, and rescinds its offers. */
   removeNode(name: string): void {
-    for (const offer of this.#nodes.get(name)?.offers ?? []) this.#makeVoid(offer);
+    for (const offer of this.#nodes.get(name)?.offers ?? []) this.#rescind(offer);
     if (this.#nodes.delete(name)) this.#refusals.forgetNode(name);
   }
 
   /** Adds or updates a framework. Rescinds its offers for roles that it no longer has. */
-  setFramework(id: string, terms: FrameworkTerms): void {
+  setFramework(id: string, terms: FrameworkOfferOptions): void {
     const view = this.#frameworks.get(id) ?? new FrameworkView();
     this.#frameworks.set(id, view);
     view.change(terms);
-    view.news = this.#news.add();
-    for (const offer of view.offers) if (!view.roles.has(offer.role)) this.#makeVoid(offer);
+    view.news = this.#demandChanges.add();
+    for (const offer of view.offers) if (!view.roles.has(offer.role)) this.#rescind(offer);
   }
 
   /**
@@ -86,13 +86,13 @@ export class Allocator {
    * usage again with `setUsed`.
    */
   removeFramework(id: string): void {
-    for (const offer of this.#frameworks.get(id)?.offers ?? []) this.#makeVoid(offer);
+    for (const offer of this.#frameworks.get(id)?.offers ?? []) this.#rescind(offer);
     this.#frameworks.delete(id);
     this.#refusals.forget(id);
   }
 
   /** Replaces the full list of queues. */
-  setQueues(queues: readonly RoleTerms[]): void {
+  setQueues(queues: readonly RolePolicy[]): void {
     this.#queues = new Map(queues.map((queue) => [queue.name, queue]));
   }
 
@@ -105,15 +105,15 @@ export class Allocator {
    * Creates offers for all available resources. They count as offered until the offer is returned with
    * `giveBack` or rescinded.
    */
-  allocate(): OfferedRoom[] {
+  allocate(): OfferedResources[] {
     const now = this.#options.clock.monotonicMs();
     const offers = allocate({
       nodes: this.#nodes,
       frameworks: this.#frameworks,
       queues: this.#queues,
       refusals: this.#refusals,
-      patience: this.#patience,
-      news: this.#news,
+      patience: this.#throttle,
+      news: this.#demandChanges,
       random: this.#options.random,
       region: this.#options.region,
       nowMs: now,
@@ -128,7 +128,7 @@ export class Allocator {
    * frameworks immediately, and to this framework after `refuseSeconds`. If tasks were launched on the offer,
    * call `setNode` first, so that only the remainder counts as declined.
    */
-  giveBack(offer: OfferedRoom, { refuseSeconds = 0 }: { refuseSeconds?: number } = {}): void {
+  giveBack(offer: OfferedResources, { refuseSeconds = 0 }: { refuseSeconds?: number } = {}): void {
     this.#forget(offer);
     const free = this.#nodes.get(offer.node)?.room.free;
     if (!free || !this.#frameworks.has(offer.framework)) return;
@@ -141,17 +141,17 @@ export class Allocator {
   }
 
   /** Returns the offers rescinded since the last call. They do not need to be passed to `giveBack`. */
-  takeVoid(): OfferedRoom[] {
+  takeVoid(): OfferedResources[] {
     this.#endUnanswered();
-    const taken = this.#void;
-    this.#void = [];
+    const taken = this.#rescinded;
+    this.#rescinded = [];
     return taken;
   }
 
   /** Resumes offers to a framework and clears its decline filters. Defaults to all of its roles. */
   revive(framework: string, roles?: readonly string[]): void {
     const view = this.#frameworks.get(framework);
-    if (view) view.news = this.#news.add();
+    if (view) view.news = this.#demandChanges.add();
     for (const role of roles ?? view?.roles ?? []) {
       view?.suppressed.delete(role);
       this.#refusals.forget(framework, role);
@@ -173,25 +173,25 @@ export class Allocator {
    */
   #endUnanswered(): void {
     const since = this.#options.clock.monotonicMs() - this.#timeoutMs;
-    const late: OfferedRoom[] = [];
+    const late: OfferedResources[] = [];
     for (const [offer, madeMs] of this.#offers) {
       if (madeMs > since) break;
       late.push(offer);
     }
     for (const framework of new Set(late.map((offer) => offer.framework)))
-      this.#patience.lose(framework, this.#frameworks.get(framework)?.offers.size ?? 0);
+      this.#throttle.lose(framework, this.#frameworks.get(framework)?.offers.size ?? 0);
     for (const offer of late) {
-      this.#makeVoid(offer);
+      this.#rescind(offer);
       this.#refusals.addUnanswered(offer, offer.amounts);
     }
   }
 
-  #makeVoid(offer: OfferedRoom): void {
+  #rescind(offer: OfferedResources): void {
     this.#forget(offer);
-    this.#void.push(offer);
+    this.#rescinded.push(offer);
   }
 
-  #forget(offer: OfferedRoom): void {
+  #forget(offer: OfferedResources): void {
     this.#offers.delete(offer);
     this.#nodes.get(offer.node)?.offers.delete(offer);
     this.#frameworks.get(offer.framework)?.offers.delete(offer);

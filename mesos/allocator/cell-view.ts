@@ -1,8 +1,13 @@
 /** The allocator's state for each node and framework, including their outstanding offers. */
 import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
-import { haveAll } from '../port-ranges.ts';
-import { covers, type FrameworkTerms, type OfferedNode, type OfferedRoom } from './offered-room.ts';
+import { containsAllPorts } from '../port-ranges.ts';
+import {
+  covers,
+  type FrameworkOfferOptions,
+  type OfferedNode,
+  type OfferedResources,
+} from './offered-room.ts';
 
 /**
  * A cached result: until `untilMs`, no framework wants `amounts` (or less) from this node. It does not apply
@@ -19,7 +24,7 @@ export class NodeView {
   unwanted: Unwanted | undefined;
   #amounts: ResourceAmounts = {};
   /** The node's outstanding offers, in creation order. */
-  readonly offers = new Set<OfferedRoom>();
+  readonly offers = new Set<OfferedResources>();
 
   constructor(room: OfferedNode) {
     this.room = room;
@@ -48,10 +53,10 @@ export class NodeView {
   }
 
   /** Returns the offers that no longer fit on the node. Older offers take precedence. */
-  withoutRoom(): OfferedRoom[] {
+  withoutRoom(): OfferedResources[] {
     const left = { ...this.room.free };
     return [...this.offers].filter(({ amounts, ports }) => {
-      const fits = covers(left, amounts) && haveAll(this.room.ports, ports);
+      const fits = covers(left, amounts) && containsAllPorts(this.room.ports, ports);
       if (fits) addAmounts(left, amounts, -1);
       return !fits;
     });
@@ -68,12 +73,12 @@ export class FrameworkView {
    */
   readonly used = new Map<string, ResourceAmounts>();
   readonly made = new Map<string, number>();
-  readonly offers = new Set<OfferedRoom>();
+  readonly offers = new Set<OfferedResources>();
   /** The sequence number of the framework's latest demand change (see `DemandChanges`). */
   news = 0;
 
   /** Applies the roles and capabilities that the framework's scheduler currently specifies. */
-  change({ roles, suppressedRoles = [], capabilities = [] }: FrameworkTerms): void {
+  change({ roles, suppressedRoles = [], capabilities = [] }: FrameworkOfferOptions): void {
     this.roles = new Set(roles);
     this.capabilities = new Set(capabilities);
     this.suppressed = new Set(suppressedRoles);

@@ -3,7 +3,7 @@
  * allocator reconsiders a node that all frameworks declined only for the frameworks affected by such a
  * change.
  */
-export class News {
+export class DemandChanges {
   #count = 0;
   readonly #ofQueues = new Map<string, number>();
   #limits: ReadonlyMap<string, ReadonlyMap<string, number>> = new Map();

@@ -2,10 +2,10 @@
 import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Range } from '../../client/mesos/messages.ts';
-import type { NodeRoom } from '../node-room.ts';
+import type { NodeResources } from '../node-room.ts';
 
 /** A node's resources, with the region and zone from its labels. `total` includes its GPUs. */
-export interface OfferedNode extends NodeRoom {
+export interface OfferedNode extends NodeResources {
   region?: string;
   zone?: string;
 }
@@ -14,7 +14,7 @@ export interface OfferedNode extends NodeRoom {
  * Resources on a node that are offered to a framework. Offers are compared by identity, so pass this same
  * object to `giveBack`.
  */
-export interface OfferedRoom {
+export interface OfferedResources {
   readonly framework: string;
   readonly role: string;
   readonly node: string;
@@ -22,7 +22,7 @@ export interface OfferedRoom {
   readonly ports: readonly Range[];
 }
 
-export interface FrameworkTerms {
+export interface FrameworkOfferOptions {
   roles: readonly string[];
   /** The subset of `roles` for which the framework wants no offers. */
   suppressedRoles?: readonly string[];
@@ -31,7 +31,7 @@ export interface FrameworkTerms {
 }
 
 /** The allocation policy of a queue. A queue corresponds to the Mesos role of the same name. */
-export interface RoleTerms {
+export interface RolePolicy {
   name: string;
   weight: number;
   guaranteed: ResourceAmounts;

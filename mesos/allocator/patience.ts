@@ -10,7 +10,7 @@ interface Limit {
   untilMs: number;
 }
 
-export class Patience {
+export class OfferThrottle {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #forMs: number;
   readonly #limits = new Map<string, Limit>();

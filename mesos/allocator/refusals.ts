@@ -9,9 +9,9 @@
 
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { covers, type OfferedRoom } from './offered-room.ts';
+import { covers, type OfferedResources } from './offered-room.ts';
 
-interface Refusal {
+interface DeclineFilter {
   amounts: ResourceAmounts;
   untilMs: number;
   /**
@@ -21,21 +21,21 @@ interface Refusal {
   cycle: number;
 }
 
-interface Refused extends Refusal {
+interface NodeDeclines extends DeclineFilter {
   /** The number of declines since a task was last launched on the node. */
   times: number;
   /** Earlier filters, for other amounts, that have not expired. */
-  before: Refusal[];
+  before: DeclineFilter[];
 }
 
 /** The filters of one framework in one role, by node name. */
-type ByNode = Map<string, Refused>;
+type ByNode = Map<string, NodeDeclines>;
 
 /** A framework's rank for offers of a node. Lower ranks are served first, and 0 means no penalty. */
-export type Turn = number;
-export const atOnce: Turn = 0;
+export type OfferRank = number;
+export const firstRank: OfferRank = 0;
 
-export class Refusals {
+export class DeclineFilters {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   /** The filters by framework ID, then by role. */
   readonly #all = new Map<string, Map<string, ByNode>>();
@@ -45,7 +45,7 @@ export class Refusals {
     this.#clock = clock;
   }
 
-  add({ framework, role, node }: OfferedRoom, amounts: ResourceAmounts, seconds: number): void {
+  add({ framework, role, node }: OfferedResources, amounts: ResourceAmounts, seconds: number): void {
     const nodes = this.of(framework, role);
     const now = this.#clock.monotonicMs();
     const untilMs = seconds > 0 ? now + seconds * 1000 : 0;
@@ -62,7 +62,7 @@ export class Refusals {
   /**
    * Records an expired offer as two declines, so that other frameworks immediately rank ahead of this one.
    */
-  addUnanswered(offer: OfferedRoom, amounts: ResourceAmounts): void {
+  addUnanswered(offer: OfferedResources, amounts: ResourceAmounts): void {
     this.add(offer, amounts, 0);
     this.add(offer, amounts, 0);
   }
@@ -87,9 +87,9 @@ export class Refusals {
   }
 
   /** Returns the rank of a framework that has no active filter for these resources. */
-  turn(nodes: ByNode, node: string, amounts: ResourceAmounts): Turn {
+  turn(nodes: ByNode, node: string, amounts: ResourceAmounts): OfferRank {
     const refused = nodes.get(node);
-    return refused && refused.times > 1 && covers(refused.amounts, amounts) ? refused.cycle : atOnce;
+    return refused && refused.times > 1 && covers(refused.amounts, amounts) ? refused.cycle : firstRank;
   }
 
   /** Marks the end of an allocation cycle. */
@@ -118,11 +118,11 @@ export class Refusals {
   }
 
   /** Returns the filter's expiry time, or 0 if it has expired. */
-  #untilMs({ untilMs, cycle }: Refusal, now: number): number {
+  #untilMs({ untilMs, cycle }: DeclineFilter, now: number): number {
     return untilMs > now || cycle === this.#cycle ? untilMs : 0;
   }
 }
 
-function isPartOf(one: Refusal, other: Refusal): boolean {
+function isPartOf(one: DeclineFilter, other: DeclineFilter): boolean {
   return one.untilMs <= other.untilMs && covers(other.amounts, one.amounts);
 }

@@ -3,7 +3,7 @@
  * whether the role is below its guarantee.
  */
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
-import { offeredResources, type RoleTerms } from './offered-room.ts';
+import { offeredResources, type RolePolicy } from './offered-room.ts';
 
 /** The minimum offer size. An offer needs at least 0.01 CPU or 32 MiB of memory. */
 const least: ResourceAmounts = { cpu: 10, memory: 32 * 1024 ** 2 };
@@ -24,7 +24,7 @@ export function offerable(left: ResourceAmounts): ResourceAmounts | undefined {
   if ((left['pods'] ?? 1) < 1) return undefined;
   const amounts: ResourceAmounts = {};
   for (const name of offeredResources) if ((left[name] ?? 0) > 0) amounts[name] = left[name]!;
-  return isWorthIt(amounts) ? amounts : undefined;
+  return meetsMinimum(amounts) ? amounts : undefined;
 }
 
 /**
@@ -33,7 +33,7 @@ export function offerable(left: ResourceAmounts): ResourceAmounts | undefined {
  */
 export function withinLimit(
   amounts: ResourceAmounts,
-  { limit }: RoleTerms,
+  { limit }: RolePolicy,
   used: ResourceAmounts,
 ): ResourceAmounts | undefined {
   let within = amounts;
@@ -42,18 +42,18 @@ export function withinLimit(
     if (room <= 0 && (essential.includes(name) || !offeredResources.includes(name))) return undefined;
     if ((amounts[name] ?? 0) > room) within = { ...within, [name]: Math.max(0, room) };
   }
-  return within === amounts || isWorthIt(within) ? within : undefined;
+  return within === amounts || meetsMinimum(within) ? within : undefined;
 }
 
 /**
  * Returns whether another task could still fit in the queue's guarantee. This is false once any guaranteed
  * resource is used up.
  */
-export function isBelowGuarantee({ guaranteed }: RoleTerms, used: ResourceAmounts): boolean {
+export function isBelowGuarantee({ guaranteed }: RolePolicy, used: ResourceAmounts): boolean {
   const names = Object.keys(guaranteed);
   return names.length > 0 && names.every((name) => (used[name] ?? 0) < guaranteed[name]!);
 }
 
-function isWorthIt(amounts: ResourceAmounts): boolean {
+function meetsMinimum(amounts: ResourceAmounts): boolean {
   return essential.some((name) => (amounts[name] ?? 0) >= least[name]!);
 }

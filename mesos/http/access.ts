@@ -8,7 +8,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { LocalCallers } from '../../client/transport/local-caller.ts';
 import { isLoopback } from '../../lib/ip-address.ts';
 import { isSameSecret } from '../../lib/same-secret.ts';
-import { type MesosRequest, Refusal } from './answer.ts';
+import { type MesosRequest, MesosHttpError } from './answer.ts';
 
 export interface ListenAddress {
   host: string;
@@ -47,10 +47,10 @@ export function parseCredentials(text: string): ReadonlyMap<string, string> {
  * Returns an authenticator that returns the caller's principal or throws MesosHttpError. Without credentials,
  * the principal is undefined.
  */
-export function admission(
+export function requestAuthenticator(
   credentials: ReadonlyMap<string, string> | undefined,
 ): (headers: MesosRequest['headers']) => string | undefined {
-  return credentials ? (headers) => loggedIn(headers, credentials) : onlyHere;
+  return credentials ? (headers) => loggedIn(headers, credentials) : requireLoopback;
 }
 
 /**
@@ -62,7 +62,7 @@ export function operatorOnly(): (socket: Socket) => Promise<void> {
   return async (socket) => {
     const refusal = await callers.refusalOf(socket);
     if (refusal === undefined) return;
-    throw new Refusal(
+    throw new MesosHttpError(
       403,
       `${refusal}. Without --credentials, this master serves only processes of the user who started it. Start it with --credentials, or with --trust-loopback if all users and tasks on this machine are trusted`,
     );
@@ -78,12 +78,14 @@ function loggedIn(
     /^([^:]*):(.*)$/s.exec(Buffer.from(encoded, 'base64').toString()) ?? [];
   const wanted = credentials.get(principal);
   if (wanted !== undefined && isSameSecret(secret, wanted)) return principal;
-  throw new Refusal(401, 'Unauthorized', { 'www-authenticate': 'Basic realm="mesos-master-scheduler"' });
+  throw new MesosHttpError(401, 'Unauthorized', {
+    'www-authenticate': 'Basic realm="mesos-master-scheduler"',
+  });
 }
 
-function onlyHere({ host = '', origin }: MesosRequest['headers']): undefined {
+function requireLoopback({ host = '', origin }: MesosRequest['headers']): undefined {
   if (isLoopback(host) && origin === undefined) return undefined;
-  throw new Refusal(
+  throw new MesosHttpError(
     403,
     'without --credentials, this master accepts only requests to a loopback address, and none from web pages',
   );

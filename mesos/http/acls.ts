@@ -24,13 +24,13 @@ export function parseAcls(text: string): RoleAccess {
   const given = readJson(text);
   const foreign = Object.keys(given).find((name) => !known.includes(name));
   if (foreign !== undefined)
-    throw wrong(foreign, `unsupported field; only ${known.join(' and ')} are supported`);
+    throw aclError(foreign, `unsupported field; only ${known.join(' and ')} are supported`);
   const { register_frameworks: written = [], permissive = true } = given;
-  if (typeof permissive !== 'boolean') throw wrong('permissive', 'must be true or false');
-  if (!Array.isArray(written)) throw wrong('register_frameworks', 'must be a list');
+  if (typeof permissive !== 'boolean') throw aclError('permissive', 'must be true or false');
+  if (!Array.isArray(written)) throw aclError('register_frameworks', 'must be a list');
   const rules = written.map((rule, at): Rule => {
     const path = `register_frameworks[${at}]`;
-    if (!isJsonObject(rule)) throw wrong(path, 'must be an object with principals and roles');
+    if (!isJsonObject(rule)) throw aclError(path, 'must be an object with principals and roles');
     return {
       principals: entityOf(rule['principals'], `${path}.principals`),
       roles: entityOf(rule['roles'], `${path}.roles`),
@@ -53,7 +53,7 @@ function entityOf(given: unknown, path: string): Entity {
   if (values === undefined && (type === 'ANY' || type === 'NONE')) return type;
   const isList = Array.isArray(values) && values.every((value) => typeof value === 'string');
   if (isList && (type === undefined || type === 'SOME')) return values;
-  throw wrong(path, 'must be {"values": ["name", …]}, {"type": "ANY"} or {"type": "NONE"}');
+  throw aclError(path, 'must be {"values": ["name", …]}, {"type": "ANY"} or {"type": "NONE"}');
 }
 
 function readJson(text: string): Record<string, unknown> {
@@ -61,12 +61,12 @@ function readJson(text: string): Record<string, unknown> {
   try {
     given = JSON.parse(text);
   } catch (error) {
-    throw wrong('', messageOf(error));
+    throw aclError('', messageOf(error));
   }
   if (isJsonObject(given)) return given;
-  throw wrong('', 'expected a JSON object with a register_frameworks field');
+  throw aclError('', 'expected a JSON object with a register_frameworks field');
 }
 
-function wrong(path: string, why: string): ApiError {
+function aclError(path: string, why: string): ApiError {
   return new ApiError('BadRequest', `--acls: ${path === '' ? '' : `${path}: `}${why}`);
 }

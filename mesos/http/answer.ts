@@ -15,15 +15,15 @@ export interface MesosRequest {
   principal?: string;
 }
 
-export interface MesosAnswer {
+export interface MesosResponse {
   status: number;
   headers?: Readonly<Record<string, string>>;
   /** The response body. A stream stays open until either side closes it. */
-  body?: string | Buffer | AnswerStream;
+  body?: string | Buffer | ResponseStream;
 }
 
 /** A streaming response body. */
-export interface AnswerStream {
+export interface ResponseStream {
   /** Called once, after the response headers have been sent. */
   connect(connection: Connection): void;
 }
@@ -39,7 +39,7 @@ export interface Connection {
 }
 
 /** An HTTP error response, with the status code that Mesos uses and a human-readable message. */
-export class Refusal extends Error {
+export class MesosHttpError extends Error {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
 

@@ -4,9 +4,9 @@
 import type { SchedulerEvent } from '../../client/mesos/messages.ts';
 import { encodeRecord } from '../../client/mesos/record-io.ts';
 import type { EventStream } from '../master/session.ts';
-import type { AnswerStream, Connection } from './answer.ts';
+import type { ResponseStream, Connection } from './answer.ts';
 
-export class RecordStream implements EventStream, AnswerStream {
+export class RecordStream implements EventStream, ResponseStream {
   readonly id: string;
   readonly #encode: (event: SchedulerEvent) => Buffer;
   /** Records that are buffered until the connection is attached. */

@@ -1,13 +1,13 @@
 /** Content negotiation between Mesos' two encodings, JSON and protobuf, for requests and responses. */
 import { type Coding, codings } from '../../client/mesos/wire.ts';
-import { type MesosRequest, Refusal } from './answer.ts';
+import { type MesosRequest, MesosHttpError } from './answer.ts';
 
 export function codingOf({ headers }: MesosRequest): Coding {
   const given = headers['content-type'];
-  if (given === undefined) throw new Refusal(400, "Expecting 'Content-Type' to be present");
+  if (given === undefined) throw new MesosHttpError(400, "Expecting 'Content-Type' to be present");
   const coding = codings.find((type) => type === essence(given));
   if (coding) return coding;
-  throw new Refusal(415, `Expecting 'Content-Type' of ${codings.join(' or ')}`);
+  throw new MesosHttpError(415, `Expecting 'Content-Type' of ${codings.join(' or ')}`);
 }
 
 /** Returns the first supported encoding that the Accept header allows. A missing header allows any. */
@@ -18,7 +18,7 @@ export function acceptedCoding({ headers }: MesosRequest): Coding {
   );
   if (coding) return coding;
   const types = codings.map((type) => `'${type}'`);
-  throw new Refusal(406, `Expecting 'Accept' to allow ${types.reverse().join(' or ')}`);
+  throw new MesosHttpError(406, `Expecting 'Accept' to allow ${types.reverse().join(' or ')}`);
 }
 
 /** Strips the parameters from a media type: `application/json; charset=utf-8` becomes `application/json`. */

@@ -10,21 +10,24 @@ import { decodeMessage, encodeMessage } from '../../client/mesos/wire.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Master } from '../master/master.ts';
 import type { Session } from '../master/session.ts';
-import { type MesosAnswer, type MesosRequest, Refusal } from './answer.ts';
+import { type MesosResponse, type MesosRequest, MesosHttpError } from './answer.ts';
 import { RecordStream } from './event-stream.ts';
 import { acceptedCoding, codingOf } from './media-type.ts';
 import { schedulerCallProblem } from './scheduler-calls.ts';
 
 const streamIdHeader = 'mesos-stream-id';
 
-export function answerScheduler(request: MesosRequest, master: Master): Promise<MesosAnswer> | MesosAnswer {
+export function handleSchedulerRequest(
+  request: MesosRequest,
+  master: Master,
+): Promise<MesosResponse> | MesosResponse {
   if (request.method !== 'POST')
-    throw new Refusal(405, `Expecting one of { 'POST' }, but received '${request.method}'`, {
+    throw new MesosHttpError(405, `Expecting one of { 'POST' }, but received '${request.method}'`, {
       allow: 'POST',
     });
   const call = readCall(request);
   const problem = schedulerCallProblem(call, request.principal);
-  if (problem !== undefined) throw new Refusal(400, `Failed to validate scheduler::Call: ${problem}`);
+  if (problem !== undefined) throw new MesosHttpError(400, `Failed to validate scheduler::Call: ${problem}`);
   return call.type === 'SUBSCRIBE' ? subscribe(request, call, master) : take(request, call, master);
 }
 
@@ -33,14 +36,14 @@ function readCall(request: MesosRequest): SchedulerCall {
   try {
     return decodeMessage('scheduler.Call', coding, request.body) as SchedulerCall;
   } catch (error) {
-    throw new Refusal(400, `Failed to parse body into Call protobuf: ${messageOf(error)}`);
+    throw new MesosHttpError(400, `Failed to parse body into Call protobuf: ${messageOf(error)}`);
   }
 }
 
-function subscribe(request: MesosRequest, call: SchedulerCall, master: Master): MesosAnswer {
+function subscribe(request: MesosRequest, call: SchedulerCall, master: Master): MesosResponse {
   const coding = acceptedCoding(request);
   if (request.headers[streamIdHeader] !== undefined)
-    throw new Refusal(400, "Subscribe calls should not include the 'Mesos-Stream-Id' header");
+    throw new MesosHttpError(400, "Subscribe calls should not include the 'Mesos-Stream-Id' header");
   const stream = new RecordStream(randomUUID(), (event: SchedulerEvent) =>
     encodeMessage('scheduler.Event', coding, event),
   );
@@ -56,22 +59,22 @@ function take(
   { headers, principal }: MesosRequest,
   call: SchedulerCall,
   master: Master,
-): Promise<MesosAnswer> | MesosAnswer {
+): Promise<MesosResponse> | MesosResponse {
   const id = call.framework_id!.value;
   const { session, framework } = master.speakerOf(id);
-  if (!framework) throw new Refusal(400, 'Framework cannot be found');
+  if (!framework) throw new MesosHttpError(400, 'Framework cannot be found');
   const { principal: owner = '' } = framework.spec;
   if (principal !== undefined && principal !== owner)
-    throw new Refusal(
+    throw new MesosHttpError(
       400,
       `Authenticated principal '${principal}' does not match principal '${owner}' set in \`FrameworkInfo\``,
     );
-  if (!session) throw new Refusal(403, 'Framework is not subscribed');
+  if (!session) throw new MesosHttpError(403, 'Framework is not subscribed');
   const given = headers[streamIdHeader];
   if (given === undefined)
-    throw new Refusal(400, "All non-subscribe calls should include the 'Mesos-Stream-Id' header");
+    throw new MesosHttpError(400, "All non-subscribe calls should include the 'Mesos-Stream-Id' header");
   if (given !== session.stream.id)
-    throw new Refusal(
+    throw new MesosHttpError(
       400,
       `The stream ID '${given}' included in this request didn't match the stream ID currently associated with framework ID ${id}`,
     );
@@ -85,12 +88,12 @@ async function update(
   session: Session,
   call: NonNullable<SchedulerCall['update_framework']>,
   master: Master,
-): Promise<MesosAnswer> {
+): Promise<MesosResponse> {
   try {
     await master.update(session, call);
     return { status: 200 };
   } catch (error) {
     const { reason, message } = asApiError(error);
-    throw new Refusal(reason === 'Forbidden' ? 403 : reason === 'Gone' ? 409 : 400, message);
+    throw new MesosHttpError(reason === 'Forbidden' ? 403 : reason === 'Gone' ? 409 : 400, message);
   }
 }

@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type HttpReply, type HttpServer, httpServer, listenOn } from '../../client/transport/http-server.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { type Connection, type MesosAnswer, type MesosRequest, Refusal } from './answer.ts';
+import { type Connection, type MesosResponse, type MesosRequest, MesosHttpError } from './answer.ts';
 
 export interface ServerOptions {
   host: string;
@@ -19,7 +19,7 @@ export interface ServerOptions {
   /** Authenticates a request and returns its principal. Throws MesosHttpError if access is denied. */
   admit: (headers: MesosRequest['headers']) => string | undefined;
   /** Handles a request. Never rejects. */
-  answer: (request: MesosRequest) => Promise<MesosAnswer>;
+  answer: (request: MesosRequest) => Promise<MesosResponse>;
 }
 
 export interface MesosServer {
@@ -89,15 +89,15 @@ function headersOf({ headers }: IncomingMessage): MesosRequest['headers'] {
   );
 }
 
-function refusalOf(error: unknown): Refusal | undefined {
-  if (error instanceof Refusal) return error;
+function refusalOf(error: unknown): MesosHttpError | undefined {
+  if (error instanceof MesosHttpError) return error;
   const isTooLarge = Object(error).code === 'FST_ERR_CTP_BODY_TOO_LARGE';
   return isTooLarge
-    ? new Refusal(413, `the request body exceeds the limit of ${maxBodyBytes} bytes`)
+    ? new MesosHttpError(413, `the request body exceeds the limit of ${maxBodyBytes} bytes`)
     : undefined;
 }
 
-function send(reply: HttpReply, { status, headers = {}, body = '' }: MesosAnswer): HttpReply {
+function send(reply: HttpReply, { status, headers = {}, body = '' }: MesosResponse): HttpReply {
   if (typeof body === 'string' || Buffer.isBuffer(body)) {
     if (typeof body === 'string' && body !== '') reply.type('text/plain; charset=utf-8');
     // Given a string, fastify would add a charset to `application/json`, which frameworks compare literally.

@@ -3,12 +3,12 @@
  * must be for one node and one role.
  */
 import type { Value } from '../../client/mesos/messages.ts';
-import type { OfferedRoom } from '../allocator/offered-room.ts';
+import type { OfferedResources } from '../allocator/offered-room.ts';
 import type { Offers } from '../master/offers.ts';
 import type { Session } from '../master/session.ts';
 
 export interface AcceptedOffers {
-  rooms: OfferedRoom[];
+  rooms: OfferedResources[];
   /**
    * The Mesos error message if the offers are invalid. The caller must still return `rooms` to the allocator.
    */
@@ -16,7 +16,7 @@ export interface AcceptedOffers {
 }
 
 export function acceptOffers(offers: Offers, session: Session, ids: readonly Value[]): AcceptedOffers {
-  const rooms: OfferedRoom[] = [];
+  const rooms: OfferedResources[] = [];
   let problem: string | undefined;
   for (const { value: id } of ids) {
     const room = offers.take(id, session.id);
@@ -27,7 +27,7 @@ export function acceptOffers(offers: Offers, session: Session, ids: readonly Val
   return problem === undefined ? { rooms } : { rooms, problem };
 }
 
-function mixture([first, ...others]: readonly OfferedRoom[]): string | undefined {
+function mixture([first, ...others]: readonly OfferedResources[]): string | undefined {
   const other = others.at(-1);
   if (!first || !other) return undefined;
   if (first.node !== other.node)

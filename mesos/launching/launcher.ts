@@ -16,16 +16,16 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { isSettled } from '../master/acknowledged.ts';
 import { Batches } from '../master/batches.ts';
-import type { Cell } from '../master/cell.ts';
+import type { ClusterCache } from '../master/cell.ts';
 import { droppedReason } from '../master/task-reports.ts';
 import { trustedTask } from '../master/trusted-objects.ts';
 import { originOf } from '../tasks/origin.ts';
 import type { Launch } from './launches.ts';
 import { QueuedTasks } from './queued-tasks.ts';
-import { bindTasks, findTask, isCertain, objectKey } from './task-writes.ts';
+import { bindTasks, findTask, isDefiniteFailure, objectKey } from './task-writes.ts';
 
 export interface LauncherOptions {
-  cell: Cell;
+  cell: ClusterCache;
   client: Client;
   clock: Clock;
   logger: Logger;
@@ -52,7 +52,7 @@ export class Launcher {
    * Launches whose API requests are still in flight. `settle` skips them, because a concurrent bind would
    * drop a task that was already bound.
    */
-  readonly #underWay = new Set<Launch>();
+  readonly #inFlight = new Set<Launch>();
   /** The `framework/taskId` keys of the in-flight launches. */
   readonly #wanted = new Set<string>();
 
@@ -78,15 +78,15 @@ export class Launcher {
   isOpen(framework: string, taskId: string): boolean {
     if (this.#wanted.has(`${framework}/${taskId}`)) return true;
     for (const launch of this.#open.values())
-      if (launch && wishesOf(launch).includes(`${framework}/${taskId}`)) return true;
+      if (launch && launchKeys(launch).includes(`${framework}/${taskId}`)) return true;
     return false;
   }
 
   /** Resolves when every task is bound, rejected or left for `settle` to resolve. */
   async launch(launches: readonly Launch[]): Promise<void> {
     for (const launch of launches) {
-      this.#underWay.add(launch);
-      for (const wish of wishesOf(launch)) this.#wanted.add(wish);
+      this.#inFlight.add(launch);
+      for (const launchKey of launchKeys(launch)) this.#wanted.add(launchKey);
     }
     // Keep these launches in one batch: they target the same node, and two transactions on one node would
     // conflict.
@@ -100,7 +100,7 @@ export class Launcher {
     const { client, cell } = this.#options;
     const unbound: Task[] = [];
     for (const [key, launch] of [...this.#open]) {
-      if (launch && this.#underWay.has(launch)) continue;
+      if (launch && this.#inFlight.has(launch)) continue;
       const found = await findTask(client, key);
       const task = found && trustedTask(found, cell.namespace);
       if (task && isUnbound(task)) {
@@ -137,19 +137,19 @@ export class Launcher {
       this.#options.logger.error({ err: error }, 'failed to launch tasks');
     } finally {
       for (const launch of launches) {
-        this.#underWay.delete(launch);
-        for (const wish of wishesOf(launch)) this.#wanted.delete(wish);
+        this.#inFlight.delete(launch);
+        for (const launchKey of launchKeys(launch)) this.#wanted.delete(launchKey);
       }
     }
   }
 
   async #make(launches: readonly Launch[]): Promise<Task[]> {
     const { cell, onRefused } = this.#options;
-    await Promise.all(launches.map((launch) => this.#makeWay(launch)));
+    await Promise.all(launches.map((launch) => this.#deletePredecessor(launch)));
     const results = await this.#createAll(launches.map(({ draft }) => draft));
     return launches.flatMap((launch, at) => {
       const result = results[at]!;
-      if (result instanceof ApiError && isCertain(result)) {
+      if (result instanceof ApiError && isDefiniteFailure(result)) {
         onRefused(launch, result);
         return [];
       }
@@ -181,7 +181,7 @@ export class Launcher {
    * Deletes an earlier task with the same ID. An ID can be reused once the earlier task has terminated and
    * its final status was acknowledged.
    */
-  async #makeWay(launch: Launch): Promise<void> {
+  async #deletePredecessor(launch: Launch): Promise<void> {
     const key = keyOfDraft(launch);
     const before = this.#options.cell.tasks.cache.get(key);
     if (!before || originOf(before)?.framework !== launch.framework || !isSettled(before)) return;
@@ -203,7 +203,7 @@ export class Launcher {
       tasks.map(async (task, at) => {
         const error = results[at];
         if (error === undefined) this.#bound(task);
-        else if (isCertain(asApiError(error))) await this.#drop(task, error.message);
+        else if (isDefiniteFailure(asApiError(error))) await this.#drop(task, error.message);
       }),
     );
   }
@@ -261,7 +261,7 @@ function untracked(draft: Draft<Task>): Draft<Task> {
   return { ...draft, metadata: { ...draft.metadata, managedFields: [{}] } };
 }
 
-function wishesOf({ framework, infos }: Launch): string[] {
+function launchKeys({ framework, infos }: Launch): string[] {
   return infos.map(({ task_id }) => `${framework}/${task_id.value}`);
 }
 

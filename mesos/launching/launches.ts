@@ -8,11 +8,11 @@ import type { Draft } from '../../client/client.ts';
 import type { Operation, TaskInfo } from '../../client/mesos/messages.ts';
 import type { Executors } from '../master/executors.ts';
 import { convert, OperationError } from '../reservations/conversions.ts';
-import { onReserved } from '../reservations/kept-room.ts';
+import { withReservedResources } from '../reservations/kept-room.ts';
 import { isCustom } from '../tasks/executor-draft.ts';
 import { LaunchError, type Launch as Terms } from '../tasks/launch.ts';
 import { groupDraft, taskDraft } from '../tasks/task-draft.ts';
-import type { RemainingRoom } from './remaining-room.ts';
+import type { RemainingResources } from './remaining-room.ts';
 
 /** One Gantry task to create. It represents several Mesos tasks if they form a task group. */
 export interface Launch {
@@ -21,7 +21,7 @@ export interface Launch {
   draft: Draft<Task>;
 }
 
-export interface Refused {
+export interface RejectedOperation {
   /** The rejected tasks. Empty for resource operations such as RESERVE. */
   infos: readonly TaskInfo[];
   /** The rejected operation, if it is a resource operation. */
@@ -29,16 +29,16 @@ export interface Refused {
   error: LaunchError | OperationError;
 }
 
-interface Wanted {
+interface OperationStep {
   infos: readonly TaskInfo[];
   operation?: Operation;
   /** Deducts the required resources from the offer and returns the tasks to create. Throws LaunchError. */
   prepare: () => Omit<Launch, 'framework'>[];
 }
 
-export interface LaunchTerms extends Terms {
+export interface LaunchContext extends Terms {
   node: Node;
-  room: RemainingRoom;
+  room: RemainingResources;
   /** The framework's custom executors that run on the node. */
   executors: Executors;
   /** Returns whether a task with this ID already exists or is being launched. */
@@ -47,14 +47,14 @@ export interface LaunchTerms extends Terms {
 
 export function launchesOf(
   operations: readonly Operation[],
-  terms: LaunchTerms,
-): { launches: Launch[]; refused: Refused[]; reserved: ResourceAmounts } {
+  terms: LaunchContext,
+): { launches: Launch[]; refused: RejectedOperation[]; reserved: ResourceAmounts } {
   const launches: Launch[] = [];
-  const refused: Refused[] = [];
+  const refused: RejectedOperation[] = [];
   const reserved: ResourceAmounts = {};
   const framework = terms.framework.metadata.uid ?? '';
   const seen = new Set<string>();
-  for (const { infos, operation, prepare } of operations.flatMap((one) => wantedBy(one, terms, reserved))) {
+  for (const { infos, operation, prepare } of operations.flatMap((one) => stepsOf(one, terms, reserved))) {
     try {
       for (const info of infos) check(info, terms, seen);
       launches.push(...prepare().map((launch) => ({ framework, ...launch })));
@@ -75,7 +75,7 @@ export function tasksOf({ launch, launch_group }: Operation): readonly TaskInfo[
  * Splits an operation into steps that succeed or fail independently. `reserved` accumulates the changes to
  * reserved resources.
  */
-function wantedBy(operation: Operation, terms: LaunchTerms, reserved: ResourceAmounts): Wanted[] {
+function stepsOf(operation: Operation, terms: LaunchContext, reserved: ResourceAmounts): OperationStep[] {
   const { launch, launch_group: group } = operation;
   const { principal } = terms.framework.spec;
   if (!launch && !group) {
@@ -93,7 +93,7 @@ function wantedBy(operation: Operation, terms: LaunchTerms, reserved: ResourceAm
         const draft = taskDraft(info, terms);
         const problem = terms.room.take([...(info.resources ?? []), ...(info.executor?.resources ?? [])]);
         if (problem !== undefined) throw new LaunchError(`Task ${problem}`);
-        return [{ infos: [info], draft: onReserved(draft, [info, info.executor], terms) }];
+        return [{ infos: [info], draft: withReservedResources(draft, [info, info.executor], terms) }];
       },
     }));
   if (!group) return [];
@@ -104,12 +104,12 @@ function wantedBy(operation: Operation, terms: LaunchTerms, reserved: ResourceAm
     const draft = groupDraft(group.executor, infos, terms);
     const problem = terms.room.take([group.executor, ...infos].flatMap(({ resources = [] }) => resources));
     if (problem !== undefined) throw new LaunchError(`Task group ${problem}`, 'REASON_TASK_GROUP_INVALID');
-    return [{ infos, draft: onReserved(draft, [group.executor, ...infos], terms) }];
+    return [{ infos, draft: withReservedResources(draft, [group.executor, ...infos], terms) }];
   };
   return [{ infos, prepare }];
 }
 
-function check({ task_id, agent_id }: TaskInfo, { node, isTaken }: LaunchTerms, seen: Set<string>): void {
+function check({ task_id, agent_id }: TaskInfo, { node, isTaken }: LaunchContext, seen: Set<string>): void {
   const { name } = node.metadata;
   if (agent_id.value !== name)
     throw new LaunchError(`Task uses invalid agent ${agent_id.value} while agent ${name} is expected`);

@@ -11,7 +11,7 @@ import type { KubeObject } from '../../api/meta/object-meta.ts';
 import { addAmounts, resourceAmounts, resourceList } from '../../api/meta/quantity.ts';
 import type { Client, Draft, Write } from '../../client/client.ts';
 import { queueOf } from '../allocator/role-terms.ts';
-import type { Cell } from '../master/cell.ts';
+import type { ClusterCache } from '../master/cell.ts';
 import { originOf } from '../tasks/origin.ts';
 import { createTasks } from './task-writes.ts';
 
@@ -20,7 +20,7 @@ const tasksPerWrite = 99;
 /** Conflicts are rare: other writers update the queue only when they grant or release quota. */
 const maxTries = 10;
 
-interface Wish {
+interface PendingCreate {
   draft: Draft<Task>;
   resolve: (task: Task) => void;
   reject: (error: unknown) => void;
@@ -28,11 +28,11 @@ interface Wish {
 
 export class QueuedTasks {
   readonly #client: Client;
-  readonly #cell: Cell;
+  readonly #cell: ClusterCache;
   /** By queue: the create requests that wait for the in-flight transaction to finish. */
-  readonly #waiting = new Map<string, Wish[]>();
+  readonly #waiting = new Map<string, PendingCreate[]>();
 
-  constructor({ client, cell }: { client: Client; cell: Cell }) {
+  constructor({ client, cell }: { client: Client; cell: ClusterCache }) {
     this.#client = client;
     this.#cell = cell;
   }
@@ -59,11 +59,11 @@ export class QueuedTasks {
     const labels = { ...draft.metadata.labels, [queueLabel]: queue };
     const counted = { ...draft, metadata: { ...draft.metadata, labels } };
     return new Promise((resolve, reject) => {
-      const wish = { draft: counted, resolve, reject };
+      const request = { draft: counted, resolve, reject };
       const waiting = this.#waiting.get(queue);
-      if (waiting) waiting.push(wish);
+      if (waiting) waiting.push(request);
       else {
-        this.#waiting.set(queue, [wish]);
+        this.#waiting.set(queue, [request]);
         void this.#createAll(queue);
       }
     });
@@ -71,9 +71,9 @@ export class QueuedTasks {
 
   async #createAll(queue: string): Promise<void> {
     for (;;) {
-      const wishes = this.#waiting.get(queue)?.splice(0, tasksPerWrite) ?? [];
-      if (wishes.length === 0) break;
-      await this.#createTogether(queue, wishes);
+      const requests = this.#waiting.get(queue)?.splice(0, tasksPerWrite) ?? [];
+      if (requests.length === 0) break;
+      await this.#createTogether(queue, requests);
     }
     this.#waiting.delete(queue);
   }
@@ -82,16 +82,17 @@ export class QueuedTasks {
    * Creates the tasks in one transaction. If that is rejected, retries each separately, so that one bad task
    * does not fail the rest.
    */
-  async #createTogether(queue: string, wishes: readonly Wish[]): Promise<void> {
+  async #createTogether(queue: string, requests: readonly PendingCreate[]): Promise<void> {
     try {
       const tasks = await this.#write(
         queue,
-        wishes.map(({ draft }) => draft),
+        requests.map(({ draft }) => draft),
       );
-      for (const [at, { resolve }] of wishes.entries()) resolve(tasks[at]!);
+      for (const [at, { resolve }] of requests.entries()) resolve(tasks[at]!);
     } catch (error) {
-      if (wishes.length === 1 || hasReason(error, 'Timeout')) for (const { reject } of wishes) reject(error);
-      else for (const wish of wishes) await this.#createTogether(queue, [wish]);
+      if (requests.length === 1 || hasReason(error, 'Timeout'))
+        for (const { reject } of requests) reject(error);
+      else for (const request of requests) await this.#createTogether(queue, [request]);
     }
   }
 

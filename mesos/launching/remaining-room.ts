@@ -2,20 +2,20 @@
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import { portsOf, scalarsOf } from '../../client/mesos/amounts.ts';
 import type { Range, Resource } from '../../client/mesos/messages.ts';
-import { covers, type OfferedRoom } from '../allocator/offered-room.ts';
-import { haveAll, textOf, withoutPorts } from '../port-ranges.ts';
+import { covers, type OfferedResources } from '../allocator/offered-room.ts';
+import { containsAllPorts, formatPortRanges, withoutPorts } from '../port-ranges.ts';
 import {
   invalidResource,
   reservedResources,
-  roomOfResources,
-  wordsOf,
+  encodeResources,
+  formatMesosResource,
 } from '../reservations/reserved-room.ts';
 
-export class RemainingRoom {
+export class RemainingResources {
   readonly #amounts: ResourceAmounts = {};
   #ports: Range[];
 
-  constructor(rooms: readonly Pick<OfferedRoom, 'amounts' | 'ports'>[]) {
+  constructor(rooms: readonly Pick<OfferedResources, 'amounts' | 'ports'>[]) {
     for (const { amounts } of rooms) addAmounts(this.#amounts, amounts);
     this.#ports = rooms.flatMap(({ ports }) => ports);
   }
@@ -27,8 +27,8 @@ export class RemainingRoom {
   take(resources: readonly Resource[]): string | undefined {
     const invalid = invalidResource(resources);
     if (invalid !== undefined) return invalid;
-    const [wanted, ports] = [roomOfResources(resources), portsOf(resources)];
-    if (!haveAll(this.#ports, ports) || !covers(this.#amounts, wanted))
+    const [wanted, ports] = [encodeResources(resources), portsOf(resources)];
+    if (!containsAllPorts(this.#ports, ports) || !covers(this.#amounts, wanted))
       return `uses more resources ${describe(wanted, ports)} than available ${describe(this.#amounts, this.#ports)}`;
     addAmounts(this.#amounts, wanted, -1);
     const taken = ports.flatMap(({ begin, end }) =>
@@ -40,7 +40,7 @@ export class RemainingRoom {
 
   /** Adds the resources that an operation produced, such as the reserved resources from a RESERVE. */
   give(resources: readonly Resource[]): void {
-    addAmounts(this.#amounts, roomOfResources(resources));
+    addAmounts(this.#amounts, encodeResources(resources));
   }
 }
 
@@ -50,5 +50,8 @@ export class RemainingRoom {
  */
 function describe(amounts: ResourceAmounts, ports: readonly Range[]): string {
   const resources = [...scalarsOf(amounts), ...reservedResources(amounts, { isRefined: true })];
-  return [...resources.map(wordsOf), ...(ports.length > 0 ? [`ports:[${textOf(ports)}]`] : [])].join('; ');
+  return [
+    ...resources.map(formatMesosResource),
+    ...(ports.length > 0 ? [`ports:[${formatPortRanges(ports)}]`] : []),
+  ].join('; ');
 }

@@ -21,7 +21,7 @@ export async function createTasks(
       )) as Task[];
     } catch (error) {
       const failure = asApiError(error);
-      if (!isCertain(failure)) return drafts.map(() => failure);
+      if (!isDefiniteFailure(failure)) return drafts.map(() => failure);
     }
   }
   return Promise.all(drafts.map((draft) => client.create(Task, draft).catch(asApiError)));
@@ -55,7 +55,7 @@ export async function findTask(client: Client, key: string): Promise<Task | unde
  * Returns whether the error proves that the write did not happen. After other errors, it may have happened or
  * may still happen.
  */
-export function isCertain({ reason }: ApiError): boolean {
+export function isDefiniteFailure({ reason }: ApiError): boolean {
   return reason === 'Conflict' || !reasons[reason].retryable;
 }
 

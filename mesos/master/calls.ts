@@ -13,12 +13,12 @@ import type { Logger } from '../../lib/logger.ts';
 import { acceptOffers } from '../launching/accepted-offers.ts';
 import type { Launcher } from '../launching/launcher.ts';
 import { type Launch, launchesOf, tasksOf } from '../launching/launches.ts';
-import { RemainingRoom } from '../launching/remaining-room.ts';
+import { RemainingResources } from '../launching/remaining-room.ts';
 import { convertedBy } from '../reservations/conversions.ts';
 import { usesReserved } from '../reservations/kept-room.ts';
 import type { Reservations } from '../reservations/reservations.ts';
 import { LaunchError } from '../tasks/launch.ts';
-import type { Cell } from './cell.ts';
+import type { ClusterCache } from './cell.ts';
 import { sendToExecutor, shutDownExecutor } from './executor-calls.ts';
 import { Executors } from './executors.ts';
 import type { Frameworks } from './frameworks.ts';
@@ -31,7 +31,7 @@ import { hasEnded, masterStatus, reportsOf } from './task-reports.ts';
 import type { Updates } from './updates.ts';
 
 export interface CallContext {
-  cell: Cell;
+  cell: ClusterCache;
   client: Client;
   clock: Clock;
   offers: Offers;
@@ -87,7 +87,7 @@ export const handlers: Readonly<Record<string, Handler>> = {
  * The call types that must wait for earlier calls, because they refer to tasks or operations that those calls
  * may create.
  */
-export const aboutTasks: ReadonlySet<string> = new Set([
+export const orderedCallTypes: ReadonlySet<string> = new Set([
   'KILL',
   'MESSAGE',
   'RECONCILE',
@@ -121,9 +121,9 @@ async function accept(
   if (isUseless !== undefined || !first || !node) {
     const why = { state: dropped(session), reason: 'REASON_INVALID_OFFERS' };
     const message = `Task launched with invalid offers: ${isUseless}`;
-    tell(context, session, { infos: operations.flatMap(tasksOf), ...why, message });
+    sendTaskUpdates(context, session, { infos: operations.flatMap(tasksOf), ...why, message });
     const wrong = () => `Operation attempted with invalid offers: ${isUseless}`;
-    tellOperations(context, session, operations, { wrong });
+    reportOperations(context, session, operations, { wrong });
     for (const room of rooms) offers.giveBack(room, 0);
     return;
   }
@@ -131,7 +131,7 @@ async function accept(
     framework: session.framework,
     node,
     role: first.role,
-    room: new RemainingRoom(rooms),
+    room: new RemainingResources(rooms),
     executors: new Executors(cell.executorsOf(session.framework), (name) =>
       cell.isNameOfAnother(session.framework, name),
     ),
@@ -140,16 +140,16 @@ async function accept(
   for (const { infos, error } of refused) {
     const { message } = error;
     if (error instanceof LaunchError)
-      tell(context, session, { infos, state: 'TASK_ERROR', reason: error.reason, message });
+      sendTaskUpdates(context, session, { infos, state: 'TASK_ERROR', reason: error.reason, message });
     else
       context.logger.warn({ framework: session.framework.metadata.name }, `dropped an operation: ${message}`);
   }
   const failure = await changeReserved(context, node.metadata.name, reserved);
   const wrong = (operation: Operation) => refused.find((one) => one.operation === operation)?.error.message;
-  tellOperations(context, session, operations, { wrong, failure, agent: node.metadata.name });
+  reportOperations(context, session, operations, { wrong, failure, agent: node.metadata.name });
   const lost = failure === undefined ? [] : launches.filter(({ draft }) => usesReserved(draft));
   for (const { infos } of lost)
-    tell(context, session, {
+    sendTaskUpdates(context, session, {
       infos,
       state: dropped(session),
       reason: 'REASON_INVALID_OFFERS',
@@ -171,7 +171,7 @@ interface Outcome {
  * Sends status updates for resource operations that have an ID. Launches are reported through task status
  * updates instead.
  */
-function tellOperations(
+function reportOperations(
   context: CallContext,
   { id }: Session,
   operations: readonly Operation[],
@@ -219,7 +219,7 @@ function isTaken({ cell, launcher }: CallContext, { id }: Session, taskId: strin
 }
 
 /** Sends the scheduler a status update for a launch whose task was not created. */
-export function tellRefused(
+export function reportRejectedLaunch(
   context: Pick<CallContext, 'clock'>,
   session: Session,
   launch: Launch,
@@ -235,17 +235,21 @@ export function tellRefused(
         ? // The task would exceed its queue's limit.
           ({ state: dropped(session), reason: 'REASON_INVALID_OFFERS' } as const)
         : ({ state: 'TASK_ERROR', reason: 'REASON_TASK_INVALID' } as const);
-  tell(context, session, { infos, ...why, message });
+  sendTaskUpdates(context, session, { infos, ...why, message });
 }
 
-interface Told {
+interface TaskUpdate {
   infos: readonly TaskInfo[];
   state: TaskState;
   reason: string;
   message: string;
 }
 
-function tell({ clock }: Pick<CallContext, 'clock'>, session: Session, { infos, ...what }: Told): void {
+function sendTaskUpdates(
+  { clock }: Pick<CallContext, 'clock'>,
+  session: Session,
+  { infos, ...what }: TaskUpdate,
+): void {
   for (const info of infos) {
     const status = masterStatus(info, { ...what, nowMs: clock.now() });
     session.send({ type: 'UPDATE', update: { status } });

@@ -3,7 +3,7 @@
  * not delivered yet. Standby masters also run the informers, so that failover is immediate.
  */
 import { Framework, Node, Queue, Reservation, Task } from '../../api/kinds/resources.ts';
-import { nodesOf } from '../../api/kinds/tasks/tasks-by-node.ts';
+import { nodeIndexKeys } from '../../api/kinds/tasks/tasks-by-node.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
@@ -12,11 +12,11 @@ import { type IndexFunction, ObjectCache, type ObjectReader } from '../../client
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
-import { keptIn, unusedRoom } from '../reservations/kept-room.ts';
+import { storedReservationOf, unusedReservedResources } from '../reservations/kept-room.ts';
 import { originOf } from '../tasks/origin.ts';
 import { trustedReservation, trustedTask } from './trusted-objects.ts';
 
-export interface CellOptions {
+export interface ClusterCacheOptions {
   client: Client;
   clock: Clock;
   random: Random;
@@ -30,7 +30,7 @@ const byUid = 'uid';
 const byMesosId = 'mesosId';
 const byExecutorOf = 'executorOf';
 const indexes: Readonly<Record<string, IndexFunction<Task>>> = {
-  [byNode]: nodesOf,
+  [byNode]: nodeIndexKeys,
   [byMesosId]: mesosIds,
   [byExecutorOf]: (task) =>
     task.spec.executorOf && originOf(task) ? [everyone, controllerOf(task)?.uid ?? ''] : [],
@@ -38,7 +38,7 @@ const indexes: Readonly<Record<string, IndexFunction<Task>>> = {
 /** The index key that matches all frameworks. */
 const everyone = '*';
 
-export class Cell {
+export class ClusterCache {
   readonly namespace: string;
   readonly frameworks: Informer<Framework>;
   readonly tasks: Informer<Task>;
@@ -48,7 +48,7 @@ export class Cell {
   /** Tasks that this master has written and that the watch has not delivered yet. */
   readonly #written = new ObjectCache<Task>();
 
-  constructor({ namespace, ...options }: CellOptions) {
+  constructor({ namespace, ...options }: ClusterCacheOptions) {
     this.namespace = namespace;
     this.frameworks = new Informer({ ...options, resource: Framework, scope: { namespace } });
     this.tasks = new Informer({
@@ -63,7 +63,9 @@ export class Cell {
       resource: Reservation,
       transform: (reservation) => trustedReservation(reservation, namespace),
     });
-    this.reservations.addIndex(byNode, (reservation) => [keptIn(reservation)?.agent ?? []].flat());
+    this.reservations.addIndex(byNode, (reservation) =>
+      [storedReservationOf(reservation)?.agent ?? []].flat(),
+    );
     this.frameworks.addIndex(byUid, ({ metadata }) => [metadata.uid ?? '']);
     for (const [name, valuesOf] of Object.entries(indexes)) {
       this.tasks.addIndex(name, valuesOf);
@@ -103,14 +105,14 @@ export class Cell {
 
   /** Returns the reserved resources on a node by role, whether or not they are in use. */
   reservedOn(node: string): ReadonlyMap<string, ResourceAmounts> {
-    const kept = this.reservations.cache.by(byNode, node).flatMap((one) => keptIn(one) ?? []);
+    const kept = this.reservations.cache.by(byNode, node).flatMap((one) => storedReservationOf(one) ?? []);
     return new Map(kept.map(({ role, room }) => [role, room]));
   }
 
   /** Returns the reserved resources on a node that no task uses. */
   unusedRoomOn(node: string): ResourceAmounts {
     const reservations = this.reservations.cache.by(byNode, node);
-    return reservations.length === 0 ? {} : unusedRoom(reservations, this.tasksOn(node));
+    return reservations.length === 0 ? {} : unusedReservedResources(reservations, this.tasksOn(node));
   }
 
   tasksOf(framework: Framework): Task[] {

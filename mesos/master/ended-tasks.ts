@@ -9,23 +9,23 @@ import { keyOf, splitKey } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import type { Change } from '../../client/informer.ts';
 import { originOf } from '../tasks/origin.ts';
-import { isToEnd } from '../tasks/task-statuses.ts';
+import { needsTermination } from '../tasks/task-statuses.ts';
 import { isSettled } from './acknowledged.ts';
 
-export interface EndedTasksOptions {
+export interface TerminatedTaskCleanupOptions {
   client: Client;
   /** The number of terminated tasks to retain per framework. Defaults to 100. */
   kept?: number;
 }
 
-export class EndedTasks {
-  readonly #options: EndedTasksOptions;
+export class TerminatedTaskCleanup {
+  readonly #options: TerminatedTaskCleanupOptions;
   /** The tasks to delete, as a map from key to UID. */
   readonly #toDelete = new Map<string, string>();
   /** By framework: the keys and UIDs of terminated and acknowledged tasks, oldest first. */
   readonly #settled = new Map<string, Map<string, string>>();
 
-  constructor(options: EndedTasksOptions) {
+  constructor(options: TerminatedTaskCleanupOptions) {
     this.#options = options;
   }
 
@@ -36,7 +36,7 @@ export class EndedTasks {
     if (type === 'deleted') {
       this.#toDelete.delete(key);
       this.#settled.get(framework)?.delete(key);
-    } else if (deletionTimestamp === undefined && isToEnd(object)) this.#toDelete.set(key, uid);
+    } else if (deletionTimestamp === undefined && needsTermination(object)) this.#toDelete.set(key, uid);
     else if (isSettled(object)) this.#keep(framework, key, uid);
   }
 

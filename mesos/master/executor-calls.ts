@@ -10,11 +10,11 @@ import type { SchedulerCall, SchedulerEvent, Value } from '../../client/mesos/me
 import { objectPath } from '../../client/resource-path.ts';
 import { executorName } from '../tasks/executor-draft.ts';
 import { originOf } from '../tasks/origin.ts';
-import type { Cell } from './cell.ts';
+import type { ClusterCache } from './cell.ts';
 import type { Session } from './session.ts';
 
 interface Context {
-  cell: Cell;
+  cell: ClusterCache;
   client: Client;
 }
 
@@ -59,7 +59,7 @@ export function messagesPath({ namespace = '', name }: { namespace?: string; nam
  * name.
  */
 function ownExecutor(
-  cell: Cell,
+  cell: ClusterCache,
   framework: Session['framework'],
   { executor_id, agent_id }: Address,
 ): Task | undefined {

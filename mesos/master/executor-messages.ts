@@ -6,12 +6,12 @@ import type { Client } from '../../client/client.ts';
 import { linesOf } from '../../client/transport/watch-stream.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { originOf } from '../tasks/origin.ts';
-import type { Cell } from './cell.ts';
+import type { ClusterCache } from './cell.ts';
 import { messagesPath } from './executor-calls.ts';
 import type { Session } from './session.ts';
 
 export interface ExecutorMessagesOptions {
-  cell: Cell;
+  cell: ClusterCache;
   client: Client;
   sessionOf: (framework: string) => Session | undefined;
   logger: Logger;
@@ -20,7 +20,7 @@ export interface ExecutorMessagesOptions {
 export class ExecutorMessages {
   readonly #options: ExecutorMessagesOptions;
   /** The abort controllers of the open streams, by the UID of the executor's task. */
-  readonly #heard = new Map<string, AbortController>();
+  readonly #streams = new Map<string, AbortController>();
 
   constructor(options: ExecutorMessagesOptions) {
     this.#options = options;
@@ -29,12 +29,12 @@ export class ExecutorMessages {
   /** Opens a stream to each running executor whose scheduler is connected, and closes all other streams. */
   keep(): void {
     const wanted = new Map(this.#executors().map((task) => [task.metadata.uid ?? '', task]));
-    for (const [uid, end] of this.#heard) if (!wanted.has(uid)) end.abort();
-    for (const [uid, task] of wanted) if (!this.#heard.has(uid)) void this.#hear(uid, task);
+    for (const [uid, end] of this.#streams) if (!wanted.has(uid)) end.abort();
+    for (const [uid, task] of wanted) if (!this.#streams.has(uid)) void this.#relay(uid, task);
   }
 
   stop(): void {
-    for (const end of this.#heard.values()) end.abort();
+    for (const end of this.#streams.values()) end.abort();
   }
 
   #executors(): Task[] {
@@ -44,11 +44,11 @@ export class ExecutorMessages {
       .filter((task) => task.status.phase === 'Running' && sessionOf(originOf(task)?.framework ?? ''));
   }
 
-  async #hear(uid: string, task: Task): Promise<void> {
+  async #relay(uid: string, task: Task): Promise<void> {
     const { client, sessionOf, logger } = this.#options;
     const { agent = '', executor = '', framework = '' } = originOf(task) ?? {};
     const end = new AbortController();
-    this.#heard.set(uid, end);
+    this.#streams.set(uid, end);
     try {
       for await (const line of linesOf(client.stream(messagesPath(task.metadata), end.signal))) {
         const { data } = JSON.parse(line) as { data: string };
@@ -58,7 +58,7 @@ export class ExecutorMessages {
     } catch (error) {
       logger.debug({ err: error, executor }, "failed to read an executor's messages; retrying");
     } finally {
-      this.#heard.delete(uid);
+      this.#streams.delete(uid);
     }
   }
 }

@@ -7,19 +7,19 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import type { Draft } from '../../client/client.ts';
 import type { ExecutorInfo, TaskInfo } from '../../client/mesos/messages.ts';
-import type { RemainingRoom } from '../launching/remaining-room.ts';
-import { onReserved } from '../reservations/kept-room.ts';
+import type { RemainingResources } from '../launching/remaining-room.ts';
+import { withReservedResources } from '../reservations/kept-room.ts';
 import { invalidResource } from '../reservations/reserved-room.ts';
-import { executorDraft, executorName, handedDraft } from '../tasks/executor-draft.ts';
+import { executorDraft, executorName, executorTaskDraft } from '../tasks/executor-draft.ts';
 import { type Launch, LaunchError } from '../tasks/launch.ts';
 
 interface Terms extends Launch {
-  room: RemainingRoom;
+  room: RemainingResources;
   /** Whether the tasks form a task group, which is launched atomically. */
   isGroup?: boolean;
 }
 
-export interface Part {
+export interface ExecutorLaunch {
   infos: readonly TaskInfo[];
   draft: Draft<Task>;
 }
@@ -42,7 +42,7 @@ export class Executors {
    * Returns drafts for the tasks, preceded by a draft for their executor if it is not running yet. Throws
    * LaunchError.
    */
-  launch(executor: ExecutorInfo, infos: readonly TaskInfo[], terms: Terms): Part[] {
+  launch(executor: ExecutorInfo, infos: readonly TaskInfo[], terms: Terms): ExecutorLaunch[] {
     const { framework, node, room, isGroup = false } = terms;
     const reason = isGroup ? 'REASON_TASK_GROUP_INVALID' : 'REASON_TASK_INVALID';
     const name = executorName(framework, executor.executor_id.value, node.metadata.name);
@@ -66,10 +66,14 @@ export class Executors {
       : undefined;
     const own = known
       ? []
-      : [{ infos: [], draft: onReserved(executorDraft(executor, terms), [executor], terms) }];
+      : [{ infos: [], draft: withReservedResources(executorDraft(executor, terms), [executor], terms) }];
     const drafts = infos.map((info) => ({
       infos: [info],
-      draft: onReserved(handedDraft(info, { executor, ...(group ? { group } : {}) }, terms), [info], terms),
+      draft: withReservedResources(
+        executorTaskDraft(info, { executor, ...(group ? { group } : {}) }, terms),
+        [info],
+        terms,
+      ),
     }));
     const problem = room.take(
       [...(known ? [] : [executor]), ...infos].flatMap(({ resources = [] }) => resources),

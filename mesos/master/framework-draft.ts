@@ -1,5 +1,5 @@
 /** Pure functions that validate a scheduler's FrameworkInfo and convert it to a Framework spec. */
-import { everybodysRole } from '../../api/kinds/jobs/job-labels.ts';
+import { defaultMesosRole } from '../../api/kinds/jobs/job-labels.ts';
 import type { Framework } from '../../api/kinds/resources.ts';
 import type { FrameworkInfo } from '../../client/mesos/messages.ts';
 
@@ -23,7 +23,7 @@ export function frameworkSpec(info: FrameworkInfo, principal: string | undefined
 
 function rolesOf({ role, roles = [] }: FrameworkInfo, capabilities: readonly string[]): string[] {
   if (capabilities.includes('MULTI_ROLE')) return [...new Set(roles)];
-  return [role || everybodysRole];
+  return [role || defaultMesosRole];
 }
 
 /**
@@ -32,7 +32,7 @@ function rolesOf({ role, roles = [] }: FrameworkInfo, capabilities: readonly str
  */
 export function frameworkProblem(info: FrameworkInfo): string | undefined {
   const isMultiRole = (info.capabilities ?? []).some(({ type }) => type === 'MULTI_ROLE');
-  if (isMultiRole && info.role !== undefined && info.role !== everybodysRole)
+  if (isMultiRole && info.role !== undefined && info.role !== defaultMesosRole)
     return "'FrameworkInfo.role' must not be set when the framework is MULTI_ROLE capable";
   if (!isMultiRole && (info.roles ?? []).length > 0)
     return "'FrameworkInfo.roles' must not be set when the framework is not MULTI_ROLE capable";
@@ -42,6 +42,6 @@ export function frameworkProblem(info: FrameworkInfo): string | undefined {
 
 function isRole(role: string): boolean {
   return (
-    role === everybodysRole || role.split('/').every((part) => /^(?!\.{1,2}$)[^-*\s][^\s*]*$/.test(part))
+    role === defaultMesosRole || role.split('/').every((part) => /^(?!\.{1,2}$)[^-*\s][^\s*]*$/.test(part))
   );
 }

@@ -16,7 +16,7 @@ interface Use {
   amounts: ResourceAmounts;
 }
 
-export class FrameworkUse {
+export class FrameworkUsage {
   /** The usage of each bound, non-terminated task, by key. */
   readonly #tasks = new Map<string, Use>();
   readonly #frameworks = new Map<string, Map<string, ResourceAmounts>>();

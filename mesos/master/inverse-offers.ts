@@ -10,18 +10,18 @@ import type { InverseOffer, Unavailability, Value } from '../../client/mesos/mes
 import type { Clock } from '../../lib/clock.ts';
 import { maintenanceOf } from '../maintenance.ts';
 import { originOf } from '../tasks/origin.ts';
-import type { Cell } from './cell.ts';
+import type { ClusterCache } from './cell.ts';
 import type { Session } from './session.ts';
 
 export interface InverseOffersOptions {
-  cell: Cell;
+  cell: ClusterCache;
   clock: Clock;
   masterId: string;
   sessionOf: (framework: string) => Session | undefined;
 }
 
 /** An inverse offer to one framework for one node. */
-interface Asked {
+interface SentInverseOffer {
   framework: string;
   node: string;
   unavailability: Unavailability;
@@ -32,12 +32,12 @@ interface Asked {
   againMs?: number;
 }
 
-type Wanted = Pick<Asked, 'framework' | 'node' | 'unavailability'>;
+type DesiredInverseOffer = Pick<SentInverseOffer, 'framework' | 'node' | 'unavailability'>;
 
 export class InverseOffers {
   readonly #options: InverseOffersOptions;
   /** The inverse offers that were sent, keyed by `framework/node`. */
-  readonly #asked = new Map<string, Asked>();
+  readonly #sent = new Map<string, SentInverseOffer>();
   /** The time at which this master first saw each node cordoned or being deleted. */
   readonly #sinceMs = new Map<string, number>();
   #count = 0;
@@ -48,20 +48,20 @@ export class InverseOffers {
 
   makeOffers(): void {
     const wanted = this.#wanted();
-    for (const [key, { framework, id, againMs, unavailability }] of this.#asked) {
+    for (const [key, { framework, id, againMs, unavailability }] of this.#sent) {
       if (isDeepStrictEqual(wanted.get(key)?.unavailability, unavailability)) continue;
-      this.#asked.delete(key);
+      this.#sent.delete(key);
       const rescind_inverse_offer = { inverse_offer_id: { value: id } };
       if (againMs === undefined)
         this.#options.sessionOf(framework)?.send({ type: 'RESCIND_INVERSE_OFFER', rescind_inverse_offer });
     }
     const nowMs = this.#options.clock.monotonicMs();
     for (const [key, one] of wanted) {
-      const asked = this.#asked.get(key);
+      const asked = this.#sent.get(key);
       if (asked && (asked.againMs === undefined || asked.againMs > nowMs)) continue;
       const id = `${this.#options.masterId}-I${this.#count++}`;
       const answer = asked?.answer ?? { status: 'UNKNOWN', atMs: this.#options.clock.now() };
-      this.#asked.set(key, { ...one, id, answer });
+      this.#sent.set(key, { ...one, id, answer });
       const inverse_offers = [offerOf(one, id)];
       this.#options
         .sessionOf(one.framework)
@@ -73,7 +73,7 @@ export class InverseOffers {
    * Forgets the inverse offers of a disconnected framework, so that they are sent again when it reconnects.
    */
   leave(framework: string): void {
-    for (const [key, asked] of this.#asked) if (asked.framework === framework) this.#asked.delete(key);
+    for (const [key, asked] of this.#sent) if (asked.framework === framework) this.#sent.delete(key);
   }
 
   answer(
@@ -83,7 +83,7 @@ export class InverseOffers {
   ): void {
     const { clock } = this.#options;
     const given = new Set(ids.map(({ value }) => value));
-    for (const asked of this.#asked.values()) {
+    for (const asked of this.#sent.values()) {
       if (asked.framework !== id || !given.has(asked.id)) continue;
       asked.againMs = clock.monotonicMs() + seconds * 1000;
       asked.answer = { status, atMs: clock.now() };
@@ -92,7 +92,7 @@ export class InverseOffers {
 
   /** Returns the frameworks' responses to the inverse offers for a node, in the operator API's format. */
   answersOn(node: string): object[] {
-    return [...this.#asked.values()]
+    return [...this.#sent.values()]
       .filter((asked) => asked.node === node)
       .map(({ framework, answer: { status, atMs } }) => ({
         status,
@@ -101,9 +101,9 @@ export class InverseOffers {
       }));
   }
 
-  #wanted(): Map<string, Wanted> {
+  #wanted(): Map<string, DesiredInverseOffer> {
     const { cell, sessionOf } = this.#options;
-    const wanted = new Map<string, Wanted>();
+    const wanted = new Map<string, DesiredInverseOffer>();
     for (const [node, unavailability] of this.#unavailable())
       for (const task of cell.tasksOn(node)) {
         const framework = originOf(task)?.framework;
@@ -133,7 +133,7 @@ export class InverseOffers {
   }
 }
 
-function offerOf({ framework, node, unavailability }: Wanted, id: string): InverseOffer {
+function offerOf({ framework, node, unavailability }: DesiredInverseOffer, id: string): InverseOffer {
   return { id: { value: id }, framework_id: { value: framework }, agent_id: { value: node }, unavailability };
 }
 

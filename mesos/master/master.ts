@@ -16,9 +16,9 @@ import type { RoleAccess } from '../http/acls.ts';
 import { Launcher } from '../launching/launcher.ts';
 import { Reservations } from '../reservations/reservations.ts';
 import { originOf } from '../tasks/origin.ts';
-import { aboutTasks, type CallContext, handlers, tellRefused } from './calls.ts';
-import type { Cell } from './cell.ts';
-import { EndedTasks } from './ended-tasks.ts';
+import { orderedCallTypes, type CallContext, handlers, reportRejectedLaunch } from './calls.ts';
+import type { ClusterCache } from './cell.ts';
+import { TerminatedTaskCleanup } from './ended-tasks.ts';
 import { failureIn } from './executor-calls.ts';
 import { ExecutorMessages } from './executor-messages.ts';
 import { Frameworks } from './frameworks.ts';
@@ -30,7 +30,7 @@ import { type EventStream, Session } from './session.ts';
 import { Updates } from './updates.ts';
 
 export interface MasterOptions {
-  cell: Cell;
+  cell: ClusterCache;
   /** A fenced client, whose writes succeed only while this master is the leader. */
   client: Client;
   clock: Clock;
@@ -61,13 +61,13 @@ export class Master {
   readonly id = randomUUID();
   readonly #options: MasterOptions;
   readonly #context: CallContext;
-  readonly #ended: EndedTasks;
+  readonly #ended: TerminatedTaskCleanup;
   readonly #sessions = new Map<string, Session>();
   readonly #loops: readonly Loop[];
   readonly #messages: ExecutorMessages;
   readonly #offering: Loop;
-  readonly #upkeep: Loop;
-  readonly #waysOut: (() => void)[] = [];
+  readonly #frameworkStatusLoop: Loop;
+  readonly #unsubscribers: (() => void)[] = [];
   readonly #whenStopped = new Set<() => void>();
   readonly #startedMs: number;
   #toldUntil = '';
@@ -84,7 +84,7 @@ export class Master {
     const shared = { cell, client, clock, random, logger, sessionOf };
     const offers = new Offers({ ...shared, masterId: this.id, ...(region === undefined ? {} : { region }) });
     const objects = new OfferObjects({ ...shared, openOffers: () => offers.open });
-    this.#ended = new EndedTasks(shared);
+    this.#ended = new TerminatedTaskCleanup(shared);
     const isListening = (framework: string): boolean => this.#sessions.has(framework);
     this.#context = {
       cell,
@@ -101,7 +101,7 @@ export class Master {
         ...shared,
         onRefused: (launch, error) => {
           const session = sessionOf(launch.framework);
-          if (session) tellRefused(shared, session, launch, error);
+          if (session) reportRejectedLaunch(shared, session, launch, error);
         },
         onBound: (object) => offers.taskChanged({ type: 'added', object }),
       }),
@@ -109,13 +109,13 @@ export class Master {
     const loop = (name: string, step: () => Promise<void>): Loop =>
       new Loop({ name, step, intervalMs: 1000, clock, random, logger });
     this.#offering = loop('resource offers', async () => this.#offer());
-    this.#upkeep = loop('framework status', () => this.#context.frameworks.keep());
+    this.#frameworkStatusLoop = loop('framework status', () => this.#context.frameworks.keep());
     const settling = loop('unconfirmed launches', () => this.#context.launcher.settle());
     const showing = loop('pending Offer objects', () => objects.keep());
     this.#messages = new ExecutorMessages(shared);
     const hearing = loop('executor messages', async () => this.#messages.keep());
     const clearing = loop('terminated task cleanup', () => this.#ended.clear());
-    this.#loops = [this.#offering, this.#upkeep, settling, showing, hearing, clearing];
+    this.#loops = [this.#offering, this.#frameworkStatusLoop, settling, showing, hearing, clearing];
   }
 
   /** The state and components that the operator API reads and modifies. */
@@ -157,26 +157,26 @@ export class Master {
     const { cell } = this.#options;
     const { offers, updates, launcher } = this.#context;
     launcher.adopt();
-    this.#waysOut.push(
+    this.#unsubscribers.push(
       cell.tasks.onChange((change) => {
         offers.taskChanged(change);
         updates.taskChanged(change);
         this.#ended.taskChanged(change);
         const failure = failureIn(change);
         if (failure) this.#sessions.get(originOf(change.object)?.framework ?? '')?.send(failure);
-        this.#stir();
+        this.#scheduleOffers();
       }),
       cell.nodes.onChange((change) => {
         offers.nodeChanged(change);
-        this.#stir();
+        this.#scheduleOffers();
       }),
       cell.reservations.onChange(({ object }) => {
         offers.reservationChanged(object);
-        this.#stir();
+        this.#scheduleOffers();
       }),
       cell.queues.onChange(() => {
         offers.queuesChanged();
-        this.#stir();
+        this.#scheduleOffers();
       }),
       cell.frameworks.onChange(({ type, object }) => {
         if (type === 'deleted' || object.metadata.deletionTimestamp !== undefined) this.#removed(object);
@@ -188,7 +188,7 @@ export class Master {
 
   /** Stops the master and closes all event streams, so that schedulers reconnect to the next leader. */
   async stop(): Promise<void> {
-    for (const leave of this.#waysOut.splice(0)) leave();
+    for (const leave of this.#unsubscribers.splice(0)) leave();
     for (const act of [...this.#whenStopped]) act();
     const sessions = [...this.#sessions.values()];
     this.#sessions.clear();
@@ -223,16 +223,16 @@ export class Master {
     const { principal } = session.framework.spec;
     session.framework = await this.#context.frameworks.register(framework_info, principal);
     this.#context.offers.join(session, suppressed_roles);
-    this.#stir();
+    this.#scheduleOffers();
   }
 
   take(session: Session, call: SchedulerCall): void {
     const { type = '' } = call;
     const work = async (): Promise<void> => {
       await handlers[type]?.(this.#context, session, call);
-      this.#stir();
+      this.#scheduleOffers();
     };
-    session.do(type, work, { isAboutTasks: aboutTasks.has(type) });
+    session.do(type, work, { isAboutTasks: orderedCallTypes.has(type) });
   }
 
   async #subscribe(
@@ -261,8 +261,8 @@ export class Master {
     updates.join(session);
     this.#context.operations.join(session.id);
     stream.onClose(() => this.#left(session));
-    this.#upkeep.wake();
-    this.#stir();
+    this.#frameworkStatusLoop.wake();
+    this.#scheduleOffers();
   }
 
   #left(session: Session): void {
@@ -270,7 +270,7 @@ export class Master {
     this.#sessions.delete(session.id);
     this.#context.offers.leave(session.id);
     this.#context.inverseOffers.leave(session.id);
-    this.#upkeep.wake();
+    this.#frameworkStatusLoop.wake();
   }
 
   #removed({ metadata: { uid = '' } }: Framework): void {
@@ -281,7 +281,7 @@ export class Master {
     this.#context.operations.forget(uid);
   }
 
-  #stir(): void {
+  #scheduleOffers(): void {
     const pauseMs = Math.max(gatherMs, this.#roundMs / roundsPart);
     this.#gathering ??= this.#options.clock.after(pauseMs, () => {
       this.#gathering = undefined;

@@ -8,11 +8,11 @@ import { hasReason } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { originOf } from '../tasks/origin.ts';
-import type { Cell } from './cell.ts';
+import type { ClusterCache } from './cell.ts';
 import { trustedTask } from './trusted-objects.ts';
 
 /** The Lease annotation that holds the Task resourceVersion up to which updates were delivered. */
-export const toldUntilAnnotation = 'gantry.dev/mesos-told-until';
+export const deliveredVersionAnnotation = 'gantry.dev/mesos-told-until';
 
 /** The watch timeout. Past events arrive immediately, so a short watch is enough. */
 const timeoutSeconds = 1;
@@ -21,8 +21,8 @@ const timeoutSeconds = 1;
  * Returns the last state of the framework tasks deleted after `resourceVersion`. Returns none if that version
  * is unset or has expired.
  */
-export async function missedEnds(
-  { client, cell }: { client: Client; cell: Cell },
+export async function missedDeletions(
+  { client, cell }: { client: Client; cell: ClusterCache },
   resourceVersion: string | undefined,
 ): Promise<Task[]> {
   if (!resourceVersion || resourceVersion === cell.tasks.resourceVersion) return [];

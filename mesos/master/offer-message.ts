@@ -1,17 +1,17 @@
 /** Builds the Mesos Offer message for resources on a node. */
-import { everybodysRole } from '../../api/kinds/jobs/job-labels.ts';
+import { defaultMesosRole } from '../../api/kinds/jobs/job-labels.ts';
 import { regionLabel, zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
 import type { Framework, Node } from '../../api/kinds/resources.ts';
 import { resourcesOf } from '../../client/mesos/amounts.ts';
 import type { Offer } from '../../client/mesos/messages.ts';
-import type { OfferedRoom } from '../allocator/offered-room.ts';
+import type { OfferedResources } from '../allocator/offered-room.ts';
 import { maintenanceOf } from '../maintenance.ts';
 import { addressOf, attributesOf } from '../node-message.ts';
 import { reservedResources } from '../reservations/reserved-room.ts';
 
 interface Offered {
   id: string;
-  room: OfferedRoom;
+  room: OfferedResources;
   node: Node;
   framework: Framework;
   /** The IDs of the framework's executors on the node. */
@@ -32,7 +32,7 @@ export function offerMessage({ id, room, node, framework, executors }: Offered):
     hostname: address.hostname,
     url: { scheme: 'https', address, path: '/' },
     resources: [
-      ...resourcesOf(room.amounts, room.ports).map((resource) => ({ ...resource, role: everybodysRole })),
+      ...resourcesOf(room.amounts, room.ports).map((resource) => ({ ...resource, role: defaultMesosRole })),
       ...reservedResources(room.amounts, { isRefined: isRefined(framework) }),
     ].map((resource) => ({ ...resource, ...allocation })),
     attributes: attributesOf(node),

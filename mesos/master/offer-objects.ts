@@ -9,8 +9,8 @@ import { type ObjectMeta, ownerReference } from '../../api/meta/object-meta.ts';
 import { formatAmount } from '../../api/meta/quantity.ts';
 import type { Client, Draft } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { textOf } from '../port-ranges.ts';
-import { plainRoom } from '../reservations/reserved-room.ts';
+import { formatPortRanges } from '../port-ranges.ts';
+import { withoutReservations } from '../reservations/reserved-room.ts';
 import type { OpenOffer } from './offers.ts';
 import type { Session } from './session.ts';
 
@@ -47,7 +47,7 @@ export class OfferObjects {
     for (const [name, metadata] of this.#shown) if (!waiting.has(name)) await this.#remove(name, metadata);
     for (const [name, offer] of waiting) {
       const session = sessionOf(offer.room.framework);
-      if (!session || !isSatOn(offer, session, nowMs) || this.#shown.has(name)) continue;
+      if (!session || !isHeldTooLong(offer, session, nowMs) || this.#shown.has(name)) continue;
       // The framework may have responded to this offer while earlier objects were being written.
       if (!openOffers().has(offer.id)) continue;
       const { metadata } = await client.create(Offer, draftOf(offer, session));
@@ -70,13 +70,13 @@ export class OfferObjects {
   }
 }
 
-function isSatOn({ madeMs }: OpenOffer, { answeredMs }: Session, nowMs: number): boolean {
+function isHeldTooLong({ madeMs }: OpenOffer, { answeredMs }: Session, nowMs: number): boolean {
   return nowMs - Math.max(madeMs, answeredMs) >= shownAfterMs || nowMs - madeMs >= leftOutMs;
 }
 
 function draftOf(offer: OpenOffer, { framework }: Session): Draft<Offer> {
   const { node, role, amounts, ports } = offer.room;
-  const resources = Object.entries(plainRoom(amounts)).map(([name, amount]) => [
+  const resources = Object.entries(withoutReservations(amounts)).map(([name, amount]) => [
     name,
     formatAmount(name, amount),
   ]);
@@ -91,7 +91,7 @@ function draftOf(offer: OpenOffer, { framework }: Session): Draft<Offer> {
       node,
       role,
       resources: Object.fromEntries(resources),
-      ...(ports.length > 0 ? { ports: textOf(ports) } : {}),
+      ...(ports.length > 0 ? { ports: formatPortRanges(ports) } : {}),
     },
   };
 }

@@ -11,18 +11,18 @@ import type { Offer } from '../../client/mesos/messages.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Random } from '../../lib/random.ts';
 import { Allocator } from '../allocator/allocator.ts';
-import type { OfferedNode, OfferedRoom } from '../allocator/offered-room.ts';
+import type { OfferedNode, OfferedResources } from '../allocator/offered-room.ts';
 import { maintenanceAnnotation } from '../maintenance.ts';
-import { isOffered, roomOf } from '../node-room.ts';
-import { keptIn } from '../reservations/kept-room.ts';
+import { isOffered, nodeResourcesOf } from '../node-room.ts';
+import { storedReservationOf } from '../reservations/kept-room.ts';
 import { originOf } from '../tasks/origin.ts';
-import type { Cell } from './cell.ts';
-import { FrameworkUse } from './framework-use.ts';
+import type { ClusterCache } from './cell.ts';
+import { FrameworkUsage } from './framework-use.ts';
 import { offerMessage } from './offer-message.ts';
 import type { Session } from './session.ts';
 
 export interface OffersOptions {
-  cell: Cell;
+  cell: ClusterCache;
   clock: Clock;
   random: Random;
   /** The prefix of every offer ID, which makes IDs unique across masters. */
@@ -33,7 +33,7 @@ export interface OffersOptions {
 
 export interface OpenOffer {
   id: string;
-  room: OfferedRoom;
+  room: OfferedResources;
   /** The offer's creation time on the monotonic clock. */
   madeMs: number;
 }
@@ -42,11 +42,11 @@ export class Offers {
   readonly #options: OffersOptions;
   readonly #allocator: Allocator;
   readonly #open = new Map<string, OpenOffer>();
-  readonly #ids = new Map<OfferedRoom, string>();
+  readonly #ids = new Map<OfferedResources, string>();
   #count = 0;
   /** The nodes whose resources may have changed since they were last reported to the allocator. */
   readonly #changedNodes = new Set<string>();
-  readonly #use = new FrameworkUse();
+  readonly #use = new FrameworkUsage();
   #hasNewQueues = true;
 
   constructor(options: OffersOptions) {
@@ -71,7 +71,7 @@ export class Offers {
   }
 
   reservationChanged(reservation: Reservation): void {
-    const agent = keptIn(reservation)?.agent;
+    const agent = storedReservationOf(reservation)?.agent;
     if (agent !== undefined) this.#changedNodes.add(agent);
   }
 
@@ -83,7 +83,7 @@ export class Offers {
   join({ id, framework }: Session, suppressedRoles: readonly string[]): void {
     const { roles, capabilities } = framework.spec;
     this.#allocator.setFramework(id, { roles, capabilities, suppressedRoles });
-    this.#tellUse(id);
+    this.#syncUsage(id);
   }
 
   /** Removes a framework whose scheduler has disconnected. */
@@ -93,7 +93,7 @@ export class Offers {
 
   /** Rescinds offers that are no longer valid, then offers the free resources. */
   makeOffers(): void {
-    this.#tellAllocator();
+    this.#syncAllocator();
     for (const room of this.#allocator.takeVoid()) this.#rescind(room);
     const byFramework = new Map<string, Offer[]>();
     for (const room of this.#allocator.allocate()) {
@@ -111,7 +111,7 @@ export class Offers {
    * Closes an offer that its framework is responding to and returns its resources. Returns undefined if the
    * framework has no outstanding offer with this ID.
    */
-  take(id: string, framework: string): OfferedRoom | undefined {
+  take(id: string, framework: string): OfferedResources | undefined {
     const room = this.#open.get(id)?.room;
     if (room?.framework !== framework) return undefined;
     this.#close(id, room);
@@ -126,8 +126,8 @@ export class Offers {
   }
 
   /** Returns the unused part of an offer to the allocator. */
-  giveBack(room: OfferedRoom, refuseSeconds: number): void {
-    this.#tellAllocator();
+  giveBack(room: OfferedResources, refuseSeconds: number): void {
+    this.#syncAllocator();
     this.#allocator.giveBack(room, { refuseSeconds });
   }
 
@@ -139,7 +139,7 @@ export class Offers {
     this.#allocator.suppress(framework, roles);
   }
 
-  #offer(room: OfferedRoom): Offer | undefined {
+  #offer(room: OfferedResources): Offer | undefined {
     const { cell, masterId, sessionOf } = this.#options;
     const [node, session] = [cell.nodes.cache.get(room.node), sessionOf(room.framework)];
     if (!node || !session) return undefined;
@@ -155,12 +155,12 @@ export class Offers {
     return offerMessage({ id, room, node, framework: session.framework, executors });
   }
 
-  #close(id: string, room: OfferedRoom): void {
+  #close(id: string, room: OfferedResources): void {
     this.#open.delete(id);
     this.#ids.delete(room);
   }
 
-  #rescind(room: OfferedRoom): void {
+  #rescind(room: OfferedResources): void {
     const id = this.#ids.get(room);
     // The framework's response to this offer is already being processed.
     if (id === undefined) return;
@@ -168,7 +168,7 @@ export class Offers {
     this.#options.sessionOf(room.framework)?.send({ type: 'RESCIND', rescind: { offer_id: { value: id } } });
   }
 
-  #tellAllocator(): void {
+  #syncAllocator(): void {
     const { cell } = this.#options;
     for (const name of this.#changedNodes) {
       const node = cell.nodes.cache.get(name);
@@ -176,11 +176,11 @@ export class Offers {
       else this.#allocator.removeNode(name);
     }
     this.#changedNodes.clear();
-    for (const id of this.#use.takeChanged()) this.#tellUse(id);
-    if (this.#hasNewQueues) this.#tellQueues();
+    for (const id of this.#use.takeChanged()) this.#syncUsage(id);
+    if (this.#hasNewQueues) this.#syncQueues();
   }
 
-  #tellQueues(): void {
+  #syncQueues(): void {
     const queues = this.#options.cell.queues.cache.list();
     this.#allocator.setQueues(
       queues.map(({ metadata, spec, status }) => ({
@@ -194,16 +194,16 @@ export class Offers {
     this.#hasNewQueues = false;
   }
 
-  #tellUse(framework: string): void {
+  #syncUsage(framework: string): void {
     for (const [role, used] of this.#use.of(framework)) this.#allocator.setUsed(framework, role, used);
   }
 }
 
-function offeredNode(node: Node, cell: Cell): OfferedNode {
+function offeredNode(node: Node, cell: ClusterCache): OfferedNode {
   const { name, labels } = node.metadata;
   const region = labels?.[regionLabel];
   return {
-    ...roomOf(node, cell.tasksOn(name), cell.unusedRoomOn(name)),
+    ...nodeResourcesOf(node, cell.tasksOn(name), cell.unusedRoomOn(name)),
     ...(region === undefined ? {} : { region }),
   };
 }

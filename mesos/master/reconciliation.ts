@@ -5,12 +5,12 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import type { TaskReference, TaskState, TaskStatus } from '../../client/mesos/messages.ts';
 import type { Clock } from '../../lib/clock.ts';
-import type { Cell } from './cell.ts';
+import type { ClusterCache } from './cell.ts';
 import type { Session } from './session.ts';
 import { hasEnded, masterStatus, reportsOf } from './task-reports.ts';
 
 export interface ReconciliationOptions {
-  cell: Cell;
+  cell: ClusterCache;
   clock: Clock;
   /** Returns whether the task's launch is still in progress. */
   isLaunching: (framework: string, taskId: string) => boolean;
@@ -53,7 +53,7 @@ function statusOf(session: Session, wanted: TaskReference, options: Reconciliati
   ];
 }
 
-function unknownState(session: Session, { agent_id }: TaskReference, cell: Cell): TaskState {
+function unknownState(session: Session, { agent_id }: TaskReference, cell: ClusterCache): TaskState {
   if (!session.can('PARTITION_AWARE')) return 'TASK_LOST';
   return agent_id && cell.nodes.cache.get(agent_id.value) ? 'TASK_GONE' : 'TASK_UNKNOWN';
 }

@@ -3,7 +3,7 @@
  * reads them only in its own namespace, and only if they are well-formed. Other objects still count as load on their nodes. Pure.
  */
 import type { Reservation, Task } from '../../api/kinds/resources.ts';
-import { keptAnnotation } from '../reservations/kept-room.ts';
+import { mesosReservedAnnotation } from '../reservations/kept-room.ts';
 import { originAnnotation } from '../tasks/origin.ts';
 import { acknowledgedAnnotation } from './acknowledged.ts';
 
@@ -31,10 +31,10 @@ const taskShapes: Shapes = {
     tasks: listOf(withFields({ id: isString, container: isString })),
   }),
   [acknowledgedAnnotation]: listOf(isString),
-  [keptAnnotation]: isAmounts,
+  [mesosReservedAnnotation]: isAmounts,
 };
 const reservationShapes: Shapes = {
-  [keptAnnotation]: withFields({ agent: isString, role: isString, room: isAmounts }),
+  [mesosReservedAnnotation]: withFields({ agent: isString, role: isString, room: isAmounts }),
 };
 
 export function trustedTask(task: Task, namespace: string): Task {

@@ -11,12 +11,12 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { originOf } from '../tasks/origin.ts';
 import { Acknowledgements, acknowledgedIn } from './acknowledged.ts';
-import type { Cell } from './cell.ts';
+import type { ClusterCache } from './cell.ts';
 import type { Session } from './session.ts';
 import { hasEnded, lastReportsOf, reportsOf } from './task-reports.ts';
 
 export interface UpdatesOptions {
-  cell: Cell;
+  cell: ClusterCache;
   client: Client;
   clock: Clock;
   logger: Logger;
@@ -27,7 +27,7 @@ export interface UpdatesOptions {
 export const retry = { baseMs: 10_000, maxMs: 600_000 };
 
 /** The unacknowledged status updates of one task. */
-interface Story {
+interface UpdateStream {
   waiting: TaskStatus[];
   /** The UUID of the last acknowledged update. */
   told?: string | undefined;
@@ -41,7 +41,7 @@ interface Story {
 export class Updates {
   readonly #options: UpdatesOptions;
   /** The update streams, by framework ID and then by Mesos task ID. */
-  readonly #stories = new Map<string, Map<string, Story>>();
+  readonly #streams = new Map<string, Map<string, UpdateStream>>();
 
   readonly #notes: Acknowledgements;
 
@@ -67,39 +67,39 @@ export class Updates {
   join(session: Session): void {
     for (const task of this.#options.cell.tasksOf(session.framework))
       this.taskChanged({ type: 'added', object: task });
-    for (const story of this.#stories.get(session.id)?.values() ?? []) {
-      story.pauseMs = retry.baseMs;
-      this.#tell(session, story);
+    for (const stream of this.#streams.get(session.id)?.values() ?? []) {
+      stream.pauseMs = retry.baseMs;
+      this.#sendNext(session, stream);
     }
   }
 
   /** Returns the latest unacknowledged status of a task. Used for tasks whose object was deleted. */
   untold(framework: string, taskId: string): TaskStatus | undefined {
-    return this.#stories.get(framework)?.get(taskId)?.waiting.at(-1);
+    return this.#streams.get(framework)?.get(taskId)?.waiting.at(-1);
   }
 
   /** Whether any deleted task has unacknowledged updates. Such updates exist only in this master's memory. */
   get hasUntoldEnds(): boolean {
     const { cell } = this.#options;
-    for (const [framework, stories] of this.#stories)
-      for (const [taskId, { waiting }] of stories)
+    for (const [framework, streams] of this.#streams)
+      for (const [taskId, { waiting }] of streams)
         if (waiting.length > 0 && !cell.task(framework, taskId)) return true;
     return false;
   }
 
   /** Discards the updates of a framework that was deleted. */
   forget(framework: string): void {
-    this.#stories.delete(framework);
+    this.#streams.delete(framework);
   }
 
   /** Resends the updates whose retry time has passed. */
   repeat(): void {
     const nowMs = this.#options.clock.monotonicMs();
-    for (const [framework, stories] of this.#stories) {
+    for (const [framework, streams] of this.#streams) {
       const session = this.#options.sessionOf(framework);
       if (!session) continue;
-      for (const story of stories.values())
-        if (story.waiting.length > 0 && story.dueMs <= nowMs) this.#tell(session, story);
+      for (const stream of streams.values())
+        if (stream.waiting.length > 0 && stream.dueMs <= nowMs) this.#sendNext(session, stream);
     }
   }
 
@@ -108,26 +108,26 @@ export class Updates {
    * master sent it.
    */
   async acknowledge(session: Session, taskId: string, uuid: string): Promise<void> {
-    const story = this.#stories.get(session.id)?.get(taskId);
-    const [status] = story?.waiting ?? [];
-    if (!story || status?.uuid !== uuid) return;
-    story.waiting.shift();
-    story.told = uuid;
-    story.pauseMs = retry.baseMs;
-    if (story.waiting.length > 0) this.#tell(session, story);
+    const stream = this.#streams.get(session.id)?.get(taskId);
+    const [status] = stream?.waiting ?? [];
+    if (!stream || status?.uuid !== uuid) return;
+    stream.waiting.shift();
+    stream.told = uuid;
+    stream.pauseMs = retry.baseMs;
+    if (stream.waiting.length > 0) this.#sendNext(session, stream);
     else if (hasEnded(status)) await this.#note(session, taskId);
   }
 
   #add(framework: string, status: TaskStatus): void {
-    const stories = this.#stories.get(framework) ?? new Map<string, Story>();
-    this.#stories.set(framework, stories);
+    const streams = this.#streams.get(framework) ?? new Map<string, UpdateStream>();
+    this.#streams.set(framework, streams);
     const taskId = status.task_id.value;
-    const story = stories.get(taskId) ?? { waiting: [], dueMs: 0, pauseMs: retry.baseMs };
-    stories.set(taskId, story);
-    if (status.uuid === (story.waiting.at(-1)?.uuid ?? story.told)) return;
-    story.waiting.push(status);
+    const stream = streams.get(taskId) ?? { waiting: [], dueMs: 0, pauseMs: retry.baseMs };
+    streams.set(taskId, stream);
+    if (status.uuid === (stream.waiting.at(-1)?.uuid ?? stream.told)) return;
+    stream.waiting.push(status);
     const session = this.#options.sessionOf(framework);
-    if (session && story.waiting.length === 1) this.#tell(session, story);
+    if (session && stream.waiting.length === 1) this.#sendNext(session, stream);
   }
 
   #isNodeGone({ spec }: Task): boolean {
@@ -135,23 +135,23 @@ export class Updates {
   }
 
   #forgetTold(framework: string, task: Task): void {
-    const stories = this.#stories.get(framework);
+    const streams = this.#streams.get(framework);
     for (const { id } of originOf(task)?.tasks ?? [])
-      if (stories?.get(id)?.waiting.length === 0) stories.delete(id);
+      if (streams?.get(id)?.waiting.length === 0) streams.delete(id);
   }
 
-  #tell(session: Session, story: Story): void {
-    const [status] = story.waiting;
+  #sendNext(session: Session, stream: UpdateStream): void {
+    const [status] = stream.waiting;
     if (!status) return;
     session.send({ type: 'UPDATE', update: { status } });
-    story.dueMs = this.#options.clock.monotonicMs() + story.pauseMs;
-    story.pauseMs = Math.min(retry.maxMs, story.pauseMs * 2);
+    stream.dueMs = this.#options.clock.monotonicMs() + stream.pauseMs;
+    stream.pauseMs = Math.min(retry.maxMs, stream.pauseMs * 2);
   }
 
   /** Records the acknowledgement on the task, so that no later master resends the update. */
   async #note(session: Session, taskId: string): Promise<void> {
     const task = this.#options.cell.task(session.id, taskId);
     if (task) await this.#notes.add({ task, taskId });
-    else this.#stories.get(session.id)?.delete(taskId);
+    else this.#streams.get(session.id)?.delete(taskId);
   }
 }

@@ -1,6 +1,6 @@
 /** The non-streaming calls of the Mesos v1 operator API. */
 import { ApiError } from '../../api/meta/api-error.ts';
-import { Refusal } from '../http/answer.ts';
+import { MesosHttpError } from '../http/answer.ts';
 import type { MachineId } from '../maintenance.ts';
 import { stateOf } from './cell-state.ts';
 import { cordon, drain, teardown } from './changes.ts';
@@ -103,24 +103,30 @@ function isForAllPrincipals(type: string): boolean {
  * Handles an operator call. Returns the response, or undefined if the call succeeded and has no response
  * body.
  */
-export async function answerCall(master: MasterView, call: OperatorCall): Promise<object | undefined> {
+export async function handleOperatorCall(
+  master: MasterView,
+  call: OperatorCall,
+): Promise<object | undefined> {
   const { type = '' } = call;
   const answer = Object.hasOwn(answers, type) ? answers[type] : undefined;
-  if (!answer) throw new Refusal(501, `${type || 'a call without a type'} is not implemented`);
+  if (!answer) throw new MesosHttpError(501, `${type || 'a call without a type'} is not implemented`);
   if (!master.isOperator && !isForAllPrincipals(type))
-    throw new Refusal(403, `only operators may call ${type}; add the principal to --operators of the master`);
+    throw new MesosHttpError(
+      403,
+      `only operators may call ${type}; add the principal to --operators of the master`,
+    );
   try {
     const part = await answer(master, call);
     return part && { type, [type.toLowerCase()]: part };
   } catch (error) {
-    if (error instanceof ApiError) throw refusalOf(error);
+    if (error instanceof ApiError) throw httpErrorOf(error);
     throw error;
   }
 }
 
-export function refusalOf({ reason, message }: ApiError): Refusal {
+export function httpErrorOf({ reason, message }: ApiError): MesosHttpError {
   const statuses: Record<string, number> = { NotFound: 404, Forbidden: 403, Conflict: 409, BadRequest: 400 };
-  return new Refusal(statuses[reason] ?? 503, message);
+  return new MesosHttpError(statuses[reason] ?? 503, message);
 }
 
 function pairs(values: Record<string, unknown>): { name: string; value: unknown }[] {

@@ -2,15 +2,15 @@
  * A snapshot of frameworks, agents, tasks and offers, built from the cluster's objects. Both the v1 operator
  * API and the legacy endpoints are served from it.
  */
-import { everybodysRole } from '../../api/kinds/jobs/job-labels.ts';
+import { defaultMesosRole } from '../../api/kinds/jobs/job-labels.ts';
 import type { Framework, Node, Queue, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { addAmounts, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Range, TaskStatus } from '../../client/mesos/messages.ts';
-import type { OfferedRoom } from '../allocator/offered-room.ts';
+import type { OfferedResources } from '../allocator/offered-room.ts';
 import { reportsOf } from '../master/task-reports.ts';
 import { addressOf } from '../node-message.ts';
-import { isOffered, type NodeRoom, roomOf } from '../node-room.ts';
+import { isOffered, type NodeResources, nodeResourcesOf } from '../node-room.ts';
 import { type Member, originOf } from '../tasks/origin.ts';
 import type { MasterView } from './master-view.ts';
 
@@ -30,7 +30,7 @@ export interface TaskState {
 
 export interface AgentState {
   node: Node;
-  room: NodeRoom;
+  room: NodeResources;
   offered: ResourceAmounts;
   /** The reserved resources on the agent by role, whether or not they are in use. */
   reserved: ReadonlyMap<string, ResourceAmounts>;
@@ -44,7 +44,7 @@ export interface FrameworkState {
   framework: Framework;
   isConnected: boolean;
   tasks: TaskState[];
-  offers: { id: string; room: OfferedRoom; hostname: string }[];
+  offers: { id: string; room: OfferedResources; hostname: string }[];
   used: ResourceAmounts;
   offered: ResourceAmounts;
 }
@@ -56,7 +56,7 @@ export interface RoleState {
   used: ResourceAmounts;
 }
 
-export interface CellState {
+export interface ClusterState {
   frameworks: FrameworkState[];
   agents: AgentState[];
   tasks: TaskState[];
@@ -65,7 +65,7 @@ export interface CellState {
   roles: RoleState[];
 }
 
-export function stateOf(master: MasterView): CellState {
+export function stateOf(master: MasterView): ClusterState {
   const { cell, offers } = master.facts;
   const open = [...offers.open.values()].map((offer) => {
     const node = cell.nodes.cache.get(offer.room.node);
@@ -89,7 +89,7 @@ export function stateOf(master: MasterView): CellState {
     });
   const agents = cell.nodes.cache.list().map((node): AgentState => {
     const { name } = node.metadata;
-    const room = roomOf(node, cell.tasksOn(name), cell.unusedRoomOn(name));
+    const room = nodeResourcesOf(node, cell.tasksOn(name), cell.unusedRoomOn(name));
     const there = open.filter((offer) => offer.room.node === node.metadata.name);
     const used: ResourceAmounts = {};
     for (const name in room.total) used[name] = room.total[name]! - room.free[name]!;
@@ -137,7 +137,7 @@ function rolesOf(frameworks: readonly FrameworkState[], queues: readonly Queue[]
     roles.set(name, known);
     return known;
   };
-  roleOf(everybodysRole);
+  roleOf(defaultMesosRole);
   for (const queue of queues) roleOf(queue.metadata.name).queue = queue;
   for (const { framework, tasks } of frameworks) {
     for (const role of framework.spec.roles) roleOf(role).frameworks.push(framework.metadata.uid ?? '');

@@ -7,14 +7,14 @@ import { encodeRecord } from '../../client/mesos/record-io.ts';
 import { type Coding, encodeMessage } from '../../client/mesos/wire.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { frameworkInfo } from '../framework-message.ts';
-import type { AnswerStream, Connection } from '../http/answer.ts';
+import type { ResponseStream, Connection } from '../http/answer.ts';
 import { stateOf, type TaskState, tasksOf } from './cell-state.ts';
 import type { MasterView } from './master-view.ts';
 import { agentMessage, frameworkMessage, stateMessage, taskMessage } from './v1-state.ts';
 
 const heartbeatSeconds = 15;
 
-export class EventFeed implements AnswerStream {
+export class EventFeed implements ResponseStream {
   readonly #master: MasterView;
   readonly #clock: Clock;
   readonly #coding: Coding;
@@ -39,11 +39,11 @@ export class EventFeed implements AnswerStream {
     for (const task of state.tasks) this.#told.set(keyOf(task), task.status.state);
     for (const { node } of state.agents) this.#agents.add(node.metadata.name);
     for (const { framework } of state.frameworks)
-      this.#frameworks.set(framework.metadata.uid ?? '', wordsOf(framework));
+      this.#frameworks.set(framework.metadata.uid ?? '', fingerprintOf(framework));
     const subscribed = { get_state: stateMessage(state), heartbeat_interval_seconds: heartbeatSeconds };
     send({ type: 'SUBSCRIBED', subscribed });
     this.#beat(send);
-    const waysOut = [
+    const cleanups = [
       cell.tasks.onChange(({ object }) => {
         for (const task of tasksOf(object)) if (this.#canSee(task)) this.#tellTask(task, send);
       }),
@@ -55,7 +55,7 @@ export class EventFeed implements AnswerStream {
       () => this.#heartbeat?.cancel(),
     ];
     connection.onClose(() => {
-      for (const leave of waysOut.splice(0)) leave();
+      for (const leave of cleanups.splice(0)) leave();
     });
   }
 
@@ -103,13 +103,13 @@ export class EventFeed implements AnswerStream {
     const before = this.#frameworks.get(uid);
     if (isGone && this.#frameworks.delete(uid))
       send({ type: 'FRAMEWORK_REMOVED', framework_removed: { framework_info: frameworkInfo(object) } });
-    if (isGone || before === wordsOf(object)) return;
+    if (isGone || before === fingerprintOf(object)) return;
     const state = stateOf(this.#master).frameworks.find(({ framework }) => framework.metadata.uid === uid);
     if (!state) return;
     const framework = frameworkMessage(state);
     if (before === undefined) send({ type: 'FRAMEWORK_ADDED', framework_added: { framework } });
     else send({ type: 'FRAMEWORK_UPDATED', framework_updated: { framework } });
-    this.#frameworks.set(uid, wordsOf(object));
+    this.#frameworks.set(uid, fingerprintOf(object));
   }
 }
 
@@ -117,7 +117,7 @@ export class EventFeed implements AnswerStream {
  * Returns a fingerprint of the framework fields whose change triggers an event. It omits the task count,
  * which task events cover.
  */
-function wordsOf({ metadata, status }: Framework): string {
+function fingerprintOf({ metadata, status }: Framework): string {
   return `${metadata.generation} ${status.connected}`;
 }
 

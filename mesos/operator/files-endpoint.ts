@@ -3,7 +3,7 @@
  */
 import { asApiError } from '../../api/meta/api-error.ts';
 import { mesosJson } from '../../client/mesos/json.ts';
-import { type MesosAnswer, type MesosRequest, Refusal } from '../http/answer.ts';
+import { type MesosResponse, type MesosRequest, MesosHttpError } from '../http/answer.ts';
 import { type FileInfo, listFiles, partOfFile, sizeOfFile, wholeFile } from './files.ts';
 import type { MasterView } from './master-view.ts';
 
@@ -11,10 +11,10 @@ type Answering = (
   master: MasterView,
   path: string,
   query: URLSearchParams,
-) => Promise<MesosAnswer> | MesosAnswer;
+) => Promise<MesosResponse> | MesosResponse;
 
 const endpoints: Readonly<Record<string, Answering>> = {
-  '/files/browse': (master, path) => shown(listFiles(master, path).file_infos.map(browsed)),
+  '/files/browse': (master, path) => jsonResponse(listFiles(master, path).file_infos.map(browsed)),
   '/files/read': read,
   '/files/download': async (master, path) => ({
     status: 200,
@@ -29,15 +29,15 @@ const endpoints: Readonly<Record<string, Answering>> = {
 /** The file endpoint paths, each also with the `.json` suffix that older tools use. */
 export const filePaths: readonly string[] = Object.keys(endpoints).flatMap((path) => [path, `${path}.json`]);
 
-export async function answerFiles(request: MesosRequest, master: MasterView): Promise<MesosAnswer> {
+export async function handleFilesRequest(request: MesosRequest, master: MasterView): Promise<MesosResponse> {
   const { path: asked, query = new URLSearchParams() } = request;
   const path = query.get('path');
-  if (!path) throw new Refusal(400, "Expecting 'path=value' in query.");
+  if (!path) throw new MesosHttpError(400, "Expecting 'path=value' in query.");
   try {
     return await endpoints[asked.replace(/\.json$/, '')]!(master, path, query);
   } catch (error) {
     const { reason, message } = asApiError(error);
-    if (reason === 'NotFound') throw new Refusal(404, message);
+    if (reason === 'NotFound') throw new MesosHttpError(404, message);
     throw error;
   }
 }
@@ -45,19 +45,19 @@ export async function answerFiles(request: MesosRequest, master: MasterView): Pr
 /**
  * Serves `/files/read`. Without an offset it returns the file size, from which a dashboard starts tailing.
  */
-async function read(master: MasterView, path: string, query: URLSearchParams): Promise<MesosAnswer> {
+async function read(master: MasterView, path: string, query: URLSearchParams): Promise<MesosResponse> {
   const offset = numberOf(query, 'offset') ?? -1;
   const length = numberOf(query, 'length');
-  if (offset < 0) return shown({ data: '', offset: await sizeOfFile(master, path) });
+  if (offset < 0) return jsonResponse({ data: '', offset: await sizeOfFile(master, path) });
   const part = { path, offset, ...(length === undefined || length < 0 ? {} : { length }) };
-  return shown({ data: (await partOfFile(master, part)).toString(), offset });
+  return jsonResponse({ data: (await partOfFile(master, part)).toString(), offset });
 }
 
 function numberOf(query: URLSearchParams, name: string): number | undefined {
   const text = query.get(name);
   if (text === null || text === '') return undefined;
   if (/^-?\d{1,15}$/.test(text)) return Number(text);
-  throw new Refusal(400, `Failed to parse ${name}: ${JSON.stringify(text)} is not a valid integer`);
+  throw new MesosHttpError(400, `Failed to parse ${name}: ${JSON.stringify(text)} is not a valid integer`);
 }
 
 /** Converts a FileInfo to the `/files/browse` format, which has a symbolic file mode. */
@@ -65,6 +65,6 @@ function browsed({ mode, ...info }: FileInfo): object {
   return { ...info, mode: mode === 0o040755 ? 'drwxr-xr-x' : '-rw-r--r--', mtime: 0 };
 }
 
-function shown(message: unknown): MesosAnswer {
+function jsonResponse(message: unknown): MesosResponse {
   return { status: 200, headers: { 'content-type': 'application/json' }, body: mesosJson(message) };
 }

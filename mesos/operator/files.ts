@@ -6,7 +6,7 @@ import { Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { objectPath, withQuery } from '../../client/resource-path.ts';
 import { readAll } from '../../lib/read-all.ts';
-import type { Cell } from '../master/cell.ts';
+import type { ClusterCache } from '../master/cell.ts';
 import { stateOf, type TaskState } from './cell-state.ts';
 import type { MasterView } from './master-view.ts';
 
@@ -84,7 +84,7 @@ export async function sizeOfFile(master: MasterView, path: string): Promise<numb
   return size;
 }
 
-const sizes = new WeakMap<Cell, Map<string, number>>();
+const sizes = new WeakMap<ClusterCache, Map<string, number>>();
 const mostSizes = 1000;
 
 interface PrintedFile {

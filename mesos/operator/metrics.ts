@@ -1,9 +1,9 @@
 /** Computes the Mesos metrics that can be derived from the cluster's state. */
 import { scalarsOf } from '../../client/mesos/amounts.ts';
-import { type CellState, sumOf } from './cell-state.ts';
+import { type ClusterState, sumOf } from './cell-state.ts';
 import { taskCounts } from './older-state.ts';
 
-export function metricsOf(state: CellState, uptimeSeconds: number): Record<string, number> {
+export function metricsOf(state: ClusterState, uptimeSeconds: number): Record<string, number> {
   const { agents, frameworks, tasks } = state;
   const active = frameworks.filter(({ isConnected }) => isConnected).length;
   const open = agents.filter(({ isActive }) => isActive).length;
@@ -28,7 +28,7 @@ export function metricsOf(state: CellState, uptimeSeconds: number): Record<strin
   };
 }
 
-function resourceMetrics({ agents }: CellState): Record<string, number> {
+function resourceMetrics({ agents }: ClusterState): Record<string, number> {
   const totals = scalarsOf(sumOf(agents.map(({ room }) => room.total)));
   const used = new Map(
     scalarsOf(sumOf(agents.map((agent) => agent.used))).map(({ name, scalar }) => [name, scalar?.value ?? 0]),

@@ -3,7 +3,7 @@
  * tools use them.
  */
 import { mesosJson } from '../../client/mesos/json.ts';
-import { type MesosAnswer, type MesosRequest, Refusal } from '../http/answer.ts';
+import { type MesosResponse, type MesosRequest, MesosHttpError } from '../http/answer.ts';
 import { stateOf } from './cell-state.ts';
 import { flagsOf, masterInfo, versionInfo } from './master-facts.ts';
 import type { MasterView } from './master-view.ts';
@@ -30,13 +30,13 @@ const endpoints: Readonly<Record<string, Endpoint>> = {
   '/state-summary': summary,
   '/slaves': (master, query) => ({
     slaves: stateOf(master)
-      .agents.filter(({ node }) => isAsked(query, 'slave_id', node.metadata.name))
+      .agents.filter(({ node }) => matchesQuery(query, 'slave_id', node.metadata.name))
       .map(agentJson),
     recovered_slaves: [],
   }),
   '/frameworks': (master, query) => ({
     frameworks: stateOf(master)
-      .frameworks.filter(({ framework }) => isAsked(query, 'framework_id', framework.metadata.uid ?? ''))
+      .frameworks.filter(({ framework }) => matchesQuery(query, 'framework_id', framework.metadata.uid ?? ''))
       .map(frameworkJson),
     completed_frameworks: [],
     unregistered_frameworks: [],
@@ -50,11 +50,16 @@ const endpoints: Readonly<Record<string, Endpoint>> = {
 };
 
 /** The legacy endpoint paths, each also with the `.json` suffix that older tools use. */
-export const olderPaths: readonly string[] = Object.keys(endpoints).flatMap((path) => [path, `${path}.json`]);
+export const legacyPaths: readonly string[] = Object.keys(endpoints).flatMap((path) => [
+  path,
+  `${path}.json`,
+]);
 
-export function answerOlder(request: MesosRequest, master: MasterView): MesosAnswer {
+export function handleLegacyRequest(request: MesosRequest, master: MasterView): MesosResponse {
   if (request.method !== 'GET' && request.method !== 'HEAD')
-    throw new Refusal(405, `Expecting one of { 'GET' }, but received '${request.method}'`, { allow: 'GET' });
+    throw new MesosHttpError(405, `Expecting one of { 'GET' }, but received '${request.method}'`, {
+      allow: 'GET',
+    });
   const path = request.path.replace(/\.json$/, '');
   const answer = endpoints[path]!(master, request.query ?? new URLSearchParams());
   return { status: 200, headers: { 'content-type': 'application/json' }, body: mesosJson(answer) };
@@ -113,17 +118,17 @@ function tasks(master: MasterView, query: URLSearchParams): Json {
   const number = (name: string, usual: number): number => {
     const value = Number(query.get(name) ?? usual);
     if (Number.isInteger(value) && value >= 0) return value;
-    throw new Refusal(400, `Failed to parse query parameter '${name}'`);
+    throw new MesosHttpError(400, `Failed to parse query parameter '${name}'`);
   };
   const [offset, limit] = [number('offset', 0), number('limit', taskLimit)];
   const asked = stateOf(master)
-    .tasks.filter(({ framework }) => isAsked(query, 'framework_id', framework))
-    .filter(({ member }) => isAsked(query, 'task_id', member.id))
+    .tasks.filter(({ framework }) => matchesQuery(query, 'framework_id', framework))
+    .filter(({ member }) => matchesQuery(query, 'task_id', member.id))
     .sort((left, right) => (right.status.timestamp ?? 0) - (left.status.timestamp ?? 0));
   if (query.get('order') === 'asc') asked.reverse();
   return { tasks: asked.slice(offset, offset + limit).map(taskJson) };
 }
 
-function isAsked(query: URLSearchParams, name: string, value: string): boolean {
+function matchesQuery(query: URLSearchParams, name: string, value: string): boolean {
   return (query.get(name) ?? value) === value;
 }

@@ -6,9 +6,9 @@ import { addAmounts } from '../../api/meta/quantity.ts';
 import { scalarsOf } from '../../client/mesos/amounts.ts';
 import type { Range } from '../../client/mesos/messages.ts';
 import { addressOf } from '../node-message.ts';
-import { textOf } from '../port-ranges.ts';
-import { plainRoom } from '../reservations/reserved-room.ts';
-import type { AgentState, CellState, FrameworkState, TaskState } from './cell-state.ts';
+import { formatPortRanges } from '../port-ranges.ts';
+import { withoutReservations } from '../reservations/reserved-room.ts';
+import type { AgentState, ClusterState, FrameworkState, TaskState } from './cell-state.ts';
 import { mesosVersion } from './master-facts.ts';
 
 type Json = Record<string, unknown>;
@@ -22,7 +22,7 @@ export function resourcesJson(amounts: Record<string, number>, ports: readonly R
   return {
     ...none,
     ...Object.fromEntries(scalars),
-    ...(ports.length > 0 ? { ports: `[${textOf(ports)}]` } : {}),
+    ...(ports.length > 0 ? { ports: `[${formatPortRanges(ports)}]` } : {}),
   };
 }
 
@@ -31,7 +31,7 @@ export function agentJson({ node, room, used, offered, reserved, isActive }: Age
   const { name, labels = {}, creationTimestamp } = node.metadata;
   const total = resourcesJson(room.total, room.ports);
   const free = { ...room.total };
-  for (const amounts of reserved.values()) addAmounts(free, plainRoom(amounts), -1);
+  for (const amounts of reserved.values()) addAmounts(free, withoutReservations(amounts), -1);
   return {
     id: name,
     hostname,
@@ -43,7 +43,7 @@ export function agentJson({ node, room, used, offered, reserved, isActive }: Age
     used_resources: resourcesJson(used),
     offered_resources: resourcesJson(offered),
     reserved_resources: Object.fromEntries(
-      [...reserved].map(([role, amounts]) => [role, resourcesJson(plainRoom(amounts))]),
+      [...reserved].map(([role, amounts]) => [role, resourcesJson(withoutReservations(amounts))]),
     ),
     unreserved_resources: resourcesJson(free, room.ports),
     active: isActive,
@@ -124,7 +124,7 @@ export function frameworkJson(state: FrameworkState): Json {
   };
 }
 
-export function rolesJson({ roles }: CellState): Json[] {
+export function rolesJson({ roles }: ClusterState): Json[] {
   return roles.map(({ name, queue, frameworks, used }) => ({
     name,
     weight: queue?.spec.weight ?? 1,

@@ -2,35 +2,39 @@
 import { parseMesosJson } from '../../client/mesos/json.ts';
 import { type Coding, decodeMessage, encodeMessage } from '../../client/mesos/wire.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { type MesosAnswer, type MesosRequest, Refusal } from '../http/answer.ts';
+import { type MesosResponse, type MesosRequest, MesosHttpError } from '../http/answer.ts';
 import { acceptedCoding, codingOf } from '../http/media-type.ts';
-import { answerCall, type OperatorCall } from './calls.ts';
+import { handleOperatorCall, type OperatorCall } from './calls.ts';
 import { EventFeed } from './event-feed.ts';
 import type { MasterView } from './master-view.ts';
 
-export async function answerOperator(request: MesosRequest, master: MasterView): Promise<MesosAnswer> {
+export async function handleOperatorRequest(
+  request: MesosRequest,
+  master: MasterView,
+): Promise<MesosResponse> {
   if (request.method !== 'POST')
-    throw new Refusal(405, `Expecting one of { 'POST' }, but received '${request.method}'`, {
+    throw new MesosHttpError(405, `Expecting one of { 'POST' }, but received '${request.method}'`, {
       allow: 'POST',
     });
   const call = readCall(request.body, codingOf(request));
   const coding = acceptedCoding(request);
   const headers = { 'content-type': coding };
   if (call.type === 'SUBSCRIBE') return { status: 200, headers, body: new EventFeed(master, coding) };
-  const response = await answerCall(master, call);
+  const response = await handleOperatorCall(master, call);
   if (!response) return { status: 202 };
   return { status: 200, headers, body: encodeMessage('master.Response', coding, response) };
 }
 
 function readCall(body: Buffer, coding: Coding): OperatorCall {
-  const said = coding === 'application/json' ? readJson(body) : undefined;
+  const jsonCall = coding === 'application/json' ? readJson(body) : undefined;
   // Most JSON calls skip schema validation and may omit required fields. Maintenance calls are validated,
   // because parts of them are stored verbatim.
-  if (said && !String(said.type).endsWith('_MAINTENANCE') && !said.update_maintenance_schedule) return said;
+  if (jsonCall && !String(jsonCall.type).endsWith('_MAINTENANCE') && !jsonCall.update_maintenance_schedule)
+    return jsonCall;
   try {
     return decodeMessage('master.Call', coding, body) as OperatorCall;
   } catch (error) {
-    throw new Refusal(400, `Failed to parse body into Call protobuf: ${messageOf(error)}`);
+    throw new MesosHttpError(400, `Failed to parse body into Call protobuf: ${messageOf(error)}`);
   }
 }
 
@@ -39,7 +43,7 @@ function readJson(body: Buffer): OperatorCall {
     const call = parseMesosJson(body.toString());
     if (typeof call === 'object' && call !== null) return call as OperatorCall;
   } catch (error) {
-    throw new Refusal(400, `Failed to parse body into JSON: ${messageOf(error)}`);
+    throw new MesosHttpError(400, `Failed to parse body into JSON: ${messageOf(error)}`);
   }
-  throw new Refusal(400, 'Failed to parse body into Call protobuf: Expecting a JSON object');
+  throw new MesosHttpError(400, 'Failed to parse body into Call protobuf: Expecting a JSON object');
 }

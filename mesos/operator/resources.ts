@@ -4,8 +4,8 @@
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Operation, Resource } from '../../client/mesos/messages.ts';
-import { RemainingRoom } from '../launching/remaining-room.ts';
-import { roomOf } from '../node-room.ts';
+import { RemainingResources } from '../launching/remaining-room.ts';
+import { nodeResourcesOf } from '../node-room.ts';
 import { convert, OperationError } from '../reservations/conversions.ts';
 import type { MasterView } from './master-view.ts';
 
@@ -25,7 +25,7 @@ export async function changeResources(
   const agent = agent_id?.value ?? '';
   const node = cell.nodes.cache.get(agent);
   if (!node) throw new ApiError('BadRequest', `No agent found with specified ID ${JSON.stringify(agent)}`);
-  const { free: amounts, ports } = roomOf(node, cell.tasksOn(agent), cell.unusedRoomOn(agent));
+  const { free: amounts, ports } = nodeResourcesOf(node, cell.tasksOn(agent), cell.unusedRoomOn(agent));
   const operation: Operation = {
     type,
     reserve: { resources },
@@ -35,7 +35,10 @@ export async function changeResources(
   };
   try {
     const asking = { principal: undefined };
-    await reservations.change(agent, convert(operation, asking, new RemainingRoom([{ amounts, ports }])));
+    await reservations.change(
+      agent,
+      convert(operation, asking, new RemainingResources([{ amounts, ports }])),
+    );
   } catch (error) {
     if (error instanceof OperationError) throw new ApiError(error.reason, error.message);
     throw error;

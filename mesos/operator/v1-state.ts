@@ -4,12 +4,12 @@ import { resourcesOf, scalarsOf } from '../../client/mesos/amounts.ts';
 import type { Range, Resource } from '../../client/mesos/messages.ts';
 import { frameworkInfo } from '../framework-message.ts';
 import { addressOf, attributesOf } from '../node-message.ts';
-import type { AgentState, CellState, FrameworkState, RoleState, TaskState } from './cell-state.ts';
+import type { AgentState, ClusterState, FrameworkState, RoleState, TaskState } from './cell-state.ts';
 import { mesosVersion } from './master-facts.ts';
 
 type Message = Record<string, unknown>;
 
-export function stateMessage(state: CellState): Message {
+export function stateMessage(state: ClusterState): Message {
   return {
     get_tasks: tasksMessage(state),
     get_executors: executorsMessage(state),
@@ -18,7 +18,7 @@ export function stateMessage(state: CellState): Message {
   };
 }
 
-export function tasksMessage({ tasks }: CellState): Message {
+export function tasksMessage({ tasks }: ClusterState): Message {
   return {
     pending_tasks: [],
     tasks: tasks.filter(({ isOver }) => !isOver).map(taskMessage),
@@ -46,7 +46,7 @@ export function taskMessage({ member, framework, agent, executor, status, ...res
 }
 
 /** Lists the custom executors. Built-in executors, which run one task each, are omitted. */
-export function executorsMessage({ executors }: CellState): Message {
+export function executorsMessage({ executors }: ClusterState): Message {
   return {
     executors: executors.map(({ spec }) => ({
       executor_info: JSON.parse(spec.executorOf?.info ?? '{}'),
@@ -55,7 +55,7 @@ export function executorsMessage({ executors }: CellState): Message {
   };
 }
 
-export function frameworksMessage({ frameworks }: CellState): Message {
+export function frameworksMessage({ frameworks }: ClusterState): Message {
   return { frameworks: frameworks.map(frameworkMessage), completed_frameworks: [], recovered_frameworks: [] };
 }
 
@@ -82,7 +82,7 @@ export function frameworkMessage(state: FrameworkState): Message {
   };
 }
 
-export function agentsMessage({ agents }: CellState): Message {
+export function agentsMessage({ agents }: ClusterState): Message {
   return { agents: agents.map(agentMessage), recovered_agents: [] };
 }
 
@@ -110,7 +110,7 @@ export function agentMessage({ node, room, used, offered, isActive }: AgentState
   };
 }
 
-export function rolesMessage({ roles }: CellState): Message {
+export function rolesMessage({ roles }: ClusterState): Message {
   return {
     roles: roles.map(({ name, queue, frameworks, used }) => ({
       name,
@@ -122,7 +122,7 @@ export function rolesMessage({ roles }: CellState): Message {
 }
 
 /** Returns the quota status, which lists the queues that have a guarantee or a limit. */
-export function quotaMessage({ roles }: CellState): Message {
+export function quotaMessage({ roles }: ClusterState): Message {
   const limited = roles.filter(({ queue }) =>
     [queue?.spec.guaranteed, queue?.spec.limit].some((amounts) => Object.keys(amounts ?? {}).length > 0),
   );

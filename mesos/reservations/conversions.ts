@@ -4,8 +4,8 @@
  */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Operation, Resource } from '../../client/mesos/messages.ts';
-import type { RemainingRoom } from '../launching/remaining-room.ts';
-import { reservationsOf, reservedPart, roomOfResources, wordsOf } from './reserved-room.ts';
+import type { RemainingResources } from '../launching/remaining-room.ts';
+import { reservationsOf, reservedPart, encodeResources, formatMesosResource } from './reserved-room.ts';
 
 interface Conversion {
   taken: Resource[];
@@ -13,7 +13,7 @@ interface Conversion {
 }
 
 /** The caller that requested an operation. */
-export interface Asking {
+export interface OperationRequester {
   principal: string | undefined;
   /** The role of the accepted offer. Undefined for an operator, who may reserve for any role. */
   role?: string;
@@ -32,7 +32,7 @@ export class OperationError extends Error {
   }
 }
 
-type Reading = (resource: Resource, asking: Asking) => Conversion;
+type Reading = (resource: Resource, asking: OperationRequester) => Conversion;
 
 const readings: Readonly<Record<string, Reading | undefined>> = {
   RESERVE: reserve,
@@ -45,14 +45,18 @@ const readings: Readonly<Record<string, Reading | undefined>> = {
  * Applies an operation to the remaining resources in `room` and returns the change in reserved resources. If
  * it throws OperationError, `room` is unchanged.
  */
-export function convert(operation: Operation, asking: Asking, room: RemainingRoom): ResourceAmounts {
+export function convert(
+  operation: Operation,
+  asking: OperationRequester,
+  room: RemainingResources,
+): ResourceAmounts {
   const { taken, given } = conversionOf(operation, asking);
   const problem = room.take(taken);
   if (problem !== undefined)
     throw new OperationError(`Invalid ${operation.type} operation: ${problem}`, 'Conflict');
   room.give(given);
-  const change = reservedPart(roomOfResources(given));
-  addAmounts(change, reservedPart(roomOfResources(taken)), -1);
+  const change = reservedPart(encodeResources(given));
+  addAmounts(change, reservedPart(encodeResources(taken)), -1);
   return change;
 }
 
@@ -61,7 +65,7 @@ export function convertedBy(operation: Operation): Resource[] {
   return conversionOf(operation, { principal: undefined }).given;
 }
 
-function conversionOf(operation: Operation, asking: Asking): Conversion {
+function conversionOf(operation: Operation, asking: OperationRequester): Conversion {
   const reading = Object.hasOwn(readings, operation.type) ? readings[operation.type] : undefined;
   if (!reading) throw new OperationError(`${operation.type} operations are not supported`);
   const resources = subjectsOf(operation);
@@ -84,12 +88,12 @@ function subjectsOf({
   return (type === 'CREATE' ? made : gone)?.volumes ?? [];
 }
 
-function reserve(resource: Resource, { principal, role }: Asking): Conversion {
+function reserve(resource: Resource, { principal, role }: OperationRequester): Conversion {
   checkScalar(resource);
   const last = dynamicReservation(resource);
   if (resource.disk?.persistence)
-    throw new OperationError(`A persistent volume ${wordsOf(resource)} must already be reserved`);
-  if (resource.revocable) throw new OperationError(`Resource ${wordsOf(resource)} is revocable`);
+    throw new OperationError(`A persistent volume ${formatMesosResource(resource)} must already be reserved`);
+  if (resource.revocable) throw new OperationError(`Resource ${formatMesosResource(resource)} is revocable`);
   if (role !== undefined && last.role !== role)
     throw new OperationError(
       `A reserve operation was attempted for a resource with role '${last.role}', but it is allocated to role '${role}'`,
@@ -106,7 +110,7 @@ function unreserve(resource: Resource): Conversion {
   dynamicReservation(resource);
   if (resource.disk?.persistence)
     throw new OperationError(
-      `A dynamically reserved persistent volume ${wordsOf(resource)} cannot be unreserved directly. Please destroy the persistent volume first then unreserve the resource`,
+      `A dynamically reserved persistent volume ${formatMesosResource(resource)} cannot be unreserved directly. Please destroy the persistent volume first then unreserve the resource`,
     );
   return { taken: [resource], given: [withoutLast(resource)] };
 }
@@ -115,7 +119,7 @@ function create(volume: Resource): Conversion {
   checkScalar(volume);
   const { persistence, volume: place, source } = volume.disk ?? {};
   if (volume.name !== 'disk' || !persistence)
-    throw new OperationError(`Resource ${wordsOf(volume)} is not a persistent volume`);
+    throw new OperationError(`Resource ${formatMesosResource(volume)} is not a persistent volume`);
   if (reservationsOf(volume).length === 0)
     throw new OperationError('Persistent volumes cannot be created from unreserved resources');
   if (!/^[^/\s]+$/.test(persistence.id) || /^\.{1,2}$/.test(persistence.id))
@@ -129,14 +133,14 @@ function create(volume: Resource): Conversion {
 
 function destroy(volume: Resource): Conversion {
   if (!volume.disk?.persistence)
-    throw new OperationError(`Resource ${wordsOf(volume)} is not a persistent volume`);
+    throw new OperationError(`Resource ${formatMesosResource(volume)} is not a persistent volume`);
   return { taken: [volume], given: [withoutVolume(volume)] };
 }
 
 function dynamicReservation(resource: Resource) {
   const last = reservationsOf(resource).at(-1);
   if (last?.type === 'DYNAMIC' && last.role && last.role !== '*') return last;
-  throw new OperationError(`Resource ${wordsOf(resource)} is not dynamically reserved`);
+  throw new OperationError(`Resource ${formatMesosResource(resource)} is not dynamically reserved`);
 }
 
 const reservable = ['cpus', 'mem', 'disk'];
@@ -145,7 +149,7 @@ function checkScalar(resource: Resource): void {
   const isKnown = reservable.includes(resource.name) && resource.scalar !== undefined;
   if (isKnown && resource.scalar!.value > 0) return;
   const why = isKnown ? 'must be greater than 0' : 'only cpus, mem and disk can be reserved';
-  throw new OperationError(`Invalid resource ${wordsOf(resource)}: ${why}`);
+  throw new OperationError(`Invalid resource ${formatMesosResource(resource)}: ${why}`);
 }
 
 function withoutLast({ role: _role, reservation: _older, ...resource }: Resource): Resource {

@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { partlyAnnotation } from '../../api/kinds/reservations/reservation-units.ts';
+import { partlyReservedAnnotation } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Reservation, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
@@ -13,40 +13,40 @@ import { addAmounts, type ResourceAmounts, resourceAmounts, resourceList } from 
 import type { Draft } from '../../client/client.ts';
 import type { Resource } from '../../client/mesos/messages.ts';
 import { covers } from '../allocator/offered-room.ts';
-import { plain } from '../object-names.ts';
+import { sanitizeName } from '../object-names.ts';
 import { type Launch, LaunchError } from '../tasks/launch.ts';
-import { ownerOf, plainRoom, reservedAs, reservedPart, roomOfResources } from './reserved-room.ts';
+import { ownerOf, withoutReservations, reservedAs, reservedPart, encodeResources } from './reserved-room.ts';
 
-export interface KeptRoom {
+export interface StoredReservation {
   agent: string;
   role: string;
   /** The reserved resources, keyed by the encoded names from `reserved-resources.ts`. */
   room: ResourceAmounts;
 }
 
-export const keptAnnotation = 'gantry.dev/mesos-reserved';
+export const mesosReservedAnnotation = 'gantry.dev/mesos-reserved';
 
-export function keptName({ agent, role }: Pick<KeptRoom, 'agent' | 'role'>): string {
+export function storedReservationName({ agent, role }: Pick<StoredReservation, 'agent' | 'role'>): string {
   const digest = createHash('sha256')
     .update(JSON.stringify([agent, role]))
     .digest('hex')
     .slice(0, 8);
-  return ['mesos', plain(role).slice(0, 16), plain(agent).slice(0, 20), digest].join('-');
+  return ['mesos', sanitizeName(role).slice(0, 16), sanitizeName(agent).slice(0, 20), digest].join('-');
 }
 
-export function keptDraft(
-  kept: KeptRoom,
+export function storedReservationDraft(
+  kept: StoredReservation,
   namespace: string,
 ): Required<Pick<Draft<Reservation>, 'metadata' | 'spec'>> {
-  const resources = resourceList(plainRoom(kept.room));
+  const resources = resourceList(withoutReservations(kept.room));
   const terms = [
     { matchFields: [{ key: 'metadata.name' as const, operator: 'In' as const, values: [kept.agent] }] },
   ];
   return {
     metadata: {
-      name: keptName(kept),
+      name: storedReservationName(kept),
       namespace,
-      annotations: { [keptAnnotation]: JSON.stringify(kept) },
+      annotations: { [mesosReservedAnnotation]: JSON.stringify(kept) },
     },
     spec: {
       // If only volumes are reserved, no node capacity is needed, because volumes have their own storage.
@@ -60,15 +60,17 @@ export function keptDraft(
 }
 
 /** Caches parsed reservations, keyed by the annotations object. */
-const known = new WeakMap<object, KeptRoom>();
+const known = new WeakMap<object, StoredReservation>();
 
 /**
  * Returns the Mesos reservation stored in a Reservation, or undefined if it was not created through Mesos.
  */
-export function keptIn({ metadata: { annotations } }: Reservation): KeptRoom | undefined {
-  const text = annotations?.[keptAnnotation];
+export function storedReservationOf({
+  metadata: { annotations },
+}: Reservation): StoredReservation | undefined {
+  const text = annotations?.[mesosReservedAnnotation];
   if (!annotations || text === undefined) return undefined;
-  const kept = known.get(annotations) ?? (JSON.parse(text) as KeptRoom);
+  const kept = known.get(annotations) ?? (JSON.parse(text) as StoredReservation);
   known.set(annotations, kept);
   return kept;
 }
@@ -95,7 +97,10 @@ function unitOf({ metadata }: Reservation, tasks: readonly Task[]): Task | undef
 /**
  * Returns the reserved resources on an agent that no task uses. `tasks` are all the tasks bound to the agent.
  */
-export function unusedRoom(reservations: readonly Reservation[], tasks: readonly Task[]): ResourceAmounts {
+export function unusedReservedResources(
+  reservations: readonly Reservation[],
+  tasks: readonly Task[],
+): ResourceAmounts {
   const live = tasks.filter(({ status }) => !isTerminal(status.phase));
   const room: ResourceAmounts = {};
   for (const reservation of reservations) {
@@ -104,7 +109,7 @@ export function unusedRoom(reservations: readonly Reservation[], tasks: readonly
     const inside = live.filter(({ metadata, spec }) => isInside(unit, metadata.namespace, spec.unit));
     const left = taskRequests(unit.spec);
     for (const task of inside) addAmounts(left, taskRequests(task.spec), -1);
-    const unused = { ...keptIn(reservation)?.room };
+    const unused = { ...storedReservationOf(reservation)?.room };
     for (const task of live) {
       const used = usedIn(task);
       for (const name in used) if (name in unused) unused[name] = unused[name]! - used[name]!;
@@ -135,12 +140,12 @@ function within(room: ResourceAmounts, left: ResourceAmounts): ResourceAmounts {
 }
 
 export function usesReserved({ metadata }: Pick<Draft<Task>, 'metadata'>): boolean {
-  return metadata.annotations?.[keptAnnotation] !== undefined;
+  return metadata.annotations?.[mesosReservedAnnotation] !== undefined;
 }
 
 /** Returns the reserved resources that a task uses, from its annotation. */
 function usedIn({ metadata }: Task): ResourceAmounts {
-  const text = metadata.annotations?.[keptAnnotation];
+  const text = metadata.annotations?.[mesosReservedAnnotation];
   return text === undefined ? {} : (JSON.parse(text) as ResourceAmounts);
 }
 
@@ -148,12 +153,12 @@ function usedIn({ metadata }: Task): ResourceAmounts {
  * Marks a task draft as using the reserved resources listed in `parts`. Throws LaunchError if they belong to
  * more than one role, because a task can run in only one reservation.
  */
-export function onReserved(
+export function withReservedResources(
   draft: Draft<Task>,
   parts: readonly ({ resources?: Resource[] } | undefined)[],
   { node }: Pick<Launch, 'node'>,
 ): Draft<Task> {
-  const room = reservedPart(roomOfResources(parts.flatMap((part) => part?.resources ?? [])));
+  const room = reservedPart(encodeResources(parts.flatMap((part) => part?.resources ?? [])));
   const names = Object.keys(room);
   if (names.length === 0) return draft;
   const roles = new Set(
@@ -167,12 +172,19 @@ export function onReserved(
       `resources: reserved for roles ${[...roles].join(' and ')}, but a task can use the reserved resources of only one role`,
     );
   const { annotations, labels } = draft.metadata;
-  const own = [...roles].map((role) => [reservationLabel, keptName({ agent: node.metadata.name, role })]);
+  const own = [...roles].map((role) => [
+    reservationLabel,
+    storedReservationName({ agent: node.metadata.name, role }),
+  ]);
   return {
     ...draft,
     metadata: {
       ...draft.metadata,
-      annotations: { ...annotations, [keptAnnotation]: JSON.stringify(room), [partlyAnnotation]: 'true' },
+      annotations: {
+        ...annotations,
+        [mesosReservedAnnotation]: JSON.stringify(room),
+        [partlyReservedAnnotation]: 'true',
+      },
       labels: { ...labels, ...Object.fromEntries(own) },
     },
   };

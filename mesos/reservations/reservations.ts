@@ -9,13 +9,19 @@ import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-err
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
-import type { Cell } from '../master/cell.ts';
+import type { ClusterCache } from '../master/cell.ts';
 import { claimDraft } from '../tasks/claims.ts';
-import { isHeld, type KeptRoom, keptDraft, keptIn, keptName } from './kept-room.ts';
-import { ownerOf, plainRoom, reservedAs, reservedResources } from './reserved-room.ts';
+import {
+  isHeld,
+  type StoredReservation,
+  storedReservationDraft,
+  storedReservationOf,
+  storedReservationName,
+} from './kept-room.ts';
+import { ownerOf, withoutReservations, reservedAs, reservedResources } from './reserved-room.ts';
 
 export interface ReservationsOptions {
-  cell: Cell;
+  cell: ClusterCache;
   client: Client;
   clock: Clock;
   /** The namespace of the frameworks and their tasks. */
@@ -65,7 +71,7 @@ export class Reservations {
     }
     for (const [role, part] of byRole) {
       const reservation = await this.#write({ agent, role, room: part });
-      const hasGrown = Object.values(plainRoom(part)).some((amount) => amount > 0);
+      const hasGrown = Object.values(withoutReservations(part)).some((amount) => amount > 0);
       if (!reservation || !hasGrown || (await this.#isHeldSoon(agent, reservation))) continue;
       const back = Object.fromEntries(Object.entries(part).map(([name, amount]) => [name, -amount]));
       await this.#write({ agent, role, room: back });
@@ -81,15 +87,15 @@ export class Reservations {
   /**
    * Adds `room` to the stored reservation. Returns undefined if the reservation became empty and was deleted.
    */
-  async #write({ agent, role, room: change }: KeptRoom): Promise<Reservation | undefined> {
+  async #write({ agent, role, room: change }: StoredReservation): Promise<Reservation | undefined> {
     const { client, namespace } = this.#options;
-    const key = { namespace, name: keptName({ agent, role }) };
+    const key = { namespace, name: storedReservationName({ agent, role }) };
     for (let tries = 1; ; tries++) {
       const before = await client.get(Reservation, key).catch(undefinedIfNotFound);
-      const sum = { ...(before && keptIn(before)?.room) };
+      const sum = { ...(before && storedReservationOf(before)?.room) };
       addAmounts(sum, change);
       const room = Object.fromEntries(Object.entries(sum).filter(([, amount]) => amount > 0));
-      const draft = keptDraft({ agent, role, room }, namespace);
+      const draft = storedReservationDraft({ agent, role, room }, namespace);
       try {
         if (Object.keys(room).length === 0) {
           const { uid, resourceVersion } = before?.metadata ?? {};
@@ -100,7 +106,7 @@ export class Reservations {
         const { annotations } = draft.metadata;
         const body = {
           metadata: { resourceVersion: before.metadata.resourceVersion, annotations },
-          spec: { resources: { ...gone(before.spec.resources), ...draft.spec.resources } },
+          spec: { resources: { ...removalPatch(before.spec.resources), ...draft.spec.resources } },
         };
         return await client.patch(Reservation, key, { type: 'merge', body });
       } catch (error) {
@@ -114,7 +120,7 @@ export class Reservations {
    */
   #isHeldSoon(agent: string, reservation: Reservation): Promise<boolean> {
     const { cell } = this.#options;
-    return this.#soon(() => {
+    return this.#pollUntil(() => {
       const seen = cell.reservations.cache.get(
         `${reservation.metadata.namespace}/${reservation.metadata.name}`,
       );
@@ -129,7 +135,7 @@ export class Reservations {
     const draft = claimDraft(volume, { agent, namespace });
     const key = { namespace, name: draft.metadata.name ?? '' };
     if (amount < 0) return void (await client.delete(PersistentVolumeClaim, key).catch(undefinedIfNotFound));
-    const isMade = await this.#soon(async () => {
+    const isMade = await this.#pollUntil(async () => {
       const before = await client.get(PersistentVolumeClaim, key).catch(undefinedIfNotFound);
       // An earlier claim for the same volume ID may still be terminating.
       if (before) return before.metadata.deletionTimestamp === undefined;
@@ -143,7 +149,7 @@ export class Reservations {
       );
   }
 
-  async #soon(holds: () => boolean | Promise<boolean>): Promise<boolean> {
+  async #pollUntil(holds: () => boolean | Promise<boolean>): Promise<boolean> {
     const { clock } = this.#options;
     const untilMs = clock.monotonicMs() + longestWaitMs;
     while (!(await holds())) {
@@ -155,6 +161,6 @@ export class Reservations {
 }
 
 /** Returns a merge patch that removes each of the given resources. */
-function gone(resources: object): Record<string, null> {
+function removalPatch(resources: object): Record<string, null> {
   return Object.fromEntries(Object.keys(resources).map((name) => [name, null]));
 }

@@ -44,7 +44,7 @@ export function ownerOf({ reservations }: Reserved): string {
  * Returns whether `role` may use resources reserved for `owner`. Subroles may use their ancestors'
  * reservations.
  */
-export function isFor(owner: string, role: string): boolean {
+export function isRoleOrSubrole(owner: string, role: string): boolean {
   return role === owner || role.startsWith(`${owner}/`);
 }
 
@@ -87,7 +87,7 @@ export function invalidResource(resources: readonly Resource[]): string | undefi
 }
 
 /** Converts Mesos resources, reserved or not, to a map of amounts. */
-export function roomOfResources(resources: readonly Resource[]): ResourceAmounts {
+export function encodeResources(resources: readonly Resource[]): ResourceAmounts {
   if (resources.every((one) => !one.disk?.persistence && reservationsOf(one).length === 0))
     return amountsOf(resources);
   const room: ResourceAmounts = {};
@@ -140,7 +140,7 @@ function olderForm(reservations: readonly ReservationInfo[]): Pick<Resource, 'ro
  * Returns the node capacity that the resources use, ignoring reservations. Volumes are excluded, because they
  * have their own storage.
  */
-export function plainRoom(room: ResourceAmounts): ResourceAmounts {
+export function withoutReservations(room: ResourceAmounts): ResourceAmounts {
   const plain: ResourceAmounts = {};
   for (const [name, amount] of Object.entries(room)) {
     const { is = name, volume } = reservedAs(name) ?? {};
@@ -153,7 +153,7 @@ export function plainRoom(room: ResourceAmounts): ResourceAmounts {
 export function reservedFor(role: string, room: ResourceAmounts): ResourceAmounts {
   const isOpen = ([name, amount]: [string, number]): boolean => {
     const reserved = amount > 0 ? reservedAs(name) : undefined;
-    return reserved !== undefined && isFor(ownerOf(reserved), role);
+    return reserved !== undefined && isRoleOrSubrole(ownerOf(reserved), role);
   };
   return Object.fromEntries(Object.entries(room).filter(isOpen));
 }
@@ -164,7 +164,7 @@ export function reservedPart(room: ResourceAmounts): ResourceAmounts {
 }
 
 /** Formats a resource as Mesos prints it. */
-export function wordsOf({ name, scalar, reservations = [], disk }: Resource): string {
+export function formatMesosResource({ name, scalar, reservations = [], disk }: Resource): string {
   const whose = reservations.map(({ type, role, principal }) =>
     [type, role, ...(principal ? [principal] : [])].join(),
   );

@@ -2,7 +2,7 @@
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { CommandInfo, ContainerInfo } from '../../client/mesos/messages.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
-import { exactly } from './exact-words.ts';
+import { escapeVariables } from './exact-words.ts';
 import { imageOf } from './image.ts';
 
 export type Run = Pick<Container, 'command' | 'args' | 'workingDir'>;
@@ -20,16 +20,16 @@ export function runOf(command: CommandInfo, container?: ContainerInfo): Run {
   const hasImage = imageOf(container) !== undefined;
   const { value } = command;
   if (hasImage && container?.type !== 'DOCKER' && value !== undefined && (command.shell ?? true))
-    return { command: [...shell, exactly(`${intoSandbox}${value}`)] };
-  const { command: program, args } = wordsOf(command, container);
+    return { command: [...shell, escapeVariables(`${intoSandbox}${value}`)] };
+  const { command: program, args } = commandLineOf(command, container);
   return {
-    ...(program ? { command: program.map(exactly) } : {}),
-    ...(args ? { args: args.map(exactly) } : {}),
+    ...(program ? { command: program.map(escapeVariables) } : {}),
+    ...(args ? { args: args.map(escapeVariables) } : {}),
     ...(hasImage ? {} : { workingDir: sandboxPath }),
   };
 }
 
-function wordsOf(command: CommandInfo, container?: ContainerInfo): Omit<Run, 'workingDir'> {
+function commandLineOf(command: CommandInfo, container?: ContainerInfo): Omit<Run, 'workingDir'> {
   const { value, arguments: words = [] } = command;
   if (command.shell ?? true) return value === undefined ? {} : { command: [...shell, value] };
   // For Docker containers, the command is passed as arguments to the image's entrypoint.

@@ -2,7 +2,7 @@
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { TaskInfo } from '../../client/mesos/messages.ts';
 import { runOf } from './command.ts';
-import { withParametersDone } from './docker-parameters.ts';
+import { applyContainerParameters } from './docker-parameters.ts';
 import { environmentOf } from './environment.ts';
 import { fetchDraft } from './fetch-draft.ts';
 import { probesOf } from './health-checks.ts';
@@ -10,7 +10,7 @@ import { imageFields } from './image.ts';
 import { type Launch, LaunchError } from './launch.ts';
 import { isOffline, portsFor } from './network.ts';
 import { requirementsOf } from './requirements.ts';
-import { rightsOf } from './rights.ts';
+import { securityContextOf } from './rights.ts';
 import type { SandboxPlace } from './sandbox.ts';
 import { type Mounted, mountedBy } from './volumes.ts';
 
@@ -43,11 +43,11 @@ export function containerDraft(info: TaskInfo, place: ContainerPlace, launch: La
     resources: requirementsOf(info),
     volumeMounts: mounts,
     ...(ports.length > 0 ? { ports } : {}),
-    securityContext: rightsOf(info, launch),
+    securityContext: securityContextOf(info, launch),
     ...probesOf(info, { isIsolated: place.isIsolated && !isOffline(containerInfo), ports }),
     ...(containerInfo?.tty_info ? { tty: true } : {}),
   };
-  const container = withParametersDone(plain, info);
+  const container = applyContainerParameters(plain, info);
   const fetch = fetchDraft(info, container, place.sandbox);
   return { container, volumes, ...(fetch ? { fetch } : {}) };
 }

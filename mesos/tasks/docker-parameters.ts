@@ -4,7 +4,7 @@
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { ContainerInfo, TaskInfo } from '../../client/mesos/messages.ts';
-import { exactly } from './exact-words.ts';
+import { escapeVariables } from './exact-words.ts';
 import { LaunchError } from './launch.ts';
 
 type SecurityContext = NonNullable<Container['securityContext']>;
@@ -23,9 +23,9 @@ const longNames: Readonly<Record<string, string>> = {
 /** Options that affect only Docker's own bookkeeping and are ignored. */
 const meaningless: ReadonlySet<string> = new Set(['label', 'name', 'rm', 'log-driver', 'log-opt', 'restart']);
 
-type Said = (info: TaskInfo, value: string) => TaskInfo;
+type TaskParameter = (info: TaskInfo, value: string) => TaskInfo;
 
-const said: Readonly<Record<string, Said>> = {
+const taskParameters: Readonly<Record<string, TaskParameter>> = {
   env: ({ command = {}, ...info }, value) => {
     const [name = '', text = ''] = value.split(/=(.*)/s, 2);
     const { variables = [] } = command.environment ?? {};
@@ -48,9 +48,9 @@ const said: Readonly<Record<string, Said>> = {
   },
 };
 
-type Done = (container: Container, value: string) => Partial<Container>;
+type ContainerParameter = (container: Container, value: string) => Partial<Container>;
 
-const done: Readonly<Record<string, Done>> = {
+const containerParameters: Readonly<Record<string, ContainerParameter>> = {
   'cap-add': (container, name) => withCapability(container, 'add', name),
   'cap-drop': (container, name) => withCapability(container, 'drop', name),
   user: (container, value) => {
@@ -63,7 +63,7 @@ const done: Readonly<Record<string, Done>> = {
     });
   },
   workdir: (_, workingDir) => ({ workingDir }),
-  entrypoint: (_, program) => ({ command: [exactly(program)] }),
+  entrypoint: (_, program) => ({ command: [escapeVariables(program)] }),
   'read-only': (container, value) => secured(container, { readOnlyRootFilesystem: value !== 'false' }),
   privileged: (container, value) => secured(container, { privileged: value !== 'false' }),
   tty: (_, value) => ({ tty: value !== 'false' }),
@@ -72,10 +72,10 @@ const done: Readonly<Record<string, Done>> = {
 /**
  * Applies the Docker options that have an equivalent Mesos field. Throws LaunchError for unsupported options.
  */
-export function withParametersSaid(info: TaskInfo): TaskInfo {
+export function applyTaskParameters(info: TaskInfo): TaskInfo {
   return parametersOf(info).reduce((changed, { key, value, path }) => {
-    if (meaningless.has(key) || Object.hasOwn(done, key)) return changed;
-    const say = Object.hasOwn(said, key) ? said[key] : undefined;
+    if (meaningless.has(key) || Object.hasOwn(containerParameters, key)) return changed;
+    const say = Object.hasOwn(taskParameters, key) ? taskParameters[key] : undefined;
     if (say) return say(changed, value);
     throw new LaunchError(
       `${path}.key: the Docker option --${key} is not supported, because nodes do not run Docker`,
@@ -83,10 +83,11 @@ export function withParametersSaid(info: TaskInfo): TaskInfo {
   }, info);
 }
 
-export function withParametersDone(container: Container, info: TaskInfo): Container {
+export function applyContainerParameters(container: Container, info: TaskInfo): Container {
   const changed = { ...container };
   for (const { key, value } of parametersOf(info))
-    if (Object.hasOwn(done, key)) Object.assign(changed, done[key]?.(changed, value));
+    if (Object.hasOwn(containerParameters, key))
+      Object.assign(changed, containerParameters[key]?.(changed, value));
   return changed;
 }
 

@@ -4,7 +4,7 @@
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { EnvironmentVariable, TaskInfo } from '../../client/mesos/messages.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
-import { exactly } from './exact-words.ts';
+import { escapeVariables } from './exact-words.ts';
 import { type Launch, LaunchError } from './launch.ts';
 import type { SandboxPlace } from './sandbox.ts';
 
@@ -36,7 +36,7 @@ function givenVariables(
   { executor, sandbox }: Place,
   { framework, role }: Launch,
 ): Variable[] {
-  const text = (name: string, value: string): Variable => ({ name, value: exactly(value) });
+  const text = (name: string, value: string): Variable => ({ name, value: escapeVariables(value) });
   const field = (name: string, fieldPath: string): Variable => {
     return { name, value: '', valueFrom: { fieldRef: { fieldPath } } };
   };
@@ -59,8 +59,9 @@ function givenVariables(
 }
 
 export function variableOf({ name, type, value = '', secret }: EnvironmentVariable, path: string): Variable {
-  if (type !== 'SECRET' && !secret) return { name, value: exactly(value) };
-  if (secret?.value) return { name, value: exactly(Buffer.from(secret.value.data, 'base64').toString()) };
+  if (type !== 'SECRET' && !secret) return { name, value: escapeVariables(value) };
+  if (secret?.value)
+    return { name, value: escapeVariables(Buffer.from(secret.value.data, 'base64').toString()) };
   const { name: object, key } = secret?.reference ?? {};
   if (object && key) return { name, value: '', valueFrom: { secretKeyRef: { name: object, key } } };
   throw new LaunchError(

@@ -4,6 +4,6 @@
  */
 
 /** Escapes `$` as `$$` wherever it would otherwise start a variable reference or an escape. */
-export function exactly(text: string): string {
+export function escapeVariables(text: string): string {
   return text.replace(/\$(?=[$(])/g, '$$$$');
 }

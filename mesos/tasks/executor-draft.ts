@@ -74,7 +74,7 @@ export function executorDraft(executor: ExecutorInfo, launch: Launch): Draft<Tas
  * Returns the draft for a task that a custom executor runs. `group` identifies the task group that it is
  * launched with.
  */
-export function handedDraft(
+export function executorTaskDraft(
   info: TaskInfo,
   { executor, group }: { executor: ExecutorInfo; group?: { name: string; size: number } },
   launch: Launch,

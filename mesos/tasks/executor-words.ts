@@ -10,7 +10,7 @@ import type { Member, Origin } from './origin.ts';
  * Returns the executor's status for a task. Returns undefined if the task has no custom executor, its node is
  * unreachable, or it terminated before the executor reported on it.
  */
-export function executorWords(
+export function executorStatusOf(
   { spec, status }: Task,
   member: Member,
   origin: Origin,
@@ -23,8 +23,8 @@ export function executorWords(
     ...(member.labels ? { labels: member.labels } : {}),
   };
   if (status.executorStatus !== undefined) {
-    const said = JSON.parse(status.executorStatus) as TaskStatus;
-    return { ...said, ...place, state: stateOf(said, origin) };
+    const reported = JSON.parse(status.executorStatus) as TaskStatus;
+    return { ...reported, ...place, state: stateOf(reported, origin) };
   }
   return status.phase !== 'Pending'
     ? undefined

@@ -6,7 +6,7 @@ import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { formatBytes, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { TaskInfo, Uri } from '../../client/mesos/messages.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
-import { exactly } from './exact-words.ts';
+import { escapeVariables } from './exact-words.ts';
 import { LaunchError } from './launch.ts';
 import { type SandboxPlace, sandboxMount } from './sandbox.ts';
 
@@ -26,10 +26,10 @@ export function fetchDraft(
   place: SandboxPlace,
 ): Container | undefined {
   if (uris.length === 0) return undefined;
-  const words = uris.flatMap((uri, at) => wordsOf(uri, `command.uris[${at}]`));
+  const words = uris.flatMap((uri, at) => fetchArguments(uri, `command.uris[${at}]`));
   return {
     name: main.name === 'main' ? 'fetch' : `${main.name}-fetch`,
-    command: [program, ...words.map(exactly)],
+    command: [program, ...words.map(escapeVariables)],
     workingDir: sandboxPath,
     volumeMounts: [sandboxMount(place)],
     terminationMessagePolicy: 'FallbackToLogsOnError',
@@ -50,7 +50,7 @@ function requirementsBeside({ resources }: Container): Container['resources'] {
   };
 }
 
-function wordsOf(
+function fetchArguments(
   { value, executable, extract = true, cache, output_file: output }: Uri,
   path: string,
 ): string[] {

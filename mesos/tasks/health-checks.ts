@@ -83,12 +83,12 @@ function handler(
     return { httpGet: { ...host, port: portOf(http.port), path: http.path ?? '/', scheme } };
   }
   if (tcp) return { tcpSocket: { ...host, port: portOf(tcp.port) } };
-  const words = command && wordsOf('command' in command ? command.command : command);
+  const words = command && commandLineOf('command' in command ? command.command : command);
   if (words?.length) return { exec: { command: words } };
   throw new LaunchError(`${path}: must specify one of command, http or tcp`);
 }
 
-function wordsOf({ value, shell: isShell = true, arguments: words = [] }: CommandInfo): string[] {
+function commandLineOf({ value, shell: isShell = true, arguments: words = [] }: CommandInfo): string[] {
   if (value === undefined) return [];
   return isShell ? [...shell, value] : [value, ...words.slice(1)];
 }

@@ -8,7 +8,7 @@ type SecurityContext = NonNullable<Container['securityContext']>;
 /** User names that have the same UID on every Linux distribution. */
 const knownUsers: Readonly<Record<string, number>> = { root: 0, nobody: 65_534 };
 
-export function rightsOf({ command, container }: TaskInfo, launch: Launch): SecurityContext {
+export function securityContextOf({ command, container }: TaskInfo, launch: Launch): SecurityContext {
   const capabilities = capabilitiesOf(container);
   return {
     ...userOf(command?.user, container, launch),

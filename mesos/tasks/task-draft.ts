@@ -10,7 +10,7 @@ import type { Draft } from '../../client/client.ts';
 import type { ExecutorInfo, TaskInfo } from '../../client/mesos/messages.ts';
 import { taskName } from '../object-names.ts';
 import { type ContainerDraft, containerDraft } from './container-draft.ts';
-import { withParametersSaid } from './docker-parameters.ts';
+import { applyTaskParameters } from './docker-parameters.ts';
 import { taskIdAnnotation } from './environment.ts';
 import { type Launch, LaunchError } from './launch.ts';
 import { hasOwnNetwork, isOffline, needsHostNetwork } from './network.ts';
@@ -22,7 +22,7 @@ const defaultGraceSeconds = 3;
 
 /** Returns the draft for a single Mesos task. Throws LaunchError if it uses unsupported features. */
 export function taskDraft(written: TaskInfo, launch: Launch): Draft<Task> {
-  const info = withParametersSaid(written);
+  const info = applyTaskParameters(written);
   const executor = info.task_id.value;
   const isIsolated = hasOwnNetwork(info.container ?? { type: 'MESOS' });
   const place = { name: 'main', sandbox: undefined, isIsolated, executor };

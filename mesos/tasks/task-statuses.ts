@@ -9,10 +9,10 @@ import { disconnectedCondition, disruptionCondition, isTerminal } from '../../ap
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { isFinal } from '../../client/mesos/final-states.ts';
 import type { TaskState, TaskStatus } from '../../client/mesos/messages.ts';
-import { executorWords } from './executor-words.ts';
+import { executorStatusOf } from './executor-words.ts';
 import { healthOf } from './health.ts';
 import { type Member, type Origin, originOf } from './origin.ts';
-import { containerOf, launchProblem, lost, type Verdict, verdictOf } from './verdict.ts';
+import { containerOf, launchProblem, lost, type TaskStateInfo, taskStateInfoOf } from './verdict.ts';
 
 const uuidBytes = 16;
 
@@ -21,15 +21,15 @@ const uuidBytes = 16;
  * UUID, because it is returned on request and never sent as an update.
  */
 export function statusesOf(task: Task): TaskStatus[] {
-  return statusesBy(task, verdictOf);
+  return statusesBy(task, taskStateInfoOf);
 }
 
 /** Returns the final statuses of a deleted task. `isNodeGone` is whether its Node was deleted too. */
 export function lastStatusesOf(task: Task, { isNodeGone }: { isNodeGone: boolean }): TaskStatus[] {
   return statusesBy(task, (_, member, origin) => {
-    const verdict = verdictOf(task, member, origin);
+    const verdict = taskStateInfoOf(task, member, origin);
     const isKnown = isFinal(verdict.state) && task.status.phase !== 'Unknown';
-    return isKnown ? verdict : verdictOfGone(task, origin, isNodeGone);
+    return isKnown ? verdict : stateOfDeleted(task, origin, isNodeGone);
   });
 }
 
@@ -38,7 +38,7 @@ export function lastStatusesOf(task: Task, { isNodeGone }: { isNodeGone: boolean
  * retried, a task group stops when any member fails, and a scheduler replaces a task that was reported lost.
  * An executor that cannot start is deleted too, which terminates its tasks.
  */
-export function isToEnd(task: Task): boolean {
+export function needsTermination(task: Task): boolean {
   if (isTerminal(task.status.phase)) return false;
   if (task.spec.executorOf) return launchProblem(task, task.status.containerStatuses?.[0]) !== undefined;
   return statusesOf(task).some(({ state }) => isFinal(state) && state !== 'TASK_FINISHED');
@@ -46,19 +46,19 @@ export function isToEnd(task: Task): boolean {
 
 function statusesBy(
   task: Task,
-  judge: (task: Task, member: Member, origin: Origin) => Verdict,
+  judge: (task: Task, member: Member, origin: Origin) => TaskStateInfo,
 ): TaskStatus[] {
   const origin = originOf(task);
   if (!origin) return [];
   return origin.tasks.map((member) => {
-    const said = executorWords(task, member, origin);
+    const reported = executorStatusOf(task, member, origin);
     // For a deleted task, use the executor's status only if it is terminal.
-    const counts = judge === verdictOf || (said !== undefined && isFinal(said.state));
-    return said && counts ? said : statusOf(task, member, { origin, judge });
+    const counts = judge === taskStateInfoOf || (reported !== undefined && isFinal(reported.state));
+    return reported && counts ? reported : statusOf(task, member, { origin, judge });
   });
 }
 
-function verdictOfGone({ metadata, status }: Task, origin: Origin, isNodeGone: boolean): Verdict {
+function stateOfDeleted({ metadata, status }: Task, origin: Origin, isNodeGone: boolean): TaskStateInfo {
   const disruption = conditionOf(status.conditions, disruptionCondition);
   if (disruption?.status === 'True') {
     const { message = '' } = disruption;
@@ -82,7 +82,7 @@ function verdictOfGone({ metadata, status }: Task, origin: Origin, isNodeGone: b
 function statusOf(
   task: Task,
   member: Member,
-  { origin, judge }: { origin: Origin; judge: typeof verdictOf },
+  { origin, judge }: { origin: Origin; judge: typeof taskStateInfoOf },
 ): TaskStatus {
   const verdict = judge(task, member, origin);
   const isRunning = verdict.state === 'TASK_RUNNING';
@@ -97,7 +97,9 @@ function statusOf(
     ...(timestamp === undefined ? {} : { timestamp }),
     // Skip the UUID for TASK_STAGING. This runs several times per launch, and hashing would dominate the
     // cost.
-    ...(state === 'TASK_STAGING' ? {} : { uuid: uuidOf(wordsOf(task, member, { ...told, timestamp })) }),
+    ...(state === 'TASK_STAGING'
+      ? {}
+      : { uuid: uuidOf(statusIdentity(task, member, { ...told, timestamp })) }),
     ...(member.labels ? { labels: member.labels } : {}),
     ...containerStatusOf(task, member),
     ...(state === 'TASK_UNREACHABLE' ? { unreachable_time: { nanoseconds: (timestamp ?? 0) * 1e9 } } : {}),
@@ -144,10 +146,15 @@ function timeOf(task: Task, member: Member, state: TaskState): number | undefine
 }
 
 /** Returns the values that distinguish one status update from another. */
-function wordsOf(
+function statusIdentity(
   { metadata }: Task,
   { id }: Member,
-  { state, reason = '', healthy, timestamp }: Verdict & { healthy?: boolean; timestamp: number | undefined },
+  {
+    state,
+    reason = '',
+    healthy,
+    timestamp,
+  }: TaskStateInfo & { healthy?: boolean; timestamp: number | undefined },
 ): string[] {
   // A terminal state counts as one update, even if its reason or time changes.
   const news = isFinal(state) ? [] : [reason, `${healthy}`, `${timestamp}`];

@@ -9,7 +9,7 @@ import { isConditionTrue } from '../../api/meta/conditions.ts';
 import type { TaskStatus } from '../../client/mesos/messages.ts';
 import type { Member, Origin } from './origin.ts';
 
-export type Verdict = Pick<TaskStatus, 'state' | 'reason' | 'message' | 'source' | 'healthy'>;
+export type TaskStateInfo = Pick<TaskStatus, 'state' | 'reason' | 'message' | 'source' | 'healthy'>;
 type ContainerStatus = NonNullable<Task['status']['containerStatuses']>[number];
 export type Terminated = NonNullable<ContainerStatus['state']['terminated']>;
 
@@ -40,7 +40,7 @@ const goneWithNode: ReadonlySet<string> = new Set([
   'SandboxChanged',
 ]);
 
-export function verdictOf(task: Task, member: Member, origin: Origin): Verdict {
+export function taskStateInfoOf(task: Task, member: Member, origin: Origin): TaskStateInfo {
   const { status, metadata } = task;
   const container = containerOf(task, member);
   if (status.phase === 'Unknown') return unreachable(status.message, origin);
@@ -66,29 +66,30 @@ export function containerOf({ status }: Task, { container }: Member): ContainerS
 /** Returns the specific lost state for a PARTITION_AWARE framework, and TASK_LOST for any other. */
 export function lost(
   state: 'TASK_GONE' | 'TASK_GONE_BY_OPERATOR' | 'TASK_UNREACHABLE',
-  why: Omit<Verdict, 'state'>,
+  why: Omit<TaskStateInfo, 'state'>,
   { capabilities }: Origin,
-): Verdict {
+): TaskStateInfo {
   return { state: capabilities.includes('PARTITION_AWARE') ? state : 'TASK_LOST', ...why };
 }
 
-function unreachable(message: string | undefined, origin: Origin): Verdict {
-  const why = { source: 'SOURCE_MASTER', reason: 'REASON_AGENT_REMOVED', ...said(message) } as const;
+function unreachable(message: string | undefined, origin: Origin): TaskStateInfo {
+  const why = { source: 'SOURCE_MASTER', reason: 'REASON_AGENT_REMOVED', ...messageField(message) } as const;
   return lost('TASK_UNREACHABLE', why, origin);
 }
 
 /**
  * Returns the state of a container that its node or a deletion stopped, or undefined if it exited on its own.
  */
-function endOf(task: Task, end: Terminated, origin: Origin): Verdict | undefined {
+function endOf(task: Task, end: Terminated, origin: Origin): TaskStateInfo | undefined {
   const isPart = origin.tasks.length > 1;
   if (end.exitCode === 0 && (isPart || task.status.phase !== 'Failed')) return undefined;
-  if (isKill(task, end)) return { state: 'TASK_KILLED', source: 'SOURCE_EXECUTOR', message: endWords(end) };
+  if (isKill(task, end))
+    return { state: 'TASK_KILLED', source: 'SOURCE_EXECUTOR', message: terminationMessage(end) };
   return goneWithNode.has(end.reason ?? '') ? gone(end.message, origin) : byTask(task, origin);
 }
 
 /** Returns the state implied by the Task's own failure reason, if there is one. */
-function byTask({ status }: Task, origin: Origin): Verdict | undefined {
+function byTask({ status }: Task, origin: Origin): TaskStateInfo | undefined {
   const { phase, reason = '', message } = status;
   if (phase !== 'Failed') return undefined;
   if (goneWithNode.has(reason)) return gone(message, origin);
@@ -97,14 +98,18 @@ function byTask({ status }: Task, origin: Origin): Verdict | undefined {
   if (reason !== 'Evicted') return undefined;
   if (!isConditionTrue(status.conditions, disruptionCondition))
     return failed('REASON_CONTAINER_LIMITATION_DISK', message);
-  const why = { source: 'SOURCE_AGENT', reason: 'REASON_CONTAINER_PREEMPTED', ...said(message) } as const;
+  const why = {
+    source: 'SOURCE_AGENT',
+    reason: 'REASON_CONTAINER_PREEMPTED',
+    ...messageField(message),
+  } as const;
   return lost('TASK_GONE', why, origin);
 }
 
-function gone(message: string | undefined, origin: Origin): Verdict {
+function gone(message: string | undefined, origin: Origin): TaskStateInfo {
   return lost(
     'TASK_GONE',
-    { source: 'SOURCE_MASTER', reason: 'REASON_AGENT_REMOVED', ...said(message) },
+    { source: 'SOURCE_MASTER', reason: 'REASON_AGENT_REMOVED', ...messageField(message) },
     origin,
   );
 }
@@ -119,7 +124,7 @@ function isKill({ metadata }: Task, { exitCode, finishedAt = '' }: Terminated): 
   return Date.parse(finishedAt) >= Date.parse(deletionTimestamp) - grace * 1000;
 }
 
-function exitOf(end: Terminated, { failedProbe }: ContainerStatus): Verdict {
+function exitOf(end: Terminated, { failedProbe }: ContainerStatus): TaskStateInfo {
   const { exitCode, reason = '', message } = end;
   if (failedProbe)
     return {
@@ -129,12 +134,13 @@ function exitOf(end: Terminated, { failedProbe }: ContainerStatus): Verdict {
       healthy: false,
       message: message ?? `the task's ${failedProbe} probe failed`,
     };
-  if (exitCode === 0) return { state: 'TASK_FINISHED', source: 'SOURCE_EXECUTOR', message: endWords(end) };
+  if (exitCode === 0)
+    return { state: 'TASK_FINISHED', source: 'SOURCE_EXECUTOR', message: terminationMessage(end) };
   if (reason === 'OOMKilled')
     return failed('REASON_CONTAINER_LIMITATION_MEMORY', 'the task exceeded its memory limit');
   if (reason === 'ContainerCannotRun') return launchFailed(message);
   if (reason === 'ContainerStatusUnknown') return failed('REASON_EXECUTOR_TERMINATED', message);
-  return { state: 'TASK_FAILED', source: 'SOURCE_EXECUTOR', message: endWords(end) };
+  return { state: 'TASK_FAILED', source: 'SOURCE_EXECUTOR', message: terminationMessage(end) };
 }
 
 /**
@@ -144,29 +150,33 @@ function exitOf(end: Terminated, { failedProbe }: ContainerStatus): Verdict {
 export function launchProblem({ status }: Task, container: ContainerStatus | undefined): string | undefined {
   const initial = status.initContainerStatuses ?? [];
   const failedFirst = initial.find(({ state }) => (state.terminated?.exitCode ?? 0) !== 0)?.state.terminated;
-  if (failedFirst) return failedFirst.message ?? endWords(failedFirst);
+  if (failedFirst) return failedFirst.message ?? terminationMessage(failedFirst);
   for (const { state } of container ? [...initial, container] : initial)
     if (launchProblems.has(state.waiting?.reason ?? ''))
       return state.waiting?.message ?? state.waiting?.reason ?? '';
   return undefined;
 }
 
-function launchFailed(message: string | undefined): Verdict {
+function launchFailed(message: string | undefined): TaskStateInfo {
   return failed('REASON_CONTAINER_LAUNCH_FAILED', message);
 }
 
-function failed(reason: string, message?: string, source: Verdict['source'] = 'SOURCE_AGENT'): Verdict {
-  return { state: 'TASK_FAILED', source, reason, ...said(message) };
+function failed(
+  reason: string,
+  message?: string,
+  source: TaskStateInfo['source'] = 'SOURCE_AGENT',
+): TaskStateInfo {
+  return { state: 'TASK_FAILED', source, reason, ...messageField(message) };
 }
 
-function said(message: string | undefined): { message?: string } {
+function messageField(message: string | undefined): { message?: string } {
   return message ? { message } : {};
 }
 
 /** As in shells, a process killed by a signal has exit code 128 plus the signal number. */
 const signalBase = 128;
 
-function endWords({ exitCode, message }: Terminated): string {
+function terminationMessage({ exitCode, message }: Terminated): string {
   const signal = Object.entries(constants.signals).find(
     ([, number]) => number + signalBase === exitCode,
   )?.[0];

@@ -10,7 +10,7 @@ import {
   type GroupSettings,
   killProcesses,
   readFields,
-  readIfThere,
+  readIfExists,
   readNumber,
   removeIfEmpty,
   removeTree,
@@ -89,7 +89,7 @@ export class CgroupsV2 extends GroupTree implements Cgroups {
       rssBytes: memory.anon ?? 0,
       pids: readNumber(file('pids.current')),
       oomKills: readFields(file('memory.events'), ['oom_kill']).oom_kill ?? 0,
-      diskBytes: diskBytesIn(readIfThere(file('io.stat'))),
+      diskBytes: diskBytesIn(readIfExists(file('io.stat'))),
     };
   }
 

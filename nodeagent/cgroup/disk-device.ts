@@ -15,7 +15,7 @@ export async function diskDeviceOf(directory: string, sysfs = '/sys'): Promise<s
   if (direct !== undefined) return direct;
   // Some file systems (btrfs) report a virtual device number. Only the mount table shows their underlying
   // device.
-  const source = sourceIn(await readFile('/proc/self/mountinfo', 'utf8'), deviceNumber(dev));
+  const source = mountSource(await readFile('/proc/self/mountinfo', 'utf8'), deviceNumber(dev));
   const { rdev = 0 } = source?.startsWith('/dev/') ? await stat(source).catch(() => ({ rdev: 0 })) : {};
   return rdev === 0 ? undefined : wholeDisk(deviceNumber(rdev), sysfs);
 }
@@ -50,7 +50,7 @@ export function majorAndMinor(dev: number): { major: number; minor: number } {
  * Returns the source of the mount with this device number. In a mountinfo line, the source follows the dash
  * and the file system type.
  */
-export function sourceIn(mountinfo: string, device: string): string | undefined {
+export function mountSource(mountinfo: string, device: string): string | undefined {
   const line = mountinfo.split('\n').find((each) => each.split(' ')[2] === device);
   return line?.split(' - ')[1]?.split(' ')[1];
 }

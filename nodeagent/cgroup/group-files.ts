@@ -24,14 +24,14 @@ const killLimitMs = 10_000;
 
 /** Reads a file that holds a single number. Returns 0 if the file does not exist. */
 export function readNumber(path: string): number {
-  return Number(readIfThere(path).trim()) || 0;
+  return Number(readIfExists(path).trim()) || 0;
 }
 
 /**
  * Reads the given fields from a file of `name value` lines, such as memory.stat. Missing fields are omitted.
  */
 export function readFields<N extends string>(path: string, names: readonly N[]): Partial<Record<N, number>> {
-  const text = `\n${readIfThere(path)}`;
+  const text = `\n${readIfExists(path)}`;
   const fields: Partial<Record<N, number>> = {};
   for (const name of names) {
     const at = text.indexOf(`\n${name} `);
@@ -40,7 +40,7 @@ export function readFields<N extends string>(path: string, names: readonly N[]):
   return fields;
 }
 
-export function readIfThere(path: string): string {
+export function readIfExists(path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch {
@@ -72,7 +72,7 @@ export function writeSettings(settings: GroupSettings, directoryOf: (file: strin
  * Returns whether the kernel has swap accounting enabled. In cgroup v2 the root has no memory.swap.max, so a
  * child cgroup is checked. If no child has the memory controller yet, assumes true.
  */
-export function limitsSwap(root = '/sys/fs/cgroup'): boolean {
+export function hasSwapAccounting(root = '/sys/fs/cgroup'): boolean {
   const memory = join(root, 'memory');
   if (existsSync(join(memory, 'memory.limit_in_bytes')))
     return existsSync(join(memory, 'memory.memsw.limit_in_bytes'));
@@ -104,10 +104,10 @@ export async function processesIn(directory: string): Promise<number[]> {
  * Returns the first cgroup that contains processes: this one, or a descendant that the container runtime
  * created. Undefined if there are no processes.
  */
-export function inhabitedGroup(directory: string): string | undefined {
-  if (readIfThere(join(directory, 'cgroup.procs')) !== '') return directory;
+export function populatedCgroup(directory: string): string | undefined {
+  if (readIfExists(join(directory, 'cgroup.procs')) !== '') return directory;
   for (const name of groupsBelow(directory)) {
-    const found = inhabitedGroup(join(directory, name));
+    const found = populatedCgroup(join(directory, name));
     if (found !== undefined) return found;
   }
   return undefined;

@@ -5,7 +5,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, systemClock } from '../../lib/clock.ts';
-import { inhabitedGroup, readIfThere } from './group-files.ts';
+import { populatedCgroup, readIfExists } from './group-files.ts';
 import { type CreateGroup, createGroup } from './group-tools.ts';
 
 export abstract class GroupTree {
@@ -32,12 +32,14 @@ export abstract class GroupTree {
   protected abstract cpuDirectory(path: string): string;
 
   cpus(path: string): string | undefined {
-    const group = inhabitedGroup(this.cpuDirectory(path));
-    return group === undefined ? undefined : readIfThere(join(group, this.effectiveCpus)).trim() || undefined;
+    const group = populatedCgroup(this.cpuDirectory(path));
+    return group === undefined
+      ? undefined
+      : readIfExists(join(group, this.effectiveCpus)).trim() || undefined;
   }
 
   async setCpus(path: string, cpus: string): Promise<void> {
-    const group = inhabitedGroup(this.cpuDirectory(path));
+    const group = populatedCgroup(this.cpuDirectory(path));
     if (group !== undefined) await writeFile(join(group, 'cpuset.cpus'), cpus);
   }
 }

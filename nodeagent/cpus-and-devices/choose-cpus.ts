@@ -8,7 +8,7 @@ import { resourceAmounts } from '../../api/meta/quantity.ts';
  * Returns the number of exclusive CPUs for a container, or 0 if it uses the shared pool. As in the kubelet,
  * the task must be Guaranteed and the CPU limit a whole number. Tasks on reclaimed resources get none.
  */
-export function ownCpuCount(
+export function exclusiveCpuCount(
   task: Pick<TaskSpec, 'containers' | 'initContainers' | 'lent'>,
   container: Container,
 ): number {

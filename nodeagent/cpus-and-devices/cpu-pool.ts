@@ -10,7 +10,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import { type ContainerRecord, liveCid, type TaskRecord } from '../task/task-record.ts';
-import { chooseCpus, ownCpuCount } from './choose-cpus.ts';
+import { chooseCpus, exclusiveCpuCount } from './choose-cpus.ts';
 import { formatCpuList, parseCpuList } from './cpu-list.ts';
 
 export interface CpuPoolOptions {
@@ -53,7 +53,7 @@ export class CpuPool {
    * its record. Returns undefined if too few CPUs are free.
    */
   async assign(task: TaskRecord, container: Container, own: ContainerRecord): Promise<string | undefined> {
-    const count = ownCpuCount(task.task.spec, container);
+    const count = exclusiveCpuCount(task.task.spec, container);
     if (count === 0) delete own.cpus;
     else if (own.cpus === undefined || parseCpuList(own.cpus).length !== count) {
       const taken = this.#taken(own);

@@ -55,9 +55,9 @@ export class DevicePool {
     record: ContainerRecord,
     task: Pick<TaskSpec, 'devices'> = {},
   ): ContainerEdits[] | undefined {
-    const parts = this.#partsOf(container, task);
+    const parts = this.#sharedDevicesOf(container, task);
     const kept = named(this.#whole, record.devices ?? []);
-    const wanted = Object.entries(this.#wanted(container));
+    const wanted = Object.entries(this.#requested(container));
     const lacks = wanted.some(
       ([resource, count]) => count !== kept.filter((one) => one.resource === resource).length,
     );
@@ -71,7 +71,10 @@ export class DevicePool {
    * Returns the task's shared devices if this container requests a GPU fraction. Returns undefined if one of
    * them no longer exists.
    */
-  #partsOf({ resources }: Container, { devices = {} }: Pick<TaskSpec, 'devices'>): Device[] | undefined {
+  #sharedDevicesOf(
+    { resources }: Container,
+    { devices = {} }: Pick<TaskSpec, 'devices'>,
+  ): Device[] | undefined {
     if (!resourceAmounts(resources.limits ?? resources.requests)[gpuMilli]) return [];
     const names = Object.keys(devices);
     const found = named(this.#shared, names);
@@ -82,7 +85,7 @@ export class DevicePool {
    * Returns the container's requests for CDI devices. Other extended resources are only counted and need no
    * assignment.
    */
-  #wanted({ resources }: Container): Record<string, number> {
+  #requested({ resources }: Container): Record<string, number> {
     const known = new Set(this.#whole.map(({ resource }) => resource));
     const amounts = Object.entries(resourceAmounts(resources.limits ?? resources.requests));
     return Object.fromEntries(amounts.filter(([name]) => known.has(name)));

@@ -27,15 +27,15 @@ export async function openCpuPool(options: CpuPoolFlags): Promise<CpuPool | unde
   const milli = [reserves.system, reserves.agent].map((list) => resourceAmounts(list)['cpu'] ?? 0);
   const reserved = Math.ceil(milli.reduce((sum, amount) => sum + amount) / 1000);
   if (reserved === 0)
-    throw refused(
+    throw staticPolicyError(
       'requires a cpu reservation in --system-reserved or --agent-reserved, so that at least one CPU stays shared',
     );
   if (cgroups.cpus('/') === undefined)
-    throw refused('requires the cpuset cgroup controller, which is not mounted on this machine');
+    throw staticPolicyError('requires the cpuset cgroup controller, which is not mounted on this machine');
   const groupOf = (record: TaskRecord): string => taskCgroup({ cgroupParent }, record);
   return new CpuPool({ cpus: await machineCpus(), reserved, records, cgroups, groupOf, logger });
 }
 
-function refused(why: string): ApiError {
+function staticPolicyError(why: string): ApiError {
   return new ApiError('BadRequest', `--cpu-policy static ${why}`);
 }

@@ -13,7 +13,7 @@ import type { ApiAccess } from '../volumes/api-access.ts';
 import { CredentialsWatch } from './credentials-watch.ts';
 import { followCaRotation, followTokenKeyRotation } from './follow-rotations.ts';
 
-interface Parts {
+interface Components {
   server: AgentServer;
   apiAccess: ApiAccess | undefined;
   clock: Clock;
@@ -25,7 +25,7 @@ interface Parts {
  */
 export async function credentialLoops(
   { flags, config, client, serving, logger }: AgentContext,
-  { server, apiAccess, clock }: Parts,
+  { server, apiAccess, clock }: Components,
 ): Promise<(Loop | CredentialsWatch)[]> {
   const credentials = await CredentialsWatch.open({ client, directory: flags.rootDirectory, clock, logger });
   credentials.follow((data) => server.revoke(new Revocations(data)));

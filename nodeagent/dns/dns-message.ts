@@ -22,14 +22,14 @@ const smallestUdp = 512;
 const headerLength = 12;
 const codes = { NOERROR: 0, FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4 } as const;
 
-export interface Answering {
+export interface ResolverOptions {
   zone: ZoneOptions;
   forwarder: Forwarder;
 }
 
 /** Returns the response to a DNS message, or undefined if no response should be sent. */
 export async function answerMessage(
-  { zone, forwarder }: Answering,
+  { zone, forwarder }: ResolverOptions,
   message: Buffer,
   transport: Transport,
 ): Promise<Buffer | undefined> {
@@ -37,10 +37,10 @@ export async function answerMessage(
   const flags = message.readUInt16BE(2);
   // Ignore responses. Replying to one could start an endless loop between two servers.
   if ((flags & 0x8000) !== 0) return undefined;
-  if (((flags >> 11) & 0xf) !== 0) return refusal(message, codes.NOTIMP);
+  if (((flags >> 11) & 0xf) !== 0) return errorResponse(message, codes.NOTIMP);
   const query = readQuery(message);
   const question = query?.questions?.[0];
-  if (!query || !question || query.questions?.length !== 1) return refusal(message, codes.FORMERR);
+  if (!query || !question || query.questions?.length !== 1) return errorResponse(message, codes.FORMERR);
   const answer = answerFromZone(zone, question);
   if (!answer) return (await forwarder.ask(message, transport)) ?? encodeAnswer(query, failure, transport);
   return encodeAnswer(query, await withAliases(answer, question.type, { zone, forwarder }), transport);
@@ -57,7 +57,7 @@ function readQuery(message: Buffer): DecodedPacket | undefined {
 }
 
 /** Builds a header-only response to the query with the given error code. */
-function refusal(query: Buffer, code: number): Buffer {
+function errorResponse(query: Buffer, code: number): Buffer {
   const answer = Buffer.alloc(headerLength);
   query.copy(answer, 0, 0, 3);
   answer[2] = (answer[2]! & 0x79) | 0x80;
@@ -76,7 +76,7 @@ const maxAliases = 8;
 async function withAliases(
   answer: ZoneAnswer,
   type: string,
-  { zone, forwarder }: Answering,
+  { zone, forwarder }: ResolverOptions,
 ): Promise<ZoneAnswer> {
   if (type === 'CNAME') return answer;
   let { alias } = answer;
@@ -84,7 +84,7 @@ async function withAliases(
   for (let followed = 0; alias !== undefined; followed++) {
     if (followed === maxAliases) return failure;
     const own = answerFromZone(zone, { type, name: alias });
-    const next = own ?? (await askWhole(forwarder, { type, name: alias }));
+    const next = own ?? (await queryUpstream(forwarder, { type, name: alias }));
     answers.push(...next.answers);
     if (next.code !== 'NOERROR' || next.alias === undefined) return { ...next, answers };
     alias = next.alias;
@@ -93,7 +93,7 @@ async function withAliases(
 }
 
 /** Queries the upstream resolver over UDP, and retries over TCP if the response is truncated. */
-async function askWhole(forwarder: Forwarder, { type, name }: ZoneQuestion): Promise<ZoneAnswer> {
+async function queryUpstream(forwarder: Forwarder, { type, name }: ZoneQuestion): Promise<ZoneAnswer> {
   const query = encode({
     type: 'query',
     id: 0,

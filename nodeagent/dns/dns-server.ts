@@ -5,10 +5,10 @@
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { createServer, isIP, type Server, type Socket } from 'node:net';
 import type { Logger } from '../../lib/logger.ts';
-import { type Answering, answerMessage } from './dns-message.ts';
+import { type ResolverOptions, answerMessage } from './dns-message.ts';
 import { FrameReader, framed } from './forwarder.ts';
 
-export interface DnsServerOptions extends Answering {
+export interface DnsServerOptions extends ResolverOptions {
   /** Whether a client address belongs to this node or one of its tasks. */
   isOwn: (address: string) => boolean;
   logger: Logger;

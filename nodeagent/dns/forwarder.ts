@@ -51,7 +51,7 @@ export class Forwarder {
       let refusal: Buffer | undefined;
       for (const resolver of this.#options.resolvers()) {
         const answer = await this.#askOne(query, transport, resolver);
-        if (answer && !isRefusal(answer)) return answer;
+        if (answer && !isServerError(answer)) return answer;
         refusal = answer ?? refusal;
       }
       return refusal;
@@ -92,11 +92,11 @@ function isAnswerTo(query: Buffer, answer: Buffer): boolean {
  * Returns whether the response is SERVFAIL, NOTIMP or REFUSED. C library resolvers also try the next server
  * on these codes.
  */
-function isRefusal(answer: Buffer): boolean {
+function isServerError(answer: Buffer): boolean {
   return [2, 4, 5].includes(answer[3]! & 0xf);
 }
 
-interface Ears {
+interface ResponseHandlers {
   onAnswer: (answer: Buffer) => void;
   onError: () => void;
 }
@@ -105,7 +105,11 @@ interface Ears {
  * Sends the query over UDP and returns a function that closes the socket. The socket is connected, so it
  * receives only from that resolver.
  */
-function askByUdp(query: Buffer, { address, port }: Resolver, { onAnswer, onError }: Ears): () => void {
+function askByUdp(
+  query: Buffer,
+  { address, port }: Resolver,
+  { onAnswer, onError }: ResponseHandlers,
+): () => void {
   const socket = createSocket(address.includes(':') ? 'udp6' : 'udp4');
   let isOpen = true;
   socket.on('message', onAnswer);
@@ -122,7 +126,11 @@ function askByUdp(query: Buffer, { address, port }: Resolver, { onAnswer, onErro
   };
 }
 
-function askByTcp(query: Buffer, { address, port }: Resolver, { onAnswer, onError }: Ears): () => void {
+function askByTcp(
+  query: Buffer,
+  { address, port }: Resolver,
+  { onAnswer, onError }: ResponseHandlers,
+): () => void {
   const socket = connect(port, address);
   const frames = new FrameReader();
   socket.on('connect', () => socket.write(framed(query)));

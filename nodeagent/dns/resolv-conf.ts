@@ -73,14 +73,14 @@ export function taskResolvConf(
     kubernetesZone,
     ...node.search,
   ];
-  return withConfig({ nameservers, search, options: ['ndots:5', ...patience] }, dnsConfig);
+  return withConfig({ nameservers, search, options: ['ndots:5', ...retryOptions] }, dnsConfig);
 }
 
 /**
  * Resolver options that make clients retry quickly. A restarting agent serves DNS again within a second, so
  * lookups survive the restart.
  */
-const patience = ['timeout:1', 'attempts:5'];
+const retryOptions = ['timeout:1', 'attempts:5'];
 
 function withConfig(base: ResolvConf, config: DnsConfig): ResolvConf {
   const given = (config.options ?? []).map(({ name, value }) => (value ? `${name}:${value}` : name));

@@ -74,7 +74,7 @@ export function answerFromZone(options: ZoneOptions, { type, name }: Question): 
   const zone = options.zones.find((each) => lowered === each || lowered.endsWith(`.${each}`));
   if (zone === undefined) return undefined;
   const labels = lowered === zone ? [] : lowered.slice(0, -zone.length - 1).split('.');
-  if (zone !== kubernetesZone && !isOurs(options.names, labels)) return undefined;
+  if (zone !== kubernetesZone && !isClusterName(options.names, labels)) return undefined;
   if (!options.names.isKnown) return { ...nothing, code: 'SERVFAIL' };
   return negative(zone, answerLabels(options, { type, name, labels, zone }));
 }
@@ -82,13 +82,13 @@ export function answerFromZone(options: ZoneOptions, { type, name }: Question): 
 const nothing: ZoneAnswer = { code: 'NOERROR', answers: [], additionals: [], authorities: [] };
 const unknown: ZoneAnswer = { ...nothing, code: 'NXDOMAIN' };
 
-interface Asked extends Question {
+interface ZoneQuery extends Question {
   labels: string[];
   zone: string;
 }
 
 /** One address that a name resolves to, with its host name and ports. */
-interface Place {
+interface Target {
   host: string;
   address: string;
   ports: readonly EndpointPort[];
@@ -103,12 +103,12 @@ const isRoot = (label: string | undefined): label is Root =>
  * Returns whether the labels have the form of a cluster name. Names such as `svc.dev` and `www.svc.dev` may
  * be public domains.
  */
-function isOurs(names: ServiceNames, labels: readonly string[]): boolean {
+function isClusterName(names: ServiceNames, labels: readonly string[]): boolean {
   const [namespace = '', root] = labels.slice(-2);
   return isRoot(root) && (labels.length > 2 || names.hasNames(namespace));
 }
 
-function answerLabels(options: ZoneOptions, asked: Asked): ZoneAnswer {
+function answerLabels(options: ZoneOptions, asked: ZoneQuery): ZoneAnswer {
   const labels = [...asked.labels];
   const root = labels.pop();
   if (root === undefined) return apex(asked);
@@ -128,11 +128,11 @@ function answerLabels(options: ZoneOptions, asked: Asked): ZoneAnswer {
     return aliasAnswer(asked.name, service.spec.externalName ?? '');
   const all =
     root === 'svc'
-      ? service && placesOfService(options, service)
-      : placesOf(ofOneFamily(options.names.slicesOfJob(namespace, name)), options.random);
+      ? service && serviceTargets(options, service)
+      : readyTargets(ofOneFamily(options.names.slicesOfJob(namespace, name)), options.random);
   if (!all || (root === 'task' && all.length === 0)) return unknown;
   const places =
-    host === undefined ? all : placesWithHost(all, host, options.names.slicesOf(namespace, name), root);
+    host === undefined ? all : targetsWithHost(all, host, options.names.slicesOf(namespace, name), root);
   if (host !== undefined && places.length === 0) return unknown;
   if (!port) return addressAnswer(asked, places);
   return serviceRecords(asked, { places, port, parent: `${name}.${namespace}.${root}.${asked.zone}` });
@@ -150,14 +150,14 @@ function portOf(labels: string[]): { name: string; protocol: string } | undefine
  * Returns the Service's cluster IPs (one per IP family) if they are routed on this node, and otherwise its
  * endpoints.
  */
-function placesOfService({ names, hasVirtualIps, random }: ZoneOptions, service: Service): Place[] {
+function serviceTargets({ names, hasVirtualIps, random }: ZoneOptions, service: Service): Target[] {
   const { metadata, spec } = service;
   const { clusterIP = 'None', clusterIPs = [clusterIP] } = spec;
   if (clusterIP !== 'None' && hasVirtualIps()) {
     const ports = (spec.ports ?? []).map(({ name = '', protocol, port }) => ({ name, protocol, port }));
     return clusterIPs.map((address) => ({ host: '', address, ports }));
   }
-  return placesOf(names.slicesOf(metadata.namespace ?? '', metadata.name), random);
+  return readyTargets(names.slicesOf(metadata.namespace ?? '', metadata.name), random);
 }
 
 /**
@@ -170,9 +170,9 @@ function ofOneFamily(slices: readonly EndpointSlice[]): readonly EndpointSlice[]
 }
 
 /** Returns the ready endpoints, shuffled to spread the load. */
-function placesOf(slices: readonly EndpointSlice[], random: Random): Place[] {
+function readyTargets(slices: readonly EndpointSlice[], random: Random): Target[] {
   const places = slices.flatMap(({ endpoints, ports }) =>
-    endpoints.filter(isReady).map((endpoint) => placeOf(endpoint, ports)),
+    endpoints.filter(isReady).map((endpoint) => targetOf(endpoint, ports)),
   );
   for (let at = places.length - 1; at > 0; at--) {
     const other = Math.floor(random.next() * (at + 1));
@@ -186,7 +186,7 @@ export function isReady({ conditions }: Endpoint): boolean {
   return conditions.ready !== false;
 }
 
-function placeOf({ addresses: [address = ''], hostname }: Endpoint, ports: readonly EndpointPort[]): Place {
+function targetOf({ addresses: [address = ''], hostname }: Endpoint, ports: readonly EndpointPort[]): Target {
   return { host: hostname ?? writtenWithDashes(address), address, ports };
 }
 
@@ -194,17 +194,17 @@ function placeOf({ addresses: [address = ''], hostname }: Endpoint, ports: reado
  * Returns the endpoints with the given host name or dashed address. Endpoints have DNS names even if their
  * Service has a cluster IP.
  */
-function placesWithHost(
-  all: readonly Place[],
+function targetsWithHost(
+  all: readonly Target[],
   host: string,
   slices: readonly EndpointSlice[],
   root: 'svc' | 'task',
-): Place[] {
+): Target[] {
   const candidates =
     root === 'task'
       ? all
       : slices.flatMap(({ endpoints, ports }) =>
-          endpoints.filter(isReady).map((endpoint) => placeOf(endpoint, ports)),
+          endpoints.filter(isReady).map((endpoint) => targetOf(endpoint, ports)),
         );
   return candidates.filter((place) => place.host === host || writtenWithDashes(place.address) === host);
 }
@@ -217,7 +217,7 @@ function writtenWithDashes(address: string): string {
  * Resolves a name such as `10-0-0-7` to that address, without checking that a task has it. Such names exist
  * for certificates and cookies, which need a host name.
  */
-function writtenAddress({ type, name }: Asked, written: string): ZoneAnswer {
+function writtenAddress({ type, name }: ZoneQuery, written: string): ZoneAnswer {
   const [record] = [written.replaceAll('-', '.'), written.replaceAll('-', ':')].flatMap((data) =>
     addressRecords(name, data),
   );
@@ -225,7 +225,7 @@ function writtenAddress({ type, name }: Asked, written: string): ZoneAnswer {
   return type === record.type || type === 'ANY' ? { ...nothing, answers: [record] } : nothing;
 }
 
-function addressAnswer({ type, name }: Asked, places: readonly Place[]): ZoneAnswer {
+function addressAnswer({ type, name }: ZoneQuery, places: readonly Target[]): ZoneAnswer {
   const addresses = [...new Set(places.map(({ address }) => address))];
   const records = addresses.flatMap((address) => addressRecords(name, address));
   return { ...nothing, answers: records.filter((record) => type === 'ANY' || record.type === type) };
@@ -241,12 +241,12 @@ function addressRecords(name: string, data: string): Answer[] {
 }
 
 function serviceRecords(
-  { type, name }: Asked,
+  { type, name }: ZoneQuery,
   {
     places,
     port,
     parent,
-  }: { places: readonly Place[]; port: { name: string; protocol: string }; parent: string },
+  }: { places: readonly Target[]; port: { name: string; protocol: string }; parent: string },
 ): ZoneAnswer {
   const found = places.flatMap(({ host, address, ports }) =>
     ports
@@ -313,7 +313,7 @@ function namesAt({ names, zones }: ZoneOptions, address: string): string[] {
     slices.flatMap(({ metadata: { labels = {}, namespace }, endpoints, ports }) =>
       endpoints
         .filter((endpoint) => labels[label] !== undefined && isReady(endpoint))
-        .map((endpoint) => placeOf(endpoint, ports))
+        .map((endpoint) => targetOf(endpoint, ports))
         .filter((place) => place.address === address)
         .map(({ host }) => `${host}.${labels[label]}.${namespace}.${root}.${zones[0]}`),
     );
@@ -321,7 +321,7 @@ function namesAt({ names, zones }: ZoneOptions, address: string): string[] {
   return [...new Set(ofServices.length > 0 ? ofServices : below(jobNameLabel, 'task'))];
 }
 
-function apex({ type, name, zone }: Asked): ZoneAnswer {
+function apex({ type, name, zone }: ZoneQuery): ZoneAnswer {
   return type === 'SOA' || type === 'ANY' ? { ...nothing, answers: [{ ...authority(zone), name }] } : nothing;
 }
 

@@ -36,7 +36,7 @@ export interface Candidate {
 }
 
 /** The state carried from one eviction check to the next. */
-export interface Memory {
+export interface EvictionState {
   /** The time since which each threshold has been met, keyed by the threshold as a string. */
   since: ReadonlyMap<string, number>;
   /** The time at which each pressure condition was last observed. */
@@ -45,7 +45,7 @@ export interface Memory {
 
 export type Pressure = 'MemoryPressure' | 'DiskPressure' | 'PIDPressure';
 
-export interface Verdict {
+export interface EvictionOrder {
   uid: string;
   /** 0 for a hard threshold. If undefined, the task's own grace period applies. */
   graceSeconds: 0 | undefined;
@@ -53,12 +53,12 @@ export interface Verdict {
 }
 
 export interface Decision {
-  memory: Memory;
+  memory: EvictionState;
   /** The active pressure conditions, each with a human-readable message. */
   pressures: Map<Pressure, string>;
   /** Whether to try freeing disk space before evicting any task. */
   reclaimDisk: boolean;
-  evict?: Verdict;
+  evict?: EvictionOrder;
 }
 
 export interface EvictionView {
@@ -77,7 +77,7 @@ export interface EvictionView {
   nowMs: number;
 }
 
-export const noMemory: Memory = { since: new Map(), lastSeen: new Map() };
+export const initialEvictionState: EvictionState = { since: new Map(), lastSeen: new Map() };
 
 const pressureOf: Record<Signal, Pressure> = {
   'memory.available': 'MemoryPressure',
@@ -98,7 +98,7 @@ const urgency: readonly Signal[] = [
   'pid.available',
 ];
 
-export function decideEviction(view: EvictionView, before: Memory): Decision {
+export function decideEviction(view: EvictionView, before: EvictionState): Decision {
   const { thresholds, nowMs, transitionMs } = view;
   const met = thresholds.filter((threshold) => isMet(threshold, view, before));
   const since = new Map(
@@ -117,7 +117,7 @@ export function decideEviction(view: EvictionView, before: Memory): Decision {
 /**
  * Returns whether a threshold is met. Once met, it stays met until the minimum reclaim amount is also free.
  */
-function isMet(threshold: Threshold, { observations }: EvictionView, before: Memory): boolean {
+function isMet(threshold: Threshold, { observations }: EvictionView, before: EvictionState): boolean {
   const observed = observations[threshold.signal];
   if (!observed) return false;
   const wasMet = before.since.has(keyOf(threshold));
@@ -141,7 +141,7 @@ function action(due: readonly Threshold[], view: EvictionView): Pick<Decision, '
   const victim = mustWait ? undefined : rank(tasks, worst.signal)[0];
   if (!victim) return { reclaimDisk };
   const graceSeconds = isHard ? 0 : undefined;
-  const message = `${lack(worst, view)}; the task used ${usedText(victim, worst.signal)}`;
+  const message = `${shortageMessage(worst, view)}; the task used ${usedText(victim, worst.signal)}`;
   return { reclaimDisk, evict: { uid: victim.uid, graceSeconds, message } };
 }
 
@@ -177,12 +177,12 @@ const measures: Record<Signal, [Measure, Measure]> = {
 function reasonFor(pressure: Pressure, due: readonly Threshold[], view: EvictionView): string {
   const now = due.find(({ signal }) => pressureOf[signal] === pressure);
   return now
-    ? lack(now, view)
+    ? shortageMessage(now, view)
     : 'an eviction threshold was met recently; the condition clears after the transition period';
 }
 
 /** Describes a met threshold, with its signal, the available amount and the limit. */
-function lack({ signal, less }: Threshold, { observations }: EvictionView): string {
+function shortageMessage({ signal, less }: Threshold, { observations }: EvictionView): string {
   const available = observations[signal]?.available ?? 0;
   const limit = 'units' in less ? inUnits(signal, less.units) : amountText(less);
   return `the node was low on ${signal}: ${inUnits(signal, available)} is left, less than ${limit}`;

@@ -9,15 +9,20 @@ import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { TaskUsage, UsageSampler } from '../stats/usage-sampler.ts';
-import { type Eviction, isOver, longestEvictionSeconds, type TaskRecord } from '../task/task-record.ts';
+import {
+  type Eviction,
+  allContainersTerminated,
+  longestEvictionSeconds,
+  type TaskRecord,
+} from '../task/task-record.ts';
 import {
   type Candidate,
   decideEviction,
   type EvictionView,
-  type Memory,
-  noMemory,
+  type EvictionState,
+  initialEvictionState,
   type Pressure,
-  type Verdict,
+  type EvictionOrder,
 } from './decide-eviction.ts';
 import { overStorageLimit } from './storage-limits.ts';
 import type { Threshold } from './thresholds.ts';
@@ -51,11 +56,11 @@ export class Evictor {
   readonly #options: EvictorOptions;
   readonly #clock: Clock;
   readonly #loop: Loop;
-  #memory: Memory = noMemory;
+  #state: EvictionState = initialEvictionState;
   #pressures = new Map<Pressure, string>();
   #reclaimedMs = Number.NEGATIVE_INFINITY;
   #measuredMs = Number.NEGATIVE_INFINITY;
-  #makingRoom: Promise<void> | undefined;
+  #diskCleanup: Promise<void> | undefined;
   /** The most recently evicted task, and the deadline for it to exit. */
   #last: { uid: string; leaves: EvictionView['leaving']; untilMs: number } | undefined;
 
@@ -78,12 +83,12 @@ export class Evictor {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#loop.stop(), this.#makingRoom]);
+    await Promise.all([this.#loop.stop(), this.#diskCleanup]);
   }
 
   /** Returns the pressure conditions for the node's status. */
   conditions(): NewCondition[] {
-    return words.map(({ type, pressed, relaxed }) => {
+    return conditionReasons.map(({ type, pressed, relaxed }) => {
       const message = this.#pressures.get(type);
       return message === undefined
         ? { type, status: 'False', reason: relaxed }
@@ -102,15 +107,15 @@ export class Evictor {
       leaving: this.#leaving(nowMs),
       isDiskReclaimed: nowMs - this.#measuredMs < freshMs,
     };
-    const relaxed = decideEviction({ ...view, tasks: [] }, this.#memory);
-    if (relaxed.reclaimDisk) this.#makeRoom();
+    const relaxed = decideEviction({ ...view, tasks: [] }, this.#state);
+    if (relaxed.reclaimDisk) this.#startDiskCleanup();
     const isPressed = relaxed.pressures.size > 0;
     // Measure per-task usage only when a task may have to be evicted.
     if (isPressed) await usage.refresh();
-    const tasks = isPressed ? usage.tasks().filter(canGo).map(candidate) : [];
-    const decision = decideEviction({ ...view, tasks }, this.#memory);
-    this.#memory = decision.memory;
-    this.#tell(decision.pressures);
+    const tasks = isPressed ? usage.tasks().filter(isEvictable).map(candidate) : [];
+    const decision = decideEviction({ ...view, tasks }, this.#state);
+    this.#state = decision.memory;
+    this.#setPressures(decision.pressures);
     if (decision.evict) this.#evict(decision.evict);
   }
 
@@ -121,7 +126,7 @@ export class Evictor {
     return isThere ? last.leaves : undefined;
   }
 
-  #evict({ uid, graceSeconds, message }: Verdict): void {
+  #evict({ uid, graceSeconds, message }: EvictionOrder): void {
     const graceMs = (graceSeconds ?? longestEvictionSeconds) * 1000;
     const untilMs = this.#clock.monotonicMs() + graceMs + cleanUpMs;
     this.#last = { uid, leaves: graceSeconds === 0 ? 'at once' : 'in time', untilMs };
@@ -129,12 +134,12 @@ export class Evictor {
   }
 
   /** Starts disk cleanup in the background, so that memory checks continue while it runs. */
-  #makeRoom(): void {
+  #startDiskCleanup(): void {
     const { logger } = this.#options;
-    this.#makingRoom ??= this.#reclaimDisk()
+    this.#diskCleanup ??= this.#reclaimDisk()
       .catch((error: unknown) => logger.warn({ err: error }, 'failed to free disk space'))
       .finally(() => {
-        this.#makingRoom = undefined;
+        this.#diskCleanup = undefined;
       });
   }
 
@@ -151,22 +156,23 @@ export class Evictor {
 
   async #enforceLimits(): Promise<void> {
     const { usage, evict } = this.#options;
-    for (const task of usage.storage().filter(canGo)) {
+    for (const task of usage.storage().filter(isEvictable)) {
       const message = overStorageLimit(task);
       if (message !== undefined) evict(task.record.uid, { reason: 'Evicted', message, isOwnFault: true }, 0);
     }
   }
 
-  #tell(pressures: Map<Pressure, string>): void {
+  #setPressures(pressures: Map<Pressure, string>): void {
     const before = this.#pressures;
     this.#pressures = pressures;
-    if (words.some(({ type }) => before.has(type) !== pressures.has(type))) this.#options.onChange();
+    if (conditionReasons.some(({ type }) => before.has(type) !== pressures.has(type)))
+      this.#options.onChange();
     // Retain the first message. One that changed on every check would cause a node status write each time.
     for (const [pressure, message] of before) if (pressures.has(pressure)) pressures.set(pressure, message);
   }
 }
 
-const words: readonly { type: Pressure; pressed: string; relaxed: string }[] = [
+const conditionReasons: readonly { type: Pressure; pressed: string; relaxed: string }[] = [
   { type: 'MemoryPressure', pressed: 'AgentHasInsufficientMemory', relaxed: 'AgentHasSufficientMemory' },
   { type: 'DiskPressure', pressed: 'AgentHasDiskPressure', relaxed: 'AgentHasNoDiskPressure' },
   { type: 'PIDPressure', pressed: 'AgentHasInsufficientPID', relaxed: 'AgentHasSufficientPID' },
@@ -176,8 +182,8 @@ const words: readonly { type: Pressure; pressed: string; relaxed: string }[] = [
  * Returns whether a task can be evicted. A terminating task still can, because eviction may cut its grace
  * period short.
  */
-function canGo({ record }: { record: TaskRecord }): boolean {
-  return !isOver(record) && record.stop?.graceSeconds !== 0;
+function isEvictable({ record }: { record: TaskRecord }): boolean {
+  return !allContainersTerminated(record) && record.stop?.graceSeconds !== 0;
 }
 
 function candidate({ record, measured, disk }: TaskUsage): Candidate {

@@ -7,10 +7,10 @@
  * Invariant: the shutdown finishes by its deadline, whatever the tasks do. It cannot be cancelled; the node
  * is ready again when the agent next starts. An ordinary exit of the agent leaves tasks running.
  */
-import { firstToGo } from '../../api/kinds/scheduling/priority-bands.ts';
+import { nextBandToEvict } from '../../api/kinds/scheduling/priority-bands.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { type Eviction, isOver, type TaskRecord } from '../task/task-record.ts';
+import { type Eviction, allContainersTerminated, type TaskRecord } from '../task/task-record.ts';
 
 export interface ShutdownOptions {
   /** The total grace period for all tasks. */
@@ -28,13 +28,13 @@ export interface ShutdownOptions {
 }
 
 const eviction: Eviction = { reason: 'NodeShutdown', message: 'the node is shutting down' };
-const lookMs = 50;
+const pollMs = 50;
 /**
  * `killedMs` is how long a task gets to exit after SIGKILL. `reportTimeoutMs` is how long to wait for the final
  * statuses to reach the API server.
  */
 const killedMs = 1000;
-const toldMs = 5000;
+const reportTimeoutMs = 5000;
 
 export class NodeShutdown {
   readonly #options: ShutdownOptions;
@@ -69,8 +69,10 @@ export class NodeShutdown {
     onBegin();
     const tried = new Set<string>();
     for (;;) {
-      const left = agent.records.filter((record) => !isOver(record) && !tried.has(record.uid));
-      const next = firstToGo(left, ({ task }) => task.spec.priority ?? 0);
+      const left = agent.records.filter(
+        (record) => !allContainersTerminated(record) && !tried.has(record.uid),
+      );
+      const next = nextBandToEvict(left, ({ task }) => task.spec.priority ?? 0);
       if (!next) break;
       const shareMs = Math.max(0, deadlineMs - clock.monotonicMs()) * next.share;
       logger.info(
@@ -81,15 +83,18 @@ export class NodeShutdown {
         tried.add(uid);
         agent.endForShutdown(uid, Math.round(shareMs / 100) / 10, eviction);
       }
-      await this.#until(() => next.tasks.every(isOver), shareMs + killedMs);
+      await this.#until(() => next.tasks.every(allContainersTerminated), shareMs + killedMs);
     }
-    await this.#until(() => agent.hasReportedEnds, toldMs);
-    logger.info({ isClean: agent.records.every(isOver) }, 'node shutdown: finished terminating tasks');
+    await this.#until(() => agent.hasReportedEnds, reportTimeoutMs);
+    logger.info(
+      { isClean: agent.records.every(allContainersTerminated) },
+      'node shutdown: finished terminating tasks',
+    );
   }
 
   async #until(holds: () => boolean, withinMs: number): Promise<void> {
     const { clock } = this.#options;
     const untilMs = clock.monotonicMs() + withinMs;
-    while (!holds() && clock.monotonicMs() < untilMs) await sleep(clock, lookMs);
+    while (!holds() && clock.monotonicMs() < untilMs) await sleep(clock, pollMs);
   }
 }

@@ -5,8 +5,8 @@
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import type { TaskStatus } from '../../client/mesos/messages.ts';
 import { isInPlace } from '../task/resize.ts';
-import { isOver, type TaskRecord } from '../task/task-record.ts';
-import { afterExecutor, killedBefore, neverCame, tooLate } from './executor-end.ts';
+import { allContainersTerminated, type TaskRecord } from '../task/task-record.ts';
+import { afterExecutor, killedBeforeLaunch, executorMissing, executorShuttingDown } from './executor-end.ts';
 import { type HandedTask, isEnded } from './handed-task.ts';
 
 export type Step =
@@ -16,7 +16,7 @@ export type Step =
   | { do: 'end'; handed: HandedTask; verdict: Pick<TaskStatus, 'state' | 'reason' | 'message'> }
   | { do: 'wait' };
 
-export interface Situation {
+export interface ExecutorsState {
   /** All tasks on the node that Mesos executors run. */
   handed: readonly HandedTask[];
   /** The records of the tasks that run in containers, including the executors themselves. */
@@ -30,36 +30,40 @@ export interface Situation {
  * How long a task waits for its executor to appear on the node. The agent may observe the task before the
  * executor.
  */
-export const patienceMs = 30_000;
+export const executorArrivalTimeoutMs = 30_000;
 
-export function decideHanded(situation: Situation): Step[] {
+export function decideHanded(situation: ExecutorsState): Step[] {
   return situation.handed.filter((each) => !isEnded(each)).map((each) => decideOne(each, situation));
 }
 
-function decideOne(handed: HandedTask, situation: Situation): Step {
+function decideOne(handed: HandedTask, situation: ExecutorsState): Step {
   const { records, isListening, nowMs } = situation;
   const executor = executorOf(handed, records);
   if (!executor) {
-    const isLost = handed.handedTo !== undefined || nowMs - handed.sinceMs >= patienceMs;
-    if (isLost) return { do: 'end', handed, verdict: neverCame };
-    return handed.stopWithin === undefined ? { do: 'wait' } : { do: 'end', handed, verdict: killedBefore };
+    const isLost = handed.handedTo !== undefined || nowMs - handed.sinceMs >= executorArrivalTimeoutMs;
+    if (isLost) return { do: 'end', handed, verdict: executorMissing };
+    return handed.stopWithin === undefined
+      ? { do: 'wait' }
+      : { do: 'end', handed, verdict: killedBeforeLaunch };
   }
-  if (isOver(executor)) return { do: 'end', handed, verdict: afterExecutor(executor, handed) };
-  if (handed.handedTo === undefined && executor.stop) return { do: 'end', handed, verdict: tooLate };
+  if (allContainersTerminated(executor))
+    return { do: 'end', handed, verdict: afterExecutor(executor, handed) };
+  if (handed.handedTo === undefined && executor.stop)
+    return { do: 'end', handed, verdict: executorShuttingDown };
   if (handed.handedTo === undefined) return decideLaunch(handed, executor, situation);
   const { stopWithin: within, killedWithin = Number.POSITIVE_INFINITY } = handed;
   if (within === undefined || within >= killedWithin || !isListening(executor.uid)) return { do: 'wait' };
   return { do: 'kill', executor: executor.uid, handed, within };
 }
 
-function decideLaunch(handed: HandedTask, executor: TaskRecord, situation: Situation): Step {
+function decideLaunch(handed: HandedTask, executor: TaskRecord, situation: ExecutorsState): Step {
   const tasks = groupOf(handed, situation.handed);
   if (tasks.some(({ stopWithin, said }) => stopWithin !== undefined || said.length > 0))
-    return { do: 'end', handed, verdict: killedBefore };
+    return { do: 'end', handed, verdict: killedBeforeLaunch };
   const { size = 1 } = handed.task.spec.executor?.group ?? {};
   // Launch each group only once, when handling its first task.
   const isComplete = tasks.length >= size && tasks[0] === handed;
-  const canRun = situation.isListening(executor.uid) && hasRoom(executor);
+  const canRun = situation.isListening(executor.uid) && isResized(executor);
   return isComplete && canRun ? { do: 'launch', executor: executor.uid, tasks } : { do: 'wait' };
 }
 
@@ -96,7 +100,7 @@ export function executorOf(
 }
 
 /** Returns whether the executor's container has been resized to fit its tasks, or the resize has failed. */
-function hasRoom(executor: TaskRecord): boolean {
+function isResized(executor: TaskRecord): boolean {
   return executor.containers.every(
     (container) =>
       isInPlace(executor, container) ||

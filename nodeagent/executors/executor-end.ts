@@ -6,40 +6,40 @@ import type { TaskStatus } from '../../client/mesos/messages.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import type { HandedTask } from './handed-task.ts';
 
-type Verdict = Pick<TaskStatus, 'state' | 'reason' | 'message'>;
+type TerminalStatus = Pick<TaskStatus, 'state' | 'reason' | 'message'>;
 
-export const neverCame: Verdict = {
+export const executorMissing: TerminalStatus = {
   state: 'TASK_LOST',
   reason: 'REASON_EXECUTOR_TERMINATED',
   message: "the task's executor is not running on this node",
 };
 
-export const tooLate: Verdict = {
+export const executorShuttingDown: TerminalStatus = {
   state: 'TASK_LOST',
   reason: 'REASON_EXECUTOR_TERMINATED',
   message: "the task's executor is shutting down",
 };
 
-export const killedBefore: Verdict = {
+export const killedBeforeLaunch: TerminalStatus = {
   state: 'TASK_KILLED',
   reason: 'REASON_TASK_KILLED_DURING_LAUNCH',
   message: 'the task was killed before it was sent to its executor',
 };
 
-export const neverArrived: Verdict = {
+export const launchUnconfirmed: TerminalStatus = {
   state: 'TASK_LOST',
   reason: 'REASON_AGENT_RESTARTED',
   message: 'the executor resubscribed without reporting whether it had received this task',
 };
 
 /** Returns the final status of a task after all containers of its executor have exited. */
-export function afterExecutor(executor: TaskRecord, { said }: Pick<HandedTask, 'said'>): Verdict {
+export function afterExecutor(executor: TaskRecord, { said }: Pick<HandedTask, 'said'>): TerminalStatus {
   const { eviction, stop, containers } = executor;
   if (eviction?.reason === 'ExecutorSilent') {
     const reason = `REASON_EXECUTOR_${said.length > 0 ? 'RE' : ''}REGISTRATION_TIMEOUT`;
     return { state: 'TASK_FAILED', reason, message: eviction.message };
   }
-  if (eviction?.reason === 'NodeShutdown') return goneWithNode(eviction.message);
+  if (eviction?.reason === 'NodeShutdown') return lostWithNode(eviction.message);
   if (eviction?.isOwnFault)
     return { state: 'TASK_FAILED', reason: 'REASON_CONTAINER_LIMITATION_DISK', message: eviction.message };
   if (eviction)
@@ -47,7 +47,7 @@ export function afterExecutor(executor: TaskRecord, { said }: Pick<HandedTask, '
   const reason = 'REASON_EXECUTOR_TERMINATED';
   const ends = containers.flatMap(({ life }) => (life.state === 'ended' ? [life.termination] : []));
   const end = ends.find(({ exitCode }) => exitCode !== 0) ?? ends[0];
-  if (end?.isInterruption) return goneWithNode(end.message);
+  if (end?.isInterruption) return lostWithNode(end.message);
   if (end?.reason === 'ContainerCannotRun' || end?.reason === 'ContainerNotStarted')
     return {
       state: 'TASK_FAILED',
@@ -64,6 +64,6 @@ export function afterExecutor(executor: TaskRecord, { said }: Pick<HandedTask, '
   return { state: 'TASK_FAILED', reason, message };
 }
 
-function goneWithNode(message = "the task's node was shut down"): Verdict {
+function lostWithNode(message = "the task's node was shut down"): TerminalStatus {
   return { state: 'TASK_LOST', reason: 'REASON_AGENT_REMOVED', message };
 }

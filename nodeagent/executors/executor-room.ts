@@ -14,10 +14,10 @@ import {
 type Resources = Container['resources'];
 
 /** The default PID limit of a container that specifies none. */
-const usualPids = 1024;
+const defaultPidLimit = 1024;
 
 /** Returns the executor's Task with the resources of `tasks` added to its first container. */
-export function withRoomFor(executor: Task, tasks: readonly Task[]): Task {
+export function withTaskResources(executor: Task, tasks: readonly Task[]): Task {
   const [first, ...others] = executor.spec.containers;
   if (!first || tasks.length === 0) return executor;
   const all = tasks.flatMap(({ spec }) => spec.containers.map(({ resources }) => resources));
@@ -29,10 +29,12 @@ function sumOf({ requests, limits }: Resources, added: readonly Resources[]): Re
   const asked = added.map((each) => resourceAmounts(each.requests));
   // A task without a limit contributes its request. If it contributed nothing, its usage could get the tasks
   // that do have limits killed.
-  const limited = added.map((each) => resourceAmounts({ pids: usualPids, ...each.requests, ...each.limits }));
+  const limited = added.map((each) =>
+    resourceAmounts({ pids: defaultPidLimit, ...each.requests, ...each.limits }),
+  );
   return {
     ...(requests ? { requests: total(requests, asked) } : {}),
-    ...(limits ? { limits: total({ pids: String(usualPids), ...limits }, limited) } : {}),
+    ...(limits ? { limits: total({ pids: String(defaultPidLimit), ...limits }, limited) } : {}),
   };
 }
 

@@ -28,7 +28,7 @@ export interface ExecutorServerOptions extends Endpoint {
 
 const maxBodyBytes = 16 * 1024 * 1024;
 
-class Refusal extends Error {
+class HttpError extends Error {
   readonly status: number;
 
   constructor(status: number, message: string) {
@@ -107,7 +107,7 @@ export class ExecutorServer {
       if (call.type !== 'SUBSCRIBE') response.writeHead(202).end();
     } catch (error) {
       if (response.headersSent) return void response.destroy();
-      const status = error instanceof Refusal ? error.status : 500;
+      const status = error instanceof HttpError ? error.status : 500;
       response.writeHead(status, { 'content-type': 'text/plain' }).end(messageOf(error));
     }
   }
@@ -115,31 +115,31 @@ export class ExecutorServer {
   async #identify({ method, url = '', headers, socket }: IncomingMessage): Promise<void> {
     const { isExecutor, token } = this.#options;
     if (!this.#known.has(socket) && !(await isExecutor(socket)))
-      throw new Refusal(403, "only the executor's own processes may call this endpoint");
+      throw new HttpError(403, "only the executor's own processes may call this endpoint");
     this.#known.add(socket);
     const shown = headers.authorization;
     if (shown !== undefined && shown !== `Bearer ${token}`)
-      throw new Refusal(401, 'the bearer token does not match MESOS_EXECUTOR_AUTHENTICATION_TOKEN');
+      throw new HttpError(401, 'the bearer token does not match MESOS_EXECUTOR_AUTHENTICATION_TOKEN');
     // The Mesos executor library prefixes the path with the agent's process name.
     if (!/^(\/[^/]+)?\/api\/v1\/executor$/.test(url))
-      throw new Refusal(404, 'unknown path; the executor API is at /api/v1/executor');
-    if (method !== 'POST') throw new Refusal(405, `Expecting 'POST', received '${method}'`);
+      throw new HttpError(404, 'unknown path; the executor API is at /api/v1/executor');
+    if (method !== 'POST') throw new HttpError(405, `Expecting 'POST', received '${method}'`);
   }
 
   async #callIn(request: IncomingMessage): Promise<ExecutorCall> {
     const { codings, decodeMessage } = await messages();
     const type = request.headers['content-type']?.split(';')[0]?.trim();
     const coding = codings.find((each) => each === type);
-    if (!coding) throw new Refusal(415, `Expecting 'Content-Type' of ${codings.join(' or ')}`);
+    if (!coding) throw new HttpError(415, `Expecting 'Content-Type' of ${codings.join(' or ')}`);
     const body = await bodyOf(request);
     let call: Partial<ExecutorCall>;
     try {
       call = decodeMessage('executor.Call', coding, body) as Partial<ExecutorCall>;
     } catch (error) {
-      throw new Refusal(400, `Failed to parse the call: ${messageOf(error)}`);
+      throw new HttpError(400, `Failed to parse the call: ${messageOf(error)}`);
     }
     const problem = callProblem(call, this.#options.caller);
-    if (problem !== undefined) throw new Refusal(400, problem);
+    if (problem !== undefined) throw new HttpError(400, problem);
     return call as ExecutorCall;
   }
 
@@ -148,7 +148,7 @@ export class ExecutorServer {
     const { codings, encodeMessage } = await messages();
     const wanted = headers.accept ?? '*/*';
     const coding = codings.find((type) => wanted.includes(type) || /(\*|application)\/\*/.test(wanted));
-    if (!coding) throw new Refusal(406, `Expecting 'Accept' to allow ${codings.join(' or ')}`);
+    if (!coding) throw new HttpError(406, `Expecting 'Accept' to allow ${codings.join(' or ')}`);
     this.#encode = (event) => encodeMessage('executor.Event', coding, event);
     this.#listen(response, coding);
   }
@@ -177,7 +177,7 @@ async function bodyOf(request: IncomingMessage): Promise<Buffer> {
   for await (const chunk of request as AsyncIterable<Buffer>) {
     bytes += chunk.length;
     if (bytes > maxBodyBytes)
-      throw new Refusal(413, `the request body exceeds the maximum size of ${maxBodyBytes} bytes`);
+      throw new HttpError(413, `the request body exceeds the maximum size of ${maxBodyBytes} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

@@ -17,12 +17,12 @@ import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { type Action, decideNode } from '../decide-node.ts';
-import { type Eviction, isOver, type TaskRecord } from '../task/task-record.ts';
+import { type Eviction, allContainersTerminated, type TaskRecord } from '../task/task-record.ts';
 import { decideHanded, executorOf, type Step } from './decide-handed.ts';
 import { type Endpoint, endpointFor } from './endpoint.ts';
-import { neverArrived } from './executor-end.ts';
-import { withRoomFor } from './executor-room.ts';
-import { type HandedTask, isEnded, newHandedTask, say, taskInfoOf } from './handed-task.ts';
+import { launchUnconfirmed } from './executor-end.ts';
+import { withTaskResources } from './executor-room.ts';
+import { type HandedTask, isEnded, newHandedTask, queueStatusUpdate, taskInfoOf } from './handed-task.ts';
 import { HandedTasks } from './handed-tasks.ts';
 import { type ExecutorNode, RunningExecutor } from './running-executor.ts';
 
@@ -51,7 +51,7 @@ const openAgainMs = 500;
  * How long an executor may stay unsubscribed before it is evicted. Matches the Mesos agent's registration
  * timeout.
  */
-const longestSilenceMs = 60_000;
+const subscribeTimeoutMs = 60_000;
 
 export class Executors {
   readonly #options: ExecutorsOptions;
@@ -69,7 +69,7 @@ export class Executors {
     const { rootDirectory, logger, clock } = options;
     this.#options = options;
     this.#tasks = new HandedTasks(rootDirectory, logger);
-    const step = (): Promise<number> => this.#turn();
+    const step = (): Promise<number> => this.#reconcile();
     this.#loop = new Loop({ name: 'executors', step, intervalMs: checkMs, clock, logger });
   }
 
@@ -102,7 +102,7 @@ export class Executors {
       .map((each) => ({ uid: each.uid, task: each.task, cleaned: isEnded(each) }));
     for (const action of decideNode(handed, held)) this.#follow(action);
     if (handed.length + held.length > 0) this.wake();
-    return tasks.filter(({ spec }) => !spec.executor).map((task) => this.#withRoom(task));
+    return tasks.filter(({ spec }) => !spec.executor).map((task) => this.#withResources(task));
   }
 
   /** Whether the API server has a terminal status for every task that executors run. */
@@ -157,7 +157,7 @@ export class Executors {
   async #open(record: TaskRecord, endpoint: Endpoint): Promise<void> {
     if (this.#running.has(record.uid)) return;
     const { node, clock } = this.#options;
-    const onCall = (call: ExecutorCall): void => this.#hear(record.uid, executor, call);
+    const onCall = (call: ExecutorCall): void => this.#handleCall(record.uid, executor, call);
     const executor = new RunningExecutor({ record, endpoint, node, clock, onCall });
     await executor.open();
     // Set both without an await in between, or a concurrent reconcile would treat the executor as exited.
@@ -165,7 +165,7 @@ export class Executors {
     this.#running.set(record.uid, executor);
   }
 
-  #withRoom(task: Task): Task {
+  #withResources(task: Task): Task {
     const uid = task.metadata.uid ?? '';
     if (!task.spec.executorOf) return task;
     const records = this.#options.records();
@@ -173,7 +173,7 @@ export class Executors {
     const tasks = own.map((each) => each.uid).join();
     const known = this.#grown.get(uid);
     if (known?.from === task && known.tasks === tasks) return known.to;
-    const to = withRoomFor(
+    const to = withTaskResources(
       task,
       own.map((each) => each.task),
     );
@@ -206,9 +206,9 @@ export class Executors {
     this.#tasks.save(handed);
   }
 
-  async #turn(): Promise<number> {
+  async #reconcile(): Promise<number> {
     const records = this.#options.records();
-    const isOpen = await this.#attend(records);
+    const isOpen = await this.#syncEndpoints(records);
     const isListening = (uid: string): boolean => this.#running.get(uid)?.isListening ?? false;
     const handed = this.#tasks.list();
     for (const step of decideHanded({ handed, records, isListening, nowMs: this.#options.clock.now() }))
@@ -220,9 +220,11 @@ export class Executors {
    * Reopens the endpoints of executors that survived an agent restart, and closes those of exited executors.
    * Returns false if an address is still in use, possibly by the previous agent process.
    */
-  async #attend(records: readonly TaskRecord[]): Promise<boolean> {
+  async #syncEndpoints(records: readonly TaskRecord[]): Promise<boolean> {
     const live = new Map(
-      records.filter((each) => each.executor && !isOver(each)).map((each) => [each.uid, each]),
+      records
+        .filter((each) => each.executor && !allContainersTerminated(each))
+        .map((each) => [each.uid, each]),
     );
     for (const [uid, executor] of this.#running) {
       if (live.has(uid)) continue;
@@ -242,8 +244,8 @@ export class Executors {
         });
       const executor = this.#running.get(uid);
       executor?.beat();
-      if ((executor?.silentMs ?? 0) < longestSilenceMs) continue;
-      const message = `the executor has not subscribed to its agent for ${longestSilenceMs / 1000} s`;
+      if ((executor?.silentMs ?? 0) < subscribeTimeoutMs) continue;
+      const message = `the executor has not subscribed to its agent for ${subscribeTimeoutMs / 1000} s`;
       this.#options.evict(uid, { reason: 'ExecutorSilent', message, isOwnFault: true });
     }
     return isOpen;
@@ -276,7 +278,7 @@ export class Executors {
   }
 
   #end(handed: HandedTask, verdict: Pick<TaskStatus, 'state' | 'reason' | 'message'>): void {
-    this.#say(handed, {
+    this.#recordStatus(handed, {
       ...verdict,
       task_id: { value: handed.taskId },
       source: 'SOURCE_AGENT',
@@ -284,7 +286,7 @@ export class Executors {
     });
   }
 
-  #hear(uid: string, executor: RunningExecutor, call: ExecutorCall): void {
+  #handleCall(uid: string, executor: RunningExecutor, call: ExecutorCall): void {
     if (call.type === 'SUBSCRIBE') this.#subscribe(uid, executor, call.subscribe);
     if (call.type === 'UPDATE' && call.update) this.#update(uid, executor, call.update.status);
     if (call.type === 'MESSAGE' && call.message) executor.messages.put(call.message.data);
@@ -299,7 +301,7 @@ export class Executors {
       delete handed.killedWithin;
       if (handed.said.length > 0 || received.has(handed.taskId)) continue;
       if (known) delete handed.handedTo;
-      else this.#end(handed, neverArrived);
+      else this.#end(handed, launchUnconfirmed);
     }
     this.wake();
   }
@@ -307,7 +309,7 @@ export class Executors {
   #update(uid: string, executor: RunningExecutor, status: TaskStatus): void {
     const { task_id: id, uuid = '' } = status;
     const handed = this.#tasks.list().find((each) => each.handedTo === uid && each.taskId === id.value);
-    if (handed) this.#say(handed, status);
+    if (handed) this.#recordStatus(handed, status);
     else
       this.#options.logger.info(
         { task: id.value },
@@ -317,10 +319,10 @@ export class Executors {
   }
 
   /** Stores a status update and notifies the agent. If it cannot be saved, throws and discards the update. */
-  #say(handed: HandedTask, status: TaskStatus): void {
+  #recordStatus(handed: HandedTask, status: TaskStatus): void {
     const { said, uuids } = handed;
     const next = { said: [...said], uuids };
-    say(next, { timestamp: this.#options.clock.now() / 1000, ...status });
+    queueStatusUpdate(next, { timestamp: this.#options.clock.now() / 1000, ...status });
     this.#write(handed, next);
     this.#listener.onChange(handed.uid);
     if (isEnded(handed)) this.#listener.onEnd();

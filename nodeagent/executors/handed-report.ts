@@ -28,17 +28,17 @@ export async function reportHanded(
 ): Promise<boolean> {
   const handed = executors.get(task.metadata.uid ?? '');
   if (handed) {
-    let known = await tell(handed, task, report);
+    let known = await patchStatus(handed, task, report);
     while (handed.said.length > 1) {
       executors.told(handed);
-      known = await tell(handed, known, report);
+      known = await patchStatus(handed, known, report);
     }
   }
   return task.metadata.deletionTimestamp !== undefined && (!handed || isEnded(handed));
 }
 
 /** Writes the oldest queued status to the API server and returns the updated Task. */
-async function tell(handed: HandedTask, known: Task, { client, ...facts }: Report): Promise<Task> {
+async function patchStatus(handed: HandedTask, known: Task, { client, ...facts }: Report): Promise<Task> {
   const changes = statusPatch(known.status, handedStatus(handed, known.status, facts));
   if (!changes || isTerminal(known.status.phase)) return known;
   const { namespace = '', name } = known.metadata;

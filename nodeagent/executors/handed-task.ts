@@ -60,7 +60,7 @@ export function isEnded({ said }: Pick<HandedTask, 'said'>): boolean {
 }
 
 /** Queues a status update. Ignores duplicates and updates that arrive after a terminal status. */
-export function say(handed: Pick<HandedTask, 'said' | 'uuids'>, status: TaskStatus): void {
+export function queueStatusUpdate(handed: Pick<HandedTask, 'said' | 'uuids'>, status: TaskStatus): void {
   const { uuid } = status;
   if (isEnded(handed) || (uuid !== undefined && handed.uuids.includes(uuid))) return;
   handed.said.push(status);

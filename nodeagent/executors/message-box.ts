@@ -2,7 +2,7 @@
  * Passes messages from a Mesos executor to the listener that relays them to its scheduler. Delivery is best
  * effort: while there is no listener, the newest messages are buffered and older ones are dropped.
  */
-const mostKept = 100;
+const maxBuffered = 100;
 
 export class MessageBox {
   #kept: string[] = [];
@@ -11,7 +11,7 @@ export class MessageBox {
   /** Delivers or buffers a message. `data` is base64-encoded. */
   put(data: string): void {
     if (this.#listener) this.#listener(data);
-    else this.#kept = [...this.#kept, data].slice(-mostKept);
+    else this.#kept = [...this.#kept, data].slice(-maxBuffered);
   }
 
   /**

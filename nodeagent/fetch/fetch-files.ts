@@ -2,7 +2,7 @@
 import { chmod, copyFile, mkdir, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { download } from './download.ts';
-import type { FileWish } from './file-wish.ts';
+import type { FetchRequest } from './file-wish.ts';
 import { isPacked, unpack } from './unpack.ts';
 
 export interface FetchOptions {
@@ -15,20 +15,20 @@ export interface FetchOptions {
 
 /** Fetches each file. Throws an Error with the source that failed and the cause. */
 export async function fetchFiles(
-  wishes: readonly FileWish[],
+  requests: readonly FetchRequest[],
   { directory, cached, tell }: FetchOptions,
 ): Promise<void> {
-  for (const wish of wishes) {
-    const path = join(directory, wish.to);
+  for (const request of requests) {
+    const path = join(directory, request.to);
     await mkdir(dirname(path), { recursive: true });
-    const isExtracted = wish.extract && !wish.executable && isPacked(wish.to);
-    const copy = wish.cache ? await cached?.(wish.from) : undefined;
-    if (copy === undefined) await download(wish.from, path);
+    const isExtracted = request.extract && !request.executable && isPacked(request.to);
+    const copy = request.cache ? await cached?.(request.from) : undefined;
+    if (copy === undefined) await download(request.from, path);
     // As in Mesos, a cached archive is extracted without being copied into the directory.
     else if (!isExtracted) await place(copy, path);
-    if (isExtracted) await unpack(copy ?? path, wish.to, { directory, onSkip: tell });
-    if (wish.executable) await chmod(path, 0o755);
-    tell(`fetched ${wish.to}`);
+    if (isExtracted) await unpack(copy ?? path, request.to, { directory, onSkip: tell });
+    if (request.executable) await chmod(path, 0o755);
+    tell(`fetched ${request.to}`);
   }
 }
 

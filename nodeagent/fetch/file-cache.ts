@@ -30,11 +30,11 @@ export async function cachedCopy(from: string, own: string, options: CacheOption
     return path;
   }
   await download(from, path, own);
-  await makeRoom(path, options);
+  await evictOldest(path, options);
   return path;
 }
 
-async function makeRoom(kept: string, { directory, maxBytes }: CacheOptions): Promise<void> {
+async function evictOldest(kept: string, { directory, maxBytes }: CacheOptions): Promise<void> {
   const paths = (await readdir(directory)).map((name) => join(directory, name));
   const files = await Promise.all(
     paths.map(async (path) => {

@@ -7,7 +7,7 @@
  */
 import { basename } from 'node:path/posix';
 
-export interface FileWish {
+export interface FetchRequest {
   /** The source: an http:// or https:// URL, or an absolute file path. */
   from: string;
   /** The destination path, relative to the working directory. */
@@ -20,20 +20,20 @@ export interface FileWish {
 }
 
 /** Parses the command-line arguments. Throws an Error if one is invalid. */
-export function fileWishes(words: readonly string[]): FileWish[] {
-  const wishes: FileWish[] = [];
-  let options: Partial<FileWish> = {};
+export function parseFetchRequests(words: readonly string[]): FetchRequest[] {
+  const requests: FetchRequest[] = [];
+  let options: Partial<FetchRequest> = {};
   for (const word of words) {
     if (word.startsWith('--')) options = { ...options, ...optionOf(word) };
     else {
-      wishes.push(wishOf(word, options));
+      requests.push(requestOf(word, options));
       options = {};
     }
   }
-  return wishes;
+  return requests;
 }
 
-function optionOf(word: string): Partial<FileWish> {
+function optionOf(word: string): Partial<FetchRequest> {
   const [, output] = /^--output=(.+)$/s.exec(word) ?? [];
   if (output !== undefined) return { to: output };
   const flag = word.slice(2);
@@ -43,7 +43,7 @@ function optionOf(word: string): Partial<FileWish> {
   );
 }
 
-function wishOf(from: string, { to = nameOf(from), ...options }: Partial<FileWish>): FileWish {
+function requestOf(from: string, { to = nameOf(from), ...options }: Partial<FetchRequest>): FetchRequest {
   if (!/^(https?:\/\/|\/)/i.test(from))
     throw new Error(`cannot fetch ${from}: only http://, https:// and absolute paths are supported`);
   const parts = to.split('/').filter((part) => part !== '' && part !== '.');

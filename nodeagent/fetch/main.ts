@@ -8,17 +8,17 @@ import { systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { fetchFiles } from './fetch-files.ts';
 import { cachedCopy } from './file-cache.ts';
-import { fileWishes } from './file-wish.ts';
+import { parseFetchRequests } from './file-wish.ts';
 
 const maxCacheBytes = 2 * 1024 ** 3;
-const lastWords = '/dev/termination-log';
+const terminationLog = '/dev/termination-log';
 
 const tell = (message: string): void => void process.stderr.write(`${message}\n`);
 
 try {
   const cache = process.env['GANTRY_FETCH_CACHE'];
   const options = { directory: cache ?? '', maxBytes: maxCacheBytes, clock: systemClock };
-  await fetchFiles(fileWishes(process.argv.slice(2)), {
+  await fetchFiles(parseFetchRequests(process.argv.slice(2)), {
     directory: process.cwd(),
     ...(cache ? { cached: (from) => cachedCopy(from, randomUUID(), options) } : {}),
     tell,
@@ -26,6 +26,6 @@ try {
 } catch (error) {
   tell(messageOf(error));
   // Write the termination message only if the container has a termination log file.
-  await writeFile(lastWords, messageOf(error), { flag: 'r+' }).catch(() => {});
+  await writeFile(terminationLog, messageOf(error), { flag: 'r+' }).catch(() => {});
   process.exitCode = 1;
 }

@@ -6,7 +6,7 @@ import { rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { messageOf } from '../../lib/errors.ts';
-import { plainBytes } from '../images/compression.ts';
+import { decompressedBytes } from '../images/compression.ts';
 
 const tar = /\.(tar|tar\.gz|tgz|tar\.bz2|tbz2|tar\.xz|txz)$/i;
 const zip = /\.zip$/i;
@@ -29,7 +29,7 @@ export async function unpack(
   try {
     if (tar.test(name)) {
       const { extractTar } = await import('../../lib/archive/extract.ts');
-      await extractTar(plainBytes(path), into);
+      await extractTar(decompressedBytes(path), into);
     } else if (zip.test(name)) {
       const { extractEntries } = await import('../../lib/archive/extract.ts');
       const { readZip } = await import('../../lib/archive/zip-reader.ts');
@@ -42,5 +42,5 @@ export async function unpack(
 
 async function unpackFile(path: string, to: string): Promise<void> {
   await rm(to, { force: true });
-  await pipeline(plainBytes(path), createWriteStream(to, { flags: 'wx' }));
+  await pipeline(decompressedBytes(path), createWriteStream(to, { flags: 'wx' }));
 }

@@ -3,7 +3,7 @@
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { EnvVariable } from '../../api/kinds/tasks/task-volumes.ts';
 import { environmentNameError } from '../../api/meta/names.ts';
-import { shownConfig } from '../volumes/config-source.ts';
+import { formatConfigRef } from '../volumes/config-source.ts';
 import type { TaskVolumes } from '../volumes/task-volumes.ts';
 
 type Configs = Pick<TaskVolumes, 'config'>;
@@ -42,7 +42,7 @@ export async function referredValue(
   const value = (await configs.config(kind, reference.name, reference.optional)).get(reference.key);
   if (value) return textOf(name, value);
   if (reference.optional) return undefined;
-  throw new Error(`${shownConfig(kind, reference.name)} has no key ${JSON.stringify(reference.key)}`);
+  throw new Error(`${formatConfigRef(kind, reference.name)} has no key ${JSON.stringify(reference.key)}`);
 }
 
 function textOf(name: string, value: Buffer): string {

@@ -69,7 +69,7 @@ function variablesOfServices({ node, record }: Start): Record<string, string> {
  * Returns the container's variables that need no API request, which excludes those from ConfigMaps and
  * Secrets. The kubelet expands probe commands in the same way.
  */
-export function plainVariables(start: Place): ReadonlyMap<string, string> {
+export function plainVariables(start: ContainerContext): ReadonlyMap<string, string> {
   const variables = new Map(Object.entries(ownVariables(start.record, start.container, start.node)));
   for (const variable of start.container.env ?? [])
     if (isReference(variable)) variables.delete(variable.name);
@@ -77,7 +77,7 @@ export function plainVariables(start: Place): ReadonlyMap<string, string> {
   return variables;
 }
 
-type Place = Pick<Start, 'record' | 'node' | 'container'>;
+type ContainerContext = Pick<Start, 'record' | 'node' | 'container'>;
 
 function isReference({ valueFrom }: EnvVariable): boolean {
   return (valueFrom?.configMapKeyRef ?? valueFrom?.secretKeyRef) !== undefined;
@@ -85,7 +85,7 @@ function isReference({ valueFrom }: EnvVariable): boolean {
 
 function textOf(
   { value, valueFrom }: EnvVariable,
-  { record, node, container }: Place,
+  { record, node, container }: ContainerContext,
   variables: ReadonlyMap<string, string>,
 ): string {
   const { fieldRef, resourceFieldRef } = valueFrom ?? {};

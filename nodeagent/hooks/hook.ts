@@ -6,7 +6,7 @@ import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { ImageConfig } from '../images/image-config.ts';
 import type { ImagePuller } from '../images/image-puller.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
-import type { ContainerRoot, ContainerSpec, Refusal } from '../runtime/runtime.ts';
+import type { ContainerRoot, ContainerSpec, ContainerStartFailure } from '../runtime/runtime.ts';
 import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
 import type { TaskVolumes } from '../volumes/task-volumes.ts';
 
@@ -43,7 +43,7 @@ export function isPlainProcess({ node, root }: Pick<Start, 'node' | 'root'>): bo
 }
 
 /** Why a container cannot be started now. */
-export interface Postponement extends Refusal {
+export interface Postponement extends ContainerStartFailure {
   /**
    * When to retry. A hook that sets this emits any events itself. If unset, the runner retries with backoff.
    */

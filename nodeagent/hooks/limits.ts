@@ -1,17 +1,17 @@
 /** Sets the container's cgroup limits from its resource requests and limits. */
-import { containerLimits, memoryClaim } from '../task/limits.ts';
+import { containerLimits, oomQosClass } from '../task/limits.ts';
 import type { StartHook } from './hook.ts';
 
 /**
  * The minimum memory limit. Below it, the kernel kills the container before the runtime can report a useful
  * error.
  */
-const leastMemoryBytes = 64 * 1024;
+const minMemoryBytes = 64 * 1024;
 
 export const limitsHook: StartHook = async ({ container, node, record, spec }) => {
-  spec.limits = containerLimits(container, node.memoryBytes, memoryClaim(record.task.spec));
-  const { memoryBytes = leastMemoryBytes } = spec.limits;
-  if (memoryBytes >= leastMemoryBytes) return undefined;
+  spec.limits = containerLimits(container, node.memoryBytes, oomQosClass(record.task.spec));
+  const { memoryBytes = minMemoryBytes } = spec.limits;
+  if (memoryBytes >= minMemoryBytes) return undefined;
   const written = container.resources.limits?.['memory'];
   return {
     reason: 'ContainerCannotRun',

@@ -5,7 +5,7 @@
  */
 import { createSocket } from 'node:dgram';
 import { createServer } from 'node:net';
-import { isAllottedPort, listeningPort } from '../../api/kinds/tasks/task-request.ts';
+import { isDynamicHostPort, listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import type { ContainerPort } from '../../api/kinds/tasks/task-spec.ts';
 import type { StartHook } from './hook.ts';
 
@@ -22,7 +22,7 @@ export const portsHook: StartHook = async ({ container, node, record }) => {
       error === 'EADDRNOTAVAIL'
         ? `hostIP ${port.hostIP} is not an address of node ${node.name}`
         : `port ${number}/${port.protocol} is already in use by another process on node ${node.name}`;
-    return { reason: 'PortInUse', message, isFinal: isAllottedPort(number) };
+    return { reason: 'PortInUse', message, isFinal: isDynamicHostPort(number) };
   }
   return undefined;
 };
@@ -40,12 +40,12 @@ async function bindError(port: ContainerPort): Promise<string | undefined> {
   }
 }
 
-interface Place {
+interface BindAddress {
   port: number;
   host?: string;
 }
 
-function listen(place: Place): Promise<void> {
+function listen(place: BindAddress): Promise<void> {
   const server = createServer();
   return new Promise((resolve, reject) => {
     server.once('error', reject);
@@ -53,7 +53,7 @@ function listen(place: Place): Promise<void> {
   });
 }
 
-function bindUdp({ port, host }: Place): Promise<void> {
+function bindUdp({ port, host }: BindAddress): Promise<void> {
   const socket = createSocket(host?.includes(':') ? 'udp6' : 'udp4');
   return new Promise((resolve, reject) => {
     socket.once('error', (error) => {

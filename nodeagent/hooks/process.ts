@@ -7,7 +7,7 @@ import { containerSecurity } from '../task/container-security.ts';
 import type { ContainerRecord } from '../task/task-record.ts';
 import type { Start, StartHook } from './hook.ts';
 
-const lookAgainMs = 500;
+const retryMs = 500;
 
 export const processHook: StartHook = async (start) => {
   const { container, imageConfig, root, spec, node, record } = start;
@@ -30,7 +30,7 @@ export const processHook: StartHook = async (start) => {
     return {
       reason: 'ContainerCreating',
       message: `waiting for target container ${target.name}, which is not running`,
-      retryAtMs: start.nowMs() + lookAgainMs,
+      retryAtMs: start.nowMs() + retryMs,
     };
   if (security.runAsNonRoot && user.uid === 0)
     return {

@@ -29,7 +29,7 @@ export const terminationHook: StartHook = async (start) => {
   return undefined;
 };
 
-export interface LastWords {
+export interface TerminatedContainer {
   node: NodeFacts;
   record: TaskRecord;
   container: Container;
@@ -39,7 +39,7 @@ export interface LastWords {
 }
 
 /** Returns the container's termination message, or undefined if there is none. */
-export async function lastWords(end: LastWords): Promise<string | undefined> {
+export async function readTerminationMessage(end: TerminatedContainer): Promise<string | undefined> {
   const { node, record, container, containerRecord, cid, exitCode } = end;
   const message = await tail(messageFile(node, record, cid), maxMessageBytes);
   if (message) return message;
@@ -52,7 +52,11 @@ export async function lastWords(end: LastWords): Promise<string | undefined> {
  * Deletes the termination message file. Call it only after the termination is recorded, so that an agent that
  * crashes in between can read it again.
  */
-export async function forgetLastWords({ node, record, cid }: Pick<LastWords, 'node' | 'record' | 'cid'>) {
+export async function removeTerminationMessage({
+  node,
+  record,
+  cid,
+}: Pick<TerminatedContainer, 'node' | 'record' | 'cid'>) {
   await rm(messageFile(node, record, cid), { force: true });
 }
 
@@ -65,12 +69,12 @@ function lines(log: string): string {
  * Returns the directory with the termination message files of a task's containers. The size of those files is
  * not limited.
  */
-export function lastWordsDirectory(directory: string): string {
+export function terminationMessageDirectory(directory: string): string {
   return join(directory, 'termination');
 }
 
 function messageFile(node: NodeFacts, { uid }: TaskRecord, cid: string): string {
-  return join(lastWordsDirectory(taskDirectory(node, uid)), cid);
+  return join(terminationMessageDirectory(taskDirectory(node, uid)), cid);
 }
 
 async function tail(path: string, maxBytes: number): Promise<string> {

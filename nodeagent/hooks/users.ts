@@ -2,7 +2,7 @@
  * Gives the container a user namespace with its task's own ID range, if the node supports that and the task's
  * settings allow it.
  */
-import { userRangeOf, wantsOwnUsers } from '../task/user-range.ts';
+import { userRangeOf, usesUserNamespace } from '../task/user-range.ts';
 import type { StartHook } from './hook.ts';
 
 export const usersHook: StartHook = async ({ node, record, container, root, spec, tasks }) => {
@@ -18,7 +18,7 @@ export const usersHook: StartHook = async ({ node, record, container, root, spec
   // Devices belong to the host's users, so a container with devices stays in the host's user namespace.
   if (spec.deviceEdits?.length) return undefined;
   const user = spec.user ?? { uid: 0, gid: 0 };
-  if (!wantsOwnUsers(record.task.spec, container, { root, user })) return undefined;
+  if (!usesUserNamespace(record.task.spec, container, { root, user })) return undefined;
   if (canHaveOwn) {
     spec.userRange = userRangeOf(record, tasks);
     return undefined;

@@ -9,11 +9,11 @@ import { isRelativePath } from '../../api/meta/names.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { apiAccessMounts, hasApiAccess } from '../volumes/api-access.ts';
-import { endingUserOf } from '../volumes/claim-users.ts';
+import { terminatingClaimUser } from '../volumes/claim-users.ts';
 import { isPlainProcess, type Postponement, type Start, type StartHook } from './hook.ts';
 import { unknownVariable, variablesOf, withVariables } from './variable-references.ts';
 
-const lookAgainMs = 500;
+const retryMs = 500;
 
 export const volumesHook: StartHook = async (start) => {
   const { node, record, container, cid, spec, volumes } = start;
@@ -22,10 +22,10 @@ export const volumesHook: StartHook = async (start) => {
   const variables = variablesOf(spec.env ?? []);
   if (volumeMounts.length === 0) return undefined;
   if (isPlainProcess(start)) return showSandbox(start, volumeMounts);
-  const user = endingUserOf(record, start.tasks());
+  const user = terminatingClaimUser(record, start.tasks());
   if (user) {
     const message = `PersistentVolumeClaim ${JSON.stringify(user.claim)} is still in use by task ${user.task}, which is terminating`;
-    return { reason: 'ClaimInUse', message, retryAtMs: start.nowMs() + lookAgainMs };
+    return { reason: 'ClaimInUse', message, retryAtMs: start.nowMs() + retryMs };
   }
   const wrong = volumeMounts.map((mount) => subPathProblem(mount, variables)).find(Boolean);
   if (wrong) return { reason: 'CreateContainerConfigError', message: wrong };

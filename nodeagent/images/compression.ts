@@ -29,7 +29,7 @@ export async function compressionOf(path: string): Promise<Compression | undefin
 }
 
 /** Streams the decompressed contents of a file. Throws ApiError BadRequest if the file is corrupt. */
-export async function* plainBytes(path: string): AsyncGenerator<Buffer> {
+export async function* decompressedBytes(path: string): AsyncGenerator<Buffer> {
   const compression = await compressionOf(path);
   if (compression === undefined) yield* createReadStream(path);
   else if (compression === 'gzip') yield* unzipped(path);

@@ -4,10 +4,14 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 
 /** Tries to free this many bytes of disk space for images. */
-export type MakeRoom = (bytes: number) => Promise<unknown>;
+export type FreeDiskSpace = (bytes: number) => Promise<unknown>;
 
 /** Ensures that `bytes` are free, freeing space if needed. Throws ApiError InsufficientStorage otherwise. */
-export async function requireSpace(directory: string, bytes: number, makeRoom?: MakeRoom): Promise<void> {
+export async function requireSpace(
+  directory: string,
+  bytes: number,
+  makeRoom?: FreeDiskSpace,
+): Promise<void> {
   if ((await freeBytes(directory)) >= bytes) return;
   await makeRoom?.(bytes);
   const free = await freeBytes(directory);

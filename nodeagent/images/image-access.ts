@@ -9,17 +9,17 @@
 
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { writeWhole } from './whole-file.ts';
+import { writeStoreFile } from './whole-file.ts';
 
 /** The fingerprints of the credentials that may use an image, or 'everybody' for a public image. */
-export type Access = 'everybody' | ReadonlySet<string>;
+export type ImageAccess = 'everybody' | ReadonlySet<string>;
 
-export async function readAccess(directory: string, digest: string): Promise<Access> {
+export async function readAccess(directory: string, digest: string): Promise<ImageAccess> {
   const text = await readFile(accessPath(directory, digest), 'utf8').catch(() => undefined);
   return text === undefined ? 'everybody' : new Set(JSON.parse(text) as string[]);
 }
 
-export function isAllowed(access: Access, fingerprint?: string): boolean {
+export function isAllowed(access: ImageAccess, fingerprint?: string): boolean {
   return access === 'everybody' || (fingerprint !== undefined && access.has(fingerprint));
 }
 
@@ -27,7 +27,7 @@ export function isAllowed(access: Access, fingerprint?: string): boolean {
  * Grants a credential access to a private image. For a new image, call this before storing the image. An
  * existing public image stays public.
  */
-export async function restrict(
+export async function grantPrivateAccess(
   directory: string,
   digest: string,
   { fingerprint, isNew }: { fingerprint: string; isNew: boolean },
@@ -35,7 +35,7 @@ export async function restrict(
   const known = await readAccess(directory, digest);
   if (known === 'everybody' && !isNew) return;
   const logins = [...new Set([...(known === 'everybody' ? [] : known), fingerprint])];
-  await writeWhole(directory, accessPath(directory, digest), JSON.stringify(logins));
+  await writeStoreFile(directory, accessPath(directory, digest), JSON.stringify(logins));
 }
 
 export async function makePublic(directory: string, digest: string): Promise<void> {

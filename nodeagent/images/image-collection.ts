@@ -10,9 +10,9 @@ import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readPreloaded } from './archives/preload.ts';
 import { readNames, removeName } from './image-names.ts';
-import { blobPath, blobsOf, imageDirectory, sizeOf } from './image-store.ts';
+import { blobPath, blobsOf, imageDirectory, imageSizeBytes } from './image-store.ts';
 
-export interface Collection {
+export interface ImageGcOptions {
   nowMs: number;
   /**
    * Returns the digests of the images that tasks currently need, even if no container is running from them.
@@ -24,7 +24,7 @@ export interface Collection {
   bytes?: number;
 }
 
-export interface Collected {
+export interface ImageGcResult {
   removed: { digest: string; names: string[]; sizeBytes: number }[];
   freedBytes: number;
 }
@@ -32,14 +32,14 @@ export interface Collected {
 /** The minimum age at which files left by interrupted pulls and loads are deleted. */
 const leftoverMs = 3_600_000;
 
-export async function collectImages(directory: string, collection: Collection): Promise<Collected> {
+export async function collectImages(directory: string, collection: ImageGcOptions): Promise<ImageGcResult> {
   const { nowMs, bytes = Number.POSITIVE_INFINITY } = collection;
-  const collected: Collected = { removed: [], freedBytes: 0 };
+  const collected: ImageGcResult = { removed: [], freedBytes: 0 };
   for (const digest of await byLastUse(directory)) {
     if (collected.freedBytes >= bytes) break;
     // Check each image just before removing it, because earlier removals may have taken a long time.
     if (await isUsed(directory, digest, collection)) continue;
-    const sizeBytes = (await sizeOf(directory, digest)) ?? 0;
+    const sizeBytes = (await imageSizeBytes(directory, digest)) ?? 0;
     const names = await removeImage(directory, digest);
     collected.removed.push({ digest, names, sizeBytes });
     collected.freedBytes += sizeBytes;
@@ -60,7 +60,7 @@ async function byLastUse(directory: string): Promise<string[]> {
 async function isUsed(
   directory: string,
   digest: string,
-  { nowMs, inUse, minAgeMs }: Collection,
+  { nowMs, inUse, minAgeMs }: ImageGcOptions,
 ): Promise<boolean> {
   if (nowMs - (await usedAtMs(directory, digest)) < minAgeMs) return true;
   // mountinfo lists the lower directories of overlay mounts and the sources of idmapped mounts.
@@ -80,15 +80,15 @@ async function removeImage(directory: string, digest: string): Promise<string[]>
   const named = [...(await readNames(directory))].filter(([, image]) => image.digest === digest);
   const names = named.map(([name]) => name).sort();
   const blobs = await blobsOf(directory, digest);
-  const grave = join(directory, 'tmp', randomUUID());
+  const trashPath = join(directory, 'tmp', randomUUID());
   await mkdir(join(directory, 'tmp'), { recursive: true });
-  await rename(imageDirectory(directory, digest), grave);
+  await rename(imageDirectory(directory, digest), trashPath);
   for (const name of names) await removeName(directory, name);
   // Delete the access list after the image, so that a private image never appears public.
   await rm(join(directory, 'access', `${digest.slice('sha256:'.length)}.json`), { force: true });
-  const wanted = await wantedBlobs(directory);
+  const wanted = await referencedBlobs(directory);
   for (const blob of blobs) if (!wanted.has(blob)) await rm(blobPath(directory, blob), { force: true });
-  await rm(grave, { recursive: true, force: true });
+  await rm(trashPath, { recursive: true, force: true });
   return names;
 }
 
@@ -103,15 +103,15 @@ async function removeLeftovers(directory: string, nowMs: number): Promise<void> 
     if (await isOld(path)) await rm(path, { recursive: true, force: true });
   }
   for (const [name, { digest }] of await readNames(directory))
-    if ((await sizeOf(directory, digest)) === undefined) await removeName(directory, name);
-  const wanted = await wantedBlobs(directory);
+    if ((await imageSizeBytes(directory, digest)) === undefined) await removeName(directory, name);
+  const wanted = await referencedBlobs(directory);
   for (const hex of await readdir(join(directory, 'blobs', 'sha256')).catch(() => [])) {
     const path = blobPath(directory, `sha256:${hex}`);
     if (!wanted.has(`sha256:${hex}`) && (await isOld(path))) await rm(path, { force: true });
   }
 }
 
-async function wantedBlobs(directory: string): Promise<Set<string>> {
+async function referencedBlobs(directory: string): Promise<Set<string>> {
   const images = await readdir(join(directory, 'images')).catch(() => []);
   return new Set((await Promise.all(images.map((hex) => blobsOf(directory, `sha256:${hex}`)))).flat());
 }

@@ -6,7 +6,7 @@ import { statfs } from 'node:fs/promises';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import { type Collected, collectImages } from './image-collection.ts';
+import { type ImageGcResult, collectImages } from './image-collection.ts';
 import { findImage, touchImage } from './image-store.ts';
 
 export interface CollectorOptions {
@@ -44,13 +44,13 @@ export class ImageCollector {
    * Removes unused images, least recently used first, until about `bytes` have been freed. Removes all unused
    * images if `bytes` is unset.
    */
-  async freeSpace(bytes?: number): Promise<Collected> {
+  async freeSpace(bytes?: number): Promise<ImageGcResult> {
     const { minAgeMs } = this.#options;
     return this.#collect({ minAgeMs, ...(bytes === undefined ? {} : { bytes }) });
   }
 
   /** Removes all unused images, regardless of their age. */
-  prune(): Promise<Collected> {
+  prune(): Promise<ImageGcResult> {
     return this.#collect({ minAgeMs: 0 });
   }
 
@@ -64,7 +64,7 @@ export class ImageCollector {
     await this.freeSpace(((usedPercent - lowPercent) / 100) * disk.blocks * disk.bsize);
   }
 
-  async #collect(how: { minAgeMs: number; bytes?: number }): Promise<Collected> {
+  async #collect(how: { minAgeMs: number; bytes?: number }): Promise<ImageGcResult> {
     const { directory, clock, logger } = this.#options;
     const inUse = (): Promise<Set<string>> => this.#inUse();
     const collected = await collectImages(directory, { ...how, inUse, nowMs: clock.now() });

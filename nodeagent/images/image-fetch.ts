@@ -10,27 +10,27 @@ import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { hasCode } from '../volumes/system-errors.ts';
-import { freeBytes, type MakeRoom, noSpace, requireSpace } from './disk-space.ts';
+import { freeBytes, type FreeDiskSpace, noSpace, requireSpace } from './disk-space.ts';
 import { type Descriptor, parseManifest } from './image-manifest.ts';
 import type { ResolvedImage } from './image-resolve.ts';
 import { addBlob, blobPath, inScratch, makeBlobDirectory } from './image-store.ts';
 import { type Download, downloadBlob } from './registry/download.ts';
 import type { PeerFetch } from './registry/image-peers.ts';
 import type { FoundManifest } from './registry/registry-client.ts';
-import type { Report } from './report.ts';
+import type { ProgressReporter } from './report.ts';
 import { unpackImage } from './unpack.ts';
 
 export interface FetchOptions {
   directory: string;
   signal: AbortSignal;
-  report: Report;
+  report: ProgressReporter;
   /**
    * Downloads a blob from peer nodes, which are tried before the registry. If unset, only the registry is
    * used.
    */
   fromPeers?: PeerFetch;
   /** Tries to free disk space for the image. */
-  makeRoom?: MakeRoom;
+  makeRoom?: FreeDiskSpace;
   /** Blobs of other tenants' private images, which must be downloaded even though they are on the node. */
   foreign: ReadonlySet<string>;
   /** The owner of partial downloads. Data downloaded with one credential is never resumed with another. */
@@ -103,13 +103,13 @@ async function fetchBlobs(
   const slots = new InFlightLimit(blobsAtOnce);
   const failed = new AbortController();
   const either = AbortSignal.any([signal, failed.signal]);
-  const came = new Map<string, number>();
+  const receivedBytes = new Map<string, number>();
   const one = async (blob: Descriptor): Promise<void> => {
     either.throwIfAborted();
     const path = partPath(options, blob);
     const onBytes = (bytes: number): void => {
-      came.set(blob.digest, bytes);
-      const sum = [...came.values()].reduce((all, each) => all + each, 0);
+      receivedBytes.set(blob.digest, bytes);
+      const sum = [...receivedBytes.values()].reduce((all, each) => all + each, 0);
       report(`${formatMebibytes(sum)} of ${formatMebibytes(sizeOf(blobs))}`);
     };
     await fetchBlob(image, blob, { ...options, download: { path, signal: either, onBytes } });
@@ -165,7 +165,7 @@ function partPath({ scratch }: Pick<ScratchOptions, 'scratch'>, { digest }: Desc
  * Returns the path where a partial blob is stored for the next pull to resume. Garbage collection deletes it
  * if no pull does.
  */
-function keptPath({ directory, user }: FetchOptions, { digest }: Descriptor): string {
+function savedPartPath({ directory, user }: FetchOptions, { digest }: Descriptor): string {
   return join(directory, 'tmp', `part-${user}-${digest.replace(':', '-')}`);
 }
 
@@ -174,7 +174,7 @@ function keptPath({ directory, user }: FetchOptions, { digest }: Descriptor): st
  * file.
  */
 async function takePart(options: ScratchOptions, blob: Descriptor): Promise<boolean> {
-  return rename(keptPath(options, blob), partPath(options, blob)).then(
+  return rename(savedPartPath(options, blob), partPath(options, blob)).then(
     () => true,
     () => false,
   );
@@ -182,5 +182,6 @@ async function takePart(options: ScratchOptions, blob: Descriptor): Promise<bool
 
 async function keepParts(blobs: readonly Descriptor[], options: ScratchOptions): Promise<void> {
   await mkdir(join(options.directory, 'tmp'), { recursive: true });
-  for (const blob of blobs) await rename(partPath(options, blob), keptPath(options, blob)).catch(() => {});
+  for (const blob of blobs)
+    await rename(partPath(options, blob), savedPartPath(options, blob)).catch(() => {});
 }

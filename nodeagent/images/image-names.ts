@@ -8,7 +8,7 @@
 import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { writeWhole } from './whole-file.ts';
+import { writeStoreFile } from './whole-file.ts';
 
 /** The digest that an image name refers to, and whether the image was loaded or pulled. */
 export interface NamedImage {
@@ -20,7 +20,7 @@ const maxFileNameLength = 255;
 const entry = /^(sha256:[a-f0-9]{64})( pulled)?(?:\n(.+))?$/;
 
 /** Returns the image that a name refers to. Like all functions in this file, it expects a normalized name. */
-export async function lookUp(directory: string, name: string): Promise<NamedImage | undefined> {
+export async function lookUpImageName(directory: string, name: string): Promise<NamedImage | undefined> {
   return (await readEntry(directory, fileOf(name)))?.image;
 }
 
@@ -31,7 +31,11 @@ export async function writeName(
 ): Promise<void> {
   const file = fileOf(name);
   const content = origin === 'pulled' ? `${digest} pulled` : digest;
-  await writeWhole(directory, join(directory, 'names', file), isHash(file) ? `${content}\n${name}` : content);
+  await writeStoreFile(
+    directory,
+    join(directory, 'names', file),
+    isHash(file) ? `${content}\n${name}` : content,
+  );
 }
 
 export async function removeName(directory: string, name: string): Promise<void> {

@@ -5,38 +5,38 @@
  * overall timeout; each step times out when it stops receiving data.
  */
 import { mkdir } from 'node:fs/promises';
-import { type ImageName, normalText, pinned } from '../../api/kinds/tasks/image-reference.ts';
-import type { MakeRoom } from './disk-space.ts';
+import { type ImageName, formatReference, pinToDigest } from '../../api/kinds/tasks/image-reference.ts';
+import type { FreeDiskSpace } from './disk-space.ts';
 import { foreignBlobs } from './foreign-blobs.ts';
-import { isAllowed, makePublic, readAccess, restrict } from './image-access.ts';
+import { isAllowed, makePublic, readAccess, grantPrivateAccess } from './image-access.ts';
 import { fetchImage } from './image-fetch.ts';
-import { lookUp, writeName } from './image-names.ts';
+import { lookUpImageName, writeName } from './image-names.ts';
 import { manifestOf, type ResolvedImage, resolveImage } from './image-resolve.ts';
 import { imageAt } from './image-store.ts';
 import { Connections } from './registry/connections.ts';
 import { type Credential, fingerprint } from './registry/credentials.ts';
 import type { ImagePeers } from './registry/image-peers.ts';
-import { nodeLogins } from './registry/node-logins.ts';
+import { nodeRegistryCredentials } from './registry/node-logins.ts';
 import { noRegistries, type Registries } from './registry/registries.ts';
 import type { FoundManifest } from './registry/registry-client.ts';
-import type { Report } from './report.ts';
+import type { ProgressReporter } from './report.ts';
 
 export interface PullOptions {
   directory: string;
   registries?: Registries;
   /** The path of a Docker config file with the node's registry credentials. It is read on every pull. */
   authFile?: string;
-  makeRoom?: MakeRoom;
+  makeRoom?: FreeDiskSpace;
   /** Peer nodes that may have the image. If unset, only registries are used. */
   peers?: Pick<ImagePeers, 'having'>;
 }
 
-export interface PullWish {
+export interface PullParams {
   name: ImageName;
   /** The task's registry credentials. The node's own credentials are in `authFile`. */
   logins: readonly Credential[];
   signal: AbortSignal;
-  report: Report;
+  report: ProgressReporter;
 }
 
 export interface PulledImage {
@@ -50,7 +50,7 @@ export interface PulledImage {
 
 interface Fetching {
   done: Promise<void>;
-  reports: Set<Report>;
+  reports: Set<ProgressReporter>;
 }
 
 export class ImagePulls {
@@ -63,9 +63,9 @@ export class ImagePulls {
   }
 
   /** Pulls an image and returns its digests. Throws ApiError on failure. */
-  async pull(wish: PullWish): Promise<PulledImage> {
+  async pull(params: PullParams): Promise<PulledImage> {
     try {
-      return await this.#pull(wish);
+      return await this.#pull(params);
     } catch (error) {
       // Make the next pull reload the TLS certificates, which may have caused this failure.
       this.#connections = undefined;
@@ -73,31 +73,31 @@ export class ImagePulls {
     }
   }
 
-  async #pull({ name, logins: taskLogins, signal, report }: PullWish): Promise<PulledImage> {
+  async #pull({ name, logins: taskLogins, signal, report }: PullParams): Promise<PulledImage> {
     const { directory, registries, authFile } = this.#options;
     await mkdir(directory, { recursive: true, mode: 0o711 });
     this.#connections ??= new Connections(registries);
     report('contacting the registry');
-    const normal = normalText(name);
+    const normal = formatReference(name);
     const resolved = await resolveImage(name, {
       registries,
       connections: this.#connections,
-      logins: [...taskLogins, ...(await nodeLogins(authFile, name))],
+      logins: [...taskLogins, ...(await nodeRegistryCredentials(authFile, name))],
       signal,
-      mayBeHere: (await lookUp(directory, normal)) !== undefined,
+      mayBeHere: (await lookUpImageName(directory, normal)) !== undefined,
     });
     const { namedDigest, from } = resolved;
     // An image pulled with the node's own credentials is available to every task on the node.
     const isPrivate = from.login !== undefined && taskLogins.includes(from.login);
     const print = isPrivate ? fingerprint(from.login!, name) : undefined;
     const digest =
-      (await this.#usable(pinned(name, namedDigest), print)) ??
-      (await this.#bring(resolved, { signal, report, print }));
+      (await this.#usable(pinToDigest(name, namedDigest), print)) ??
+      (await this.#ensureLocal(resolved, { signal, report, print }));
     // Grant access only after the download: a registry that serves just the manifest must not unlock a stored
     // image.
     if (print === undefined) await makePublic(directory, digest);
-    else await restrict(directory, digest, { fingerprint: print, isNew: false });
-    for (const each of new Set([normal, pinned(name, namedDigest), pinned(name, digest)]))
+    else await grantPrivateAccess(directory, digest, { fingerprint: print, isNew: false });
+    for (const each of new Set([normal, pinToDigest(name, namedDigest), pinToDigest(name, digest)]))
       await writeName(directory, each, { digest, origin: 'pulled' });
     return { digest, namedDigest };
   }
@@ -107,7 +107,7 @@ export class ImagePulls {
    */
   async #usable(name: string, print: string | undefined): Promise<string | undefined> {
     const { directory } = this.#options;
-    const { digest } = (await lookUp(directory, name)) ?? {};
+    const { digest } = (await lookUpImageName(directory, name)) ?? {};
     if (digest === undefined || !(await imageAt(directory, digest))) return undefined;
     return isAllowed(await readAccess(directory, digest), print) ? digest : undefined;
   }
@@ -116,7 +116,7 @@ export class ImagePulls {
    * Downloads the image for this node's platform, unless it is already present and accessible. Returns its
    * digest.
    */
-  async #bring(resolved: ResolvedImage, how: FetchWish): Promise<string> {
+  async #ensureLocal(resolved: ResolvedImage, how: FetchParams): Promise<string> {
     const { directory } = this.#options;
     const { print, signal } = how;
     const manifest = await manifestOf(resolved, signal);
@@ -124,13 +124,13 @@ export class ImagePulls {
     const access = await readAccess(directory, digest);
     const isNew = (await imageAt(directory, digest)) === undefined;
     if (print !== undefined && isNew && access === 'everybody')
-      await restrict(directory, digest, { fingerprint: print, isNew });
+      await grantPrivateAccess(directory, digest, { fingerprint: print, isNew });
     if (isNew || !isAllowed(access, print)) await this.#fetchOnce(resolved, manifest, how);
     return digest;
   }
 
   /** Downloads the image, or joins a download of it that is in progress with the same credentials. */
-  async #fetchOnce(image: ResolvedImage, manifest: FoundManifest, how: FetchWish): Promise<void> {
+  async #fetchOnce(image: ResolvedImage, manifest: FoundManifest, how: FetchParams): Promise<void> {
     const key = `${manifest.digest} ${how.print}`;
     const underWay = this.#fetches.get(key);
     if (underWay) {
@@ -138,7 +138,7 @@ export class ImagePulls {
       return underWay.done;
     }
     const reports = new Set([how.report]);
-    const report: Report = (progress) => {
+    const report: ProgressReporter = (progress) => {
       for (const each of reports) each(progress);
     };
     const done = this.#fetch(image, manifest, { ...how, report }).finally(() => this.#fetches.delete(key));
@@ -149,7 +149,7 @@ export class ImagePulls {
   async #fetch(
     image: ResolvedImage,
     manifest: FoundManifest,
-    { signal, print, report }: FetchWish,
+    { signal, print, report }: FetchParams,
   ): Promise<void> {
     const { directory, makeRoom, peers } = this.#options;
     // Nodes share only public images with each other.
@@ -166,7 +166,7 @@ export class ImagePulls {
   }
 }
 
-interface FetchWish extends Pick<PullWish, 'signal' | 'report'> {
+interface FetchParams extends Pick<PullParams, 'signal' | 'report'> {
   /** The fingerprint of the credentials for a private image. Undefined for a public image. */
   print: string | undefined;
 }

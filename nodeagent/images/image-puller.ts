@@ -5,17 +5,22 @@
  *   requested ─▶ pulling ─▶ ready
  *                   └─▶ failed (ErrImagePull) ─▶ backing off (ImagePullBackOff, 10 s × 2 … 5 min) ─▶ pulling
  */
-import { type ImageName, normalText, parseReference, pinned } from '../../api/kinds/tasks/image-reference.ts';
+import {
+  type ImageName,
+  formatReference,
+  parseReference,
+  pinToDigest,
+} from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { readAccess } from './image-access.ts';
-import { lookUp } from './image-names.ts';
+import { lookUpImageName } from './image-names.ts';
 import { ImagePulls, type PulledImage, type PullOptions } from './image-pull.ts';
 import { findImage, imageAt, type ReadyImage, touchImage } from './image-store.ts';
 import { defaultPullPolicy, type PullPolicy } from './pull-policy.ts';
 import { type Credential, credentialsFor, fingerprint } from './registry/credentials.ts';
-import { type Report, silentReport } from './report.ts';
+import { type ProgressReporter, silentReport } from './report.ts';
 
 export interface PullerOptions extends PullOptions {
   clock: Clock;
@@ -33,7 +38,7 @@ export interface ImageRequest {
   onEvent: (type: 'Normal' | 'Warning', reason: string, message: string) => void;
 }
 
-export type ImageAnswer =
+export type EnsureImageResult =
   | { state: 'ready'; image: ReadyImage; imageID: string }
   | { state: 'waiting'; reason: string; message: string; retryAtMs: number };
 
@@ -48,7 +53,7 @@ const baseBackoffMs = 10_000;
 const maxBackoffMs = 300_000;
 /** How long a container shows ErrImagePull before it changes to ImagePullBackOff. */
 const failureShownMs = 2000;
-const lookAgainMs = 10_000;
+const recheckMs = 10_000;
 
 export class ImagePuller {
   readonly #options: PullerOptions;
@@ -67,11 +72,11 @@ export class ImagePuller {
    * Returns the image if it is ready, and otherwise starts a pull if allowed. Image, registry and network
    * errors are returned as a waiting state, not thrown.
    */
-  async ensure(request: ImageRequest): Promise<ImageAnswer> {
+  async ensure(request: ImageRequest): Promise<EnsureImageResult> {
     const { directory, clock } = this.#options;
     const name = parseReference(request.image);
     if (name === undefined) return this.#refuse(request);
-    const normal = normalText(name);
+    const normal = formatReference(name);
     // If the container's image has changed, discard the state of its previous pull.
     if (this.#pulls.get(request.owner)?.image !== normal) this.#pulls.delete(request.owner);
     const done = this.#takePulled(request.owner);
@@ -81,7 +86,7 @@ export class ImagePuller {
 
     const here = await findImage(directory, normal);
     const isAllowed = here && (await this.#mayUse(here.digest, name, request));
-    const known = await lookUp(directory, normal);
+    const known = await lookUpImageName(directory, normal);
     const policy = request.policy ?? defaultPullPolicy(name, known);
     if (policy === 'Never' && !isAllowed) {
       const message = neverMessage(normal, here);
@@ -92,7 +97,11 @@ export class ImagePuller {
       this.#pulls.delete(request.owner);
       await touchImage(directory, here.digest, clock.now());
       const isPinned = known?.origin === 'pulled' || name.digest !== undefined;
-      return { state: 'ready', image: here, imageID: isPinned ? pinned(name, here.digest) : here.digest };
+      return {
+        state: 'ready',
+        image: here,
+        imageID: isPinned ? pinToDigest(name, here.digest) : here.digest,
+      };
     }
     const failed = running?.state === 'failed' ? running : undefined;
     const pause = failed && this.#pauseAfter(failed, normal);
@@ -109,11 +118,14 @@ export class ImagePuller {
   }
 
   /** Pulls an image with the node's own credentials, on behalf of no task. Throws ApiError. */
-  async pull(reference: string, report: Report = silentReport): Promise<{ name: string; digest: string }> {
+  async pull(
+    reference: string,
+    report: ProgressReporter = silentReport,
+  ): Promise<{ name: string; digest: string }> {
     const name = parseReference(reference);
     if (name === undefined) throw new ApiError('BadRequest', notReference(reference));
-    const { digest } = await this.#pullInTurn(name, { logins: async () => [], report });
-    return { name: normalText(name), digest };
+    const { digest } = await this.#queuePull(name, { logins: async () => [], report });
+    return { name: formatReference(name), digest };
   }
 
   async stop(): Promise<void> {
@@ -128,7 +140,7 @@ export class ImagePuller {
     return pull;
   }
 
-  async #ready(digest: string, imageID: string): Promise<ImageAnswer> {
+  async #ready(digest: string, imageID: string): Promise<EnsureImageResult> {
     const { directory, clock } = this.#options;
     await touchImage(directory, digest, clock.now());
     const image = await imageAt(directory, digest);
@@ -137,25 +149,25 @@ export class ImagePuller {
       : this.#wait('ErrImagePull', 'the image was removed from the node immediately after it was pulled');
   }
 
-  #refuse({ image, onEvent }: ImageRequest): ImageAnswer {
+  #refuse({ image, onEvent }: ImageRequest): EnsureImageResult {
     const message = notReference(image);
     onEvent('Warning', 'InspectFailed', message);
     return this.#wait('InvalidImageName', message);
   }
 
-  #pulling(normal: string, progress: string): ImageAnswer {
+  #pulling(normal: string, progress: string): EnsureImageResult {
     return this.#wait(
       'ContainerCreating',
       `pulling image ${normal}${progress === '' ? '' : `: ${progress}`}`,
     );
   }
 
-  #wait(reason: string, message: string, pauseMs = lookAgainMs): ImageAnswer {
+  #wait(reason: string, message: string, pauseMs = recheckMs): EnsureImageResult {
     return { state: 'waiting', reason, message, retryAtMs: this.#options.clock.now() + pauseMs };
   }
 
   /** Returns the waiting state after a failed pull, or undefined once the backoff has expired. */
-  #pauseAfter(pull: Extract<Pull, { state: 'failed' }>, normal: string): ImageAnswer | undefined {
+  #pauseAfter(pull: Extract<Pull, { state: 'failed' }>, normal: string): EnsureImageResult | undefined {
     const { failedMs, failures, reason, message } = pull;
     const agoMs = this.#options.clock.monotonicMs() - failedMs;
     if (agoMs < failureShownMs) return this.#wait(reason, message, failureShownMs - agoMs);
@@ -166,7 +178,7 @@ export class ImagePuller {
 
   #start(name: ImageName, request: ImageRequest, failures: number): void {
     const { clock } = this.#options;
-    const image = normalText(name);
+    const image = formatReference(name);
     const pull: Pull = { state: 'pulling', image, progress: '' };
     this.#pulls.set(request.owner, pull);
     const quoted = JSON.stringify(image);
@@ -178,13 +190,13 @@ export class ImagePuller {
       request.onEvent(...event);
       request.wake();
     };
-    const report: Report = (progress) => {
+    const report: ProgressReporter = (progress) => {
       pull.progress = progress;
     };
-    void this.#pullInTurn(name, { logins: request.logins, report }).then(
+    void this.#queuePull(name, { logins: request.logins, report }).then(
       ({ digest, namedDigest }) => {
         const seconds = ((clock.monotonicMs() - startedMs) / 1000).toFixed(1);
-        settle({ state: 'pulled', image, digest, imageID: pinned(name, namedDigest) }, [
+        settle({ state: 'pulled', image, digest, imageID: pinToDigest(name, namedDigest) }, [
           ...(['Normal', 'Pulled'] as const),
           `pulled image ${quoted} in ${seconds} s`,
         ]);
@@ -201,9 +213,9 @@ export class ImagePuller {
     );
   }
 
-  async #pullInTurn(
+  async #queuePull(
     name: ImageName,
-    { logins, report }: { logins: ImageRequest['logins']; report: Report },
+    { logins, report }: { logins: ImageRequest['logins']; report: ProgressReporter },
   ): Promise<PulledImage> {
     const { signal } = this.#stopped;
     report('waiting for other image pulls to finish');

@@ -32,8 +32,8 @@ import { type LoadOptions, loadImage } from './archives/image-load.ts';
 import type { ImageCollector } from './image-collector.ts';
 import type { ImagePuller } from './image-puller.ts';
 import { findImage, listImages } from './image-store.ts';
-import { type Report, silentReport } from './report.ts';
-import { writeWhole } from './whole-file.ts';
+import { type ProgressReporter, silentReport } from './report.ts';
+import { writeStoreFile } from './whole-file.ts';
 
 /** A task (`namespace/task`) that uses an image, and the image reference in its spec. */
 export interface ImageUse {
@@ -66,7 +66,7 @@ export class ImageRequests {
     server.get(path, async () => ({ store: await storeId(directory), items: await this.#list() }));
     server.put(path, (request, reply) => {
       const name = queryOf(request).get('name');
-      return this.#answerLong(reply, async (report) => ({
+      return this.#respondWithProgress(reply, async (report) => ({
         items: await this.#load(request.raw, { report, ...(name === null ? {} : { name }) }),
       }));
     });
@@ -79,7 +79,7 @@ export class ImageRequests {
       );
     });
     server.post(`${path}/pull`, async (request, reply) => {
-      await this.#answerLong(reply, (report) => puller.pull(referenceIn(request), report));
+      await this.#respondWithProgress(reply, (report) => puller.pull(referenceIn(request), report));
       onChange();
     });
     server.post(`${path}/prune`, async () => {
@@ -100,7 +100,10 @@ export class ImageRequests {
     return images.map((image) => ({ ...image, users: [...(users.get(image.digest) ?? [])].sort() }));
   }
 
-  async #answerLong(reply: HttpReply, work: (report: Report) => Promise<object>): Promise<void> {
+  async #respondWithProgress(
+    reply: HttpReply,
+    work: (report: ProgressReporter) => Promise<object>,
+  ): Promise<void> {
     if (queryOf(reply.request).get('progress') !== 'true') {
       reply.send(await work(silentReport));
       return;
@@ -108,11 +111,11 @@ export class ImageRequests {
     const lines = new PassThrough();
     reply.type('application/x-ndjson').send(lines);
     const { clock } = this.#options;
-    let [said, saidMs] = ['', 0];
-    const report: Report = (progress) => {
+    let [lastStep, lastStepMs] = ['', 0];
+    const report: ProgressReporter = (progress) => {
       const step = progress.replace(/\d+/g, '');
-      if (step === said && clock.monotonicMs() - saidMs < progressMs) return;
-      [said, saidMs] = [step, clock.monotonicMs()];
+      if (step === lastStep && clock.monotonicMs() - lastStepMs < progressMs) return;
+      [lastStep, lastStepMs] = [step, clock.monotonicMs()];
       lines.write(`${JSON.stringify({ progress })}\n`);
     };
     const answer = await work(report).catch((error: unknown) => ({ error: asApiError(error).toStatus() }));
@@ -156,7 +159,7 @@ async function storeId(directory: string): Promise<string> {
   const path = join(directory, 'store-id');
   const known = await readFile(path, 'utf8').catch(() => undefined);
   if (known !== undefined) return known;
-  await writeWhole(directory, path, randomUUID());
+  await writeStoreFile(directory, path, randomUUID());
   return readFile(path, 'utf8');
 }
 

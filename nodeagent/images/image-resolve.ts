@@ -12,7 +12,7 @@ import {
   parseManifest,
   sha256,
 } from './image-manifest.ts';
-import { isForHere, manifestsForHere, notForHere } from './platform.ts';
+import { isSupportedPlatform, compatibleManifests, unsupportedPlatformError } from './platform.ts';
 import type { Connections } from './registry/connections.ts';
 import { type Credential, credentialsFor } from './registry/credentials.ts';
 import { endpointsOf, type Registries, registryAt } from './registry/registries.ts';
@@ -50,13 +50,13 @@ const maxIndexDepth = 4;
  */
 export async function resolveImage(name: ImageName, options: ResolveOptions): Promise<ResolvedImage> {
   const client = new RegistryClient(options.connections);
-  const places = placesOf(name, options);
+  const places = repositoriesToTry(name, options);
   const problems: unknown[] = [];
   for (const users of places) {
     let problem: unknown;
     for (const from of users) {
       try {
-        const found = await ask(name, from, client, options);
+        const found = await resolveAt(name, from, client, options);
         const others = places.flatMap((each) => (each === users ? [] : each));
         return { ...found, from, others, client };
       } catch (error) {
@@ -74,7 +74,7 @@ export async function resolveImage(name: ImageName, options: ResolveOptions): Pr
 }
 
 /** Returns, for each endpoint, the credentials to try in order. Anonymous access comes last. */
-function placesOf(name: ImageName, { registries, logins }: ResolveOptions): Repository[][] {
+function repositoriesToTry(name: ImageName, { registries, logins }: ResolveOptions): Repository[][] {
   return endpointsOf(registries, name).map((endpoint) => {
     // Credentials are per host: never send the upstream registry's credentials to a mirror.
     const registry = endpoint.mirrorOf === undefined ? name.registry : registryAt(endpoint.url);
@@ -84,7 +84,7 @@ function placesOf(name: ImageName, { registries, logins }: ResolveOptions): Repo
   });
 }
 
-async function ask(
+async function resolveAt(
   { tag, digest = '' }: ImageName,
   from: Repository,
   client: RegistryClient,
@@ -114,15 +114,15 @@ async function manifestIn(
   if (depth === maxIndexDepth)
     throw new ApiError('BadRequest', `the image's indexes are nested more than ${maxIndexDepth} levels deep`);
   const refused: ImagePlatform[] = [];
-  for (const entry of manifestsForHere(entries)) {
+  for (const entry of compatibleManifests(entries)) {
     const found = await image.client.manifest(image.from, entry.digest, signal);
     const manifest = await manifestIn(found, image, { signal, depth: depth + 1 });
     if (entry.platform?.architecture !== undefined) return manifest;
     const platform = await platformOf(manifest, image, signal);
-    if (isForHere(platform)) return manifest;
+    if (isSupportedPlatform(platform)) return manifest;
     refused.push(platform);
   }
-  throw notForHere(refused);
+  throw unsupportedPlatformError(refused);
 }
 
 /** Reads the platform from the image's configuration blob. */

@@ -13,11 +13,11 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDigest } from '../../api/kinds/tasks/image-digest.ts';
-import { type ImageName, normalText, parseReference } from '../../api/kinds/tasks/image-reference.ts';
+import { type ImageName, formatReference, parseReference } from '../../api/kinds/tasks/image-reference.ts';
 import type { ImageConfig } from './image-config.ts';
 import { layoutIndex, ociManifest, parseManifest } from './image-manifest.ts';
-import { lookUp, readNames } from './image-names.ts';
-import { readJson, writeWhole } from './whole-file.ts';
+import { lookUpImageName, readNames } from './image-names.ts';
+import { readJson, writeStoreFile } from './whole-file.ts';
 
 export interface Image {
   /** The image's normalized names, sorted. */
@@ -63,7 +63,7 @@ export async function listImages(directory: string): Promise<Image[]> {
  * Returns the image's size in bytes (compressed layers plus unpacked files), or undefined if it is not on the
  * node.
  */
-export async function sizeOf(directory: string, digest: string): Promise<number | undefined> {
+export async function imageSizeBytes(directory: string, digest: string): Promise<number | undefined> {
   return (await readMeta(directory, digest))?.sizeBytes;
 }
 
@@ -88,11 +88,11 @@ export async function imageAt(directory: string, digest: string): Promise<ReadyI
 }
 
 async function digestNamed(directory: string, name: ImageName): Promise<string | undefined> {
-  const normal = normalText(name);
+  const normal = formatReference(name);
   // A bare digest is the ID of an image that was loaded from an archive.
   if (isDigest(normal)) return normal;
   // Look up the name first: the digest of a multi-platform index maps to this platform's image.
-  const named = await lookUp(directory, normal);
+  const named = await lookUpImageName(directory, normal);
   return named?.digest ?? (isDigest(name.digest ?? '') ? name.digest : undefined);
 }
 
@@ -111,7 +111,7 @@ export async function moveBlobs(layout: string, directory: string): Promise<void
 }
 
 export function addBlob(directory: string, bytes: Buffer, digest: string): Promise<void> {
-  return writeWhole(directory, blobPath(directory, digest), bytes);
+  return writeStoreFile(directory, blobPath(directory, digest), bytes);
 }
 
 interface Meta {

@@ -8,7 +8,7 @@
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';
 import { type ArchiveEntry, isFile } from '../../lib/archive/entry.ts';
-import { plainBytes } from './compression.ts';
+import { decompressedBytes } from './compression.ts';
 import type { Descriptor } from './image-manifest.ts';
 
 export interface LayerLimits {
@@ -30,7 +30,7 @@ export async function checkLayers(
   let [bytes, entries] = [0, 0];
   for (const { digest, path } of layers) {
     try {
-      for await (const entry of readTar(plainBytes(path))) {
+      for await (const entry of readTar(decompressedBytes(path))) {
         const problem = entryProblem(entry);
         if (problem !== undefined) throw refused(`${JSON.stringify(entry.path)} ${problem}`);
         bytes += entryBytes + (isFile(entry) ? entry.size : 0);
@@ -48,8 +48,8 @@ export async function checkLayers(
 }
 
 function entryProblem({ path, type, linkPath }: ArchiveEntry): string | undefined {
-  if (leadsUp(path)) return 'is a path outside the image root';
-  if (type === 'link' && leadsUp(linkPath))
+  if (hasParentSegment(path)) return 'is a path outside the image root';
+  if (type === 'link' && hasParentSegment(linkPath))
     return `is a hard link to a path outside the image root: ${linkPath}`;
   if (type === 'character-device' || type === 'block-device')
     // Device nodes under /dev are harmless, because the container's own /dev mount hides them.
@@ -59,7 +59,7 @@ function entryProblem({ path, type, linkPath }: ArchiveEntry): string | undefine
   return undefined;
 }
 
-function leadsUp(path: string): boolean {
+function hasParentSegment(path: string): boolean {
   return path.split('/').includes('..');
 }
 

@@ -23,7 +23,7 @@ export interface NodeImagesOptions {
   imageGcMinAgeSeconds: number;
 }
 
-export interface NodeImagesParts {
+export interface NodeImagesDependencies {
   records: () => TaskRecord[];
   peers: ImagePeers;
   /** Called after images are added or removed. */
@@ -40,7 +40,7 @@ export class NodeImages {
   readonly #options: NodeImagesOptions;
   readonly #logger: Logger;
 
-  constructor(options: NodeImagesOptions, parts: NodeImagesParts, pulling: PullerOptions) {
+  constructor(options: NodeImagesOptions, parts: NodeImagesDependencies, pulling: PullerOptions) {
     const { imageDirectory: directory } = options;
     const { records, onChange, clock, logger } = parts;
     const uses = (): ImageUse[] => records().flatMap(usesOf);
@@ -65,7 +65,7 @@ export class NodeImages {
    * Reads the registries file and creates the image manager. Throws ApiError BadRequest if the file is
    * invalid.
    */
-  static async open(options: NodeImagesOptions, parts: NodeImagesParts): Promise<NodeImages> {
+  static async open(options: NodeImagesOptions, parts: NodeImagesDependencies): Promise<NodeImages> {
     const { imageDirectory: directory, registriesFile, registryAuthFile: authFile } = options;
     const registries = await readRegistries(registriesFile);
     const { clock, peers, logger } = parts;

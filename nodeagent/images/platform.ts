@@ -24,25 +24,25 @@ const amd64Levels = [
  * Returns the manifests that can run on this machine, best match first. Throws ApiError NotFound if there are
  * none.
  */
-export function manifestsForHere(
+export function compatibleManifests(
   manifests: readonly PlatformManifest[],
-  here: readonly Platform[] = platformsHere(),
+  here: readonly Platform[] = supportedPlatforms(),
 ): PlatformManifest[] {
   const ranked = manifests.map((manifest) => ({ manifest, rank: rankOf(manifest.platform ?? {}, here) }));
   const fitting = ranked.filter(({ rank }) => rank >= 0).sort((one, other) => one.rank - other.rank);
   if (fitting.length > 0) return fitting.map(({ manifest }) => manifest);
-  throw notForHere(manifests.map(({ platform = {} }) => platform));
+  throw unsupportedPlatformError(manifests.map(({ platform = {} }) => platform));
 }
 
-export function isForHere(platform: ImagePlatform): boolean {
-  return rankOf(platform, platformsHere()) >= 0;
+export function isSupportedPlatform(platform: ImagePlatform): boolean {
+  return rankOf(platform, supportedPlatforms()) >= 0;
 }
 
 /**
  * Returns the error for an image that does not support this platform, listing the platforms that it does
  * support.
  */
-export function notForHere(platforms: readonly ImagePlatform[]): ApiError {
+export function unsupportedPlatformError(platforms: readonly ImagePlatform[]): ApiError {
   const made = platforms.flatMap(({ os, architecture: machine, variant }) =>
     os === undefined || os === 'unknown' ? [] : [os, machine, variant].filter(Boolean).join('/'),
   );
@@ -65,7 +65,7 @@ function rankOf(
 }
 
 /** Returns the platforms that this machine can run, best match first. */
-export function platformsHere(
+export function supportedPlatforms(
   machine = architecture(),
   cpuinfo: () => string = () => readFileSync('/proc/cpuinfo', 'utf8'),
 ): Platform[] {

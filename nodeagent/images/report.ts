@@ -1,4 +1,4 @@
 /** A callback that receives a short progress message, such as `412Mi of 1160Mi`, on every change. */
-export type Report = (progress: string) => void;
+export type ProgressReporter = (progress: string) => void;
 
-export const silentReport: Report = () => {};
+export const silentReport: ProgressReporter = () => {};

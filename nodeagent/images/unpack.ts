@@ -7,7 +7,7 @@ import { mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { runCommand } from '../command.ts';
-import { compressionOf, plainBytes } from './compression.ts';
+import { compressionOf, decompressedBytes } from './compression.ts';
 import { requireSpace } from './disk-space.ts';
 import { type Descriptor, ociManifest, parseManifest } from './image-manifest.ts';
 import { blobPath, imageDirectory, readMeta } from './image-store.ts';
@@ -81,7 +81,7 @@ async function readableLayers(
     if (compression === undefined) return { ...layer, mediaType };
     if (compression === 'gzip') return { ...layer, mediaType: `${mediaType}+gzip` };
     const file = join(scratch, `plain-${index}`);
-    await pipeline(plainBytes(blob), createWriteStream(file, { mode: 0o600 }));
+    await pipeline(decompressedBytes(blob), createWriteStream(file, { mode: 0o600 }));
     // The digest of an uncompressed layer is its diff ID in the image configuration.
     const digest = diffIds[index] ?? '';
     files.set(digest, file);

@@ -10,7 +10,11 @@ import { dirname, join } from 'node:path';
  * Writes a file atomically. The temporary file is created in `directory`, the image store, so that it is on
  * the same file system.
  */
-export async function writeWhole(directory: string, path: string, content: string | Buffer): Promise<void> {
+export async function writeStoreFile(
+  directory: string,
+  path: string,
+  content: string | Buffer,
+): Promise<void> {
   const drafts = join(directory, 'tmp');
   await mkdir(drafts, { recursive: true, mode: 0o755 });
   await mkdir(dirname(path), { recursive: true, mode: 0o755 });

@@ -10,7 +10,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 
-export interface KeptLogsOptions {
+export interface RetainedLogsOptions {
   logDirectory: string;
   /** How long to retain logs. If 0, logs are deleted with their task. */
   keepMs: number;
@@ -24,16 +24,16 @@ export interface KeptLogsOptions {
 const recordFile = 'task.json';
 const intervalMs = 600_000;
 
-interface KeptLog {
+interface RetainedLog {
   uid: string;
   endedMs: number;
   bytes: number;
 }
 
-export class KeptLogs {
-  readonly #options: KeptLogsOptions;
+export class RetainedLogs {
+  readonly #options: RetainedLogsOptions;
 
-  constructor(options: KeptLogsOptions) {
+  constructor(options: RetainedLogsOptions) {
     this.#options = options;
   }
 
@@ -82,9 +82,9 @@ export class KeptLogs {
     }
   }
 
-  async #list(): Promise<KeptLog[]> {
+  async #list(): Promise<RetainedLog[]> {
     const { logDirectory } = this.#options;
-    const kept: KeptLog[] = [];
+    const kept: RetainedLog[] = [];
     for (const uid of await readdir(logDirectory).catch(() => [])) {
       const directory = join(logDirectory, uid);
       const record = await stat(join(directory, recordFile)).catch(() => undefined);

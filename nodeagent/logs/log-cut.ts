@@ -13,7 +13,7 @@ const blockBytes = 64 * 1024;
  * Trims a file to its last `maxBytes`, if it exists and is larger. The mtime is preserved so that active
  * readers recognize the file (log-reader.ts).
  */
-export async function keepEnd(path: string, maxBytes: number): Promise<void> {
+export async function trimToTail(path: string, maxBytes: number): Promise<void> {
   const before = await stat(path).catch(() => undefined);
   if (!before || before.size <= maxBytes) return;
   const part = `${path}.part`;

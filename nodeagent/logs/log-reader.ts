@@ -31,7 +31,7 @@ export interface LogSource {
   isLive: () => boolean;
 }
 
-export interface Reading {
+export interface LogReadOptions {
   signal?: AbortSignal;
   clock?: Clock;
 }
@@ -45,7 +45,7 @@ const chunkBytes = 64 * 1024;
 export async function* readLog(
   source: LogSource,
   query: LogQuery,
-  reading: Reading = {},
+  reading: LogReadOptions = {},
 ): AsyncGenerator<Buffer> {
   yield* printLog(entriesOf(source, query, reading), query);
 }
@@ -66,7 +66,7 @@ export async function* printLog(log: AsyncIterable<LogEntry[]>, query: LogQuery)
 export async function* followLog(
   { files, format, isLive }: LogSource,
   start: OpenLog | undefined,
-  reading: Reading,
+  reading: LogReadOptions,
 ): AsyncGenerator<LogEntry[]> {
   const path = files.at(-1);
   if (path === undefined) return;
@@ -84,7 +84,7 @@ function isWanted(
 async function* entriesOf(
   { files, format, isLive }: LogSource,
   { follow = false, tailLines }: LogQuery,
-  reading: Reading,
+  reading: LogReadOptions,
 ): AsyncGenerator<LogEntry[]> {
   const path = files.at(-1);
   if (path === undefined) return;
@@ -130,7 +130,7 @@ interface GrowingFile {
 
 async function* growingFile(
   { path, start, lines, isLive, follow }: GrowingFile,
-  { signal, clock = systemClock }: Reading,
+  { signal, clock = systemClock }: LogReadOptions,
 ): AsyncGenerator<LogEntry[]> {
   const changes = follow ? new LogChanges(path, clock) : undefined;
   let file = start;

@@ -10,9 +10,9 @@ import { endOf, type HttpReply, type HttpServer, queryOf } from '../../client/tr
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { type ContainerRecord, containerRecordOf, type TaskRecord } from '../task/task-record.ts';
-import type { Archive } from './archive/archive.ts';
+import type { LogArchive } from './archive/archive.ts';
 import { copiedLog, type LogOwner } from './archive/copied-log.ts';
-import type { KeptLogs } from './kept-logs.ts';
+import type { RetainedLogs } from './kept-logs.ts';
 import { LogOffsets, type OffsetQuery } from './log-offsets.ts';
 import type { LogQuery } from './log-reader.ts';
 import { logSource } from './log-source.ts';
@@ -23,9 +23,9 @@ export interface LogRequestsOptions {
   records: () => TaskRecord[];
   logDirectory: string;
   /** The retained logs of deleted tasks. */
-  keptLogs?: Pick<KeptLogs, 'find'>;
+  keptLogs?: Pick<RetainedLogs, 'find'>;
   /** The log archive, which also holds logs from other nodes. */
-  archive?: Archive;
+  archive?: LogArchive;
   clock?: Clock;
 }
 
@@ -71,7 +71,7 @@ export class LogRequests {
       );
     const containerRecord = containerRecordOf(record, container);
     const clock = this.#options.clock ?? systemClock;
-    const start = startAskedFor(record, containerRecord, flagOf(parameters, 'previous'));
+    const start = requestedStart(record, containerRecord, flagOf(parameters, 'previous'));
     const query = { ...logQuery(parameters, clock), start };
     const from = offsetQuery(parameters, query);
     const log = { record, container: containerRecord };
@@ -106,7 +106,7 @@ function sendNow(reply: HttpReply, text: AsyncIterable<Buffer | string>): HttpRe
  * Returns the number of the requested container run: the latest or the previous one. Throws ApiError
  * BadRequest if there is none.
  */
-function startAskedFor(
+function requestedStart(
   { task }: TaskRecord,
   { name, starts, life }: ContainerRecord,
   previous: boolean,
@@ -127,7 +127,7 @@ function startAskedFor(
  * Parses the `stream` parameter, which takes the Kubernetes values All, Stdout and Stderr. Returns undefined
  * for All.
  */
-function streamAskedFor(text: string | null): StartsQuery['stream'] {
+function requestedStream(text: string | null): StartsQuery['stream'] {
   if (!text || text === 'All') return undefined;
   if (text === 'Stdout') return 'stdout';
   if (text === 'Stderr') return 'stderr';
@@ -150,7 +150,7 @@ function logQuery(parameters: URLSearchParams, clock: Clock): Omit<StartsQuery, 
   const tailLines = countOf(parameters, 'tailLines');
   const limitBytes = countOf(parameters, 'limitBytes');
   const grep = parameters.get('grep') || null;
-  const stream = streamAskedFor(parameters.get('stream'));
+  const stream = requestedStream(parameters.get('stream'));
   if (stream && tailLines !== undefined)
     throw new ApiError('BadRequest', 'tailLines cannot be combined with stream=Stdout or stream=Stderr');
   return {

@@ -9,7 +9,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import type { ContainerLife, TaskRecord } from '../task/task-record.ts';
-import { keepEnd } from './log-cut.ts';
+import { trimToTail } from './log-cut.ts';
 import { logPaths, maxLogFiles } from './log-files.ts';
 
 export interface LogRotationOptions {
@@ -43,9 +43,9 @@ async function rotateAll(options: LogRotationOptions, left: WeakSet<ContainerLif
       const path = logPaths(logDirectory, record.uid, name).current(starts - 1);
       try {
         // A container may write more between two checks than the limit for all its log files together.
-        await keepEnd(`${path}.1`, maxBytes * maxLogFiles);
+        await trimToTail(`${path}.1`, maxBytes * maxLogFiles);
         if (life.state === 'running') await keepSmall(options, life.cid, path);
-        else await keepEnd(path, maxBytes * maxLogFiles);
+        else await trimToTail(path, maxBytes * maxLogFiles);
         if (life.state !== 'running') left.add(life);
       } catch (error) {
         logger.warn({ path, err: error }, 'failed to rotate container log');

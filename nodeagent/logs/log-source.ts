@@ -6,7 +6,7 @@ import { logPaths } from './log-files.ts';
 import type { LogFormat } from './log-lines.ts';
 import type { LogSource } from './log-reader.ts';
 
-export interface LogPlace {
+export interface LogStorage {
   runtime: Pick<Runtime, 'logRotation'>;
   logDirectory: string;
 }
@@ -20,7 +20,7 @@ export interface ContainerStart {
 
 export async function logSource(
   { record, container, start }: ContainerStart,
-  { runtime, logDirectory }: LogPlace,
+  { runtime, logDirectory }: LogStorage,
 ): Promise<LogSource> {
   const cid = container.starts - 1 === start ? liveCid(container) : undefined;
   return {
@@ -30,6 +30,6 @@ export async function logSource(
   };
 }
 
-export function logFormat({ logRotation }: LogPlace['runtime']): LogFormat {
+export function logFormat({ logRotation }: LogStorage['runtime']): LogFormat {
   return logRotation === 'truncate' ? 'plain' : 'k8s-file';
 }

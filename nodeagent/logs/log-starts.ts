@@ -5,7 +5,7 @@
 import { type Clock, sleep } from '../../lib/clock.ts';
 import type { ContainerRecord, TaskRecord } from '../task/task-record.ts';
 import { type LogQuery, readLog } from './log-reader.ts';
-import { type LogPlace, logSource } from './log-source.ts';
+import { type LogStorage, logSource } from './log-source.ts';
 
 export interface StartsQuery extends LogQuery {
   /** The number of the first container run to read. */
@@ -19,7 +19,7 @@ const pollMs = 200;
 export async function* readStarts(
   { record, container }: { record: TaskRecord; container: ContainerRecord },
   query: StartsQuery,
-  { place, signal, clock }: { place: LogPlace; signal: AbortSignal; clock: Clock },
+  { place, signal, clock }: { place: LogStorage; signal: AbortSignal; clock: Clock },
 ): AsyncGenerator<Buffer> {
   let { start, limitBytes: leftBytes = Number.POSITIVE_INFINITY, ...rest } = query;
   for (;;) {

@@ -11,7 +11,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { tryCommand } from '../command.ts';
-import { familyWords } from './ip-family.ts';
+import { familySyntax } from './ip-family.ts';
 import { useArguments } from './service-table.ts';
 import { countedPackets } from './service-use.ts';
 import type { ServicePortRule } from './virtual-ips.ts';
@@ -22,7 +22,7 @@ export interface DemandOptions {
   logger: Logger;
 }
 
-const lookMs = 5_000;
+const pollMs = 5_000;
 
 export class Demand {
   readonly #client: Client;
@@ -35,8 +35,8 @@ export class Demand {
     this.#client = client;
     this.#loop = new Loop({
       name: 'service-use',
-      step: () => this.#look(),
-      intervalMs: lookMs,
+      step: () => this.#poll(),
+      intervalMs: pollMs,
       clock,
       logger,
     });
@@ -67,9 +67,9 @@ export class Demand {
     }
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     if (this.#jobs.size === 0) return;
-    const families = new Set([...this.#jobs.keys()].map((key) => familyWords(key.split(' ')[0] ?? '')));
+    const families = new Set([...this.#jobs.keys()].map((key) => familySyntax(key.split(' ')[0] ?? '')));
     const packets = new Map<string, number>();
     for (const words of families)
       for (const counted of countedPackets((await tryCommand('nft', useArguments(words))).stdout))

@@ -10,7 +10,7 @@ const files = { 4: 'ipv4/ip_forward', 6: 'ipv6/conf/all/forwarding' } as const;
 export async function allowForwarding(family: Family, settings = '/proc/sys/net'): Promise<void> {
   const file = join(settings, files[family]);
   if ((await settingOf(file)) === '1') return;
-  if (family === 6) await keepHearingRouters(join(settings, 'ipv6/conf'));
+  if (family === 6) await keepAcceptingRouterAdvertisements(join(settings, 'ipv6/conf'));
   await writeFile(file, '1');
 }
 
@@ -18,7 +18,7 @@ export async function allowForwarding(family: Family, settings = '/proc/sys/net'
  * Sets accept_ra=2 on interfaces that accept router advertisements. Otherwise, enabling IPv6 forwarding would
  * make the machine ignore them and lose its default route.
  */
-async function keepHearingRouters(linksDirectory: string): Promise<void> {
+async function keepAcceptingRouterAdvertisements(linksDirectory: string): Promise<void> {
   const links = (await readdir(linksDirectory)).filter((name) => name !== 'all' && name !== 'default');
   for (const link of links) {
     const file = join(linksDirectory, link, 'accept_ra');

@@ -6,7 +6,7 @@
 import { rangeOrNone } from '../../api/kinds/nodes/node-ranges.ts';
 import { type Family, familyOf, rangeFamily } from '../../lib/ip-address.ts';
 
-export interface FamilyWords {
+export interface FamilySyntax {
   family: Family;
   /** The nftables keyword for both the table family and the IP header. */
   nft: 'ip' | 'ip6';
@@ -29,7 +29,7 @@ export interface FamilyWords {
   everywhere: string;
 }
 
-export const wordsOf: Readonly<Record<Family, FamilyWords>> = {
+export const syntaxByFamily: Readonly<Record<Family, FamilySyntax>> = {
   4: {
     family: 4,
     nft: 'ip',
@@ -60,14 +60,14 @@ export const wordsOf: Readonly<Record<Family, FamilyWords>> = {
  * Returns the keywords for the IP family of an address or CIDR. Anything else, such as `localhost`, is
  * treated as IPv4.
  */
-export function familyWords(text: string): FamilyWords {
+export function familySyntax(text: string): FamilySyntax {
   const range = text.includes('/') ? rangeOrNone(text) : undefined;
-  return wordsOf[range ? rangeFamily(range) : (familyOf(text) ?? 4)];
+  return syntaxByFamily[range ? rangeFamily(range) : (familyOf(text) ?? 4)];
 }
 
 /** Returns the addresses or CIDRs that belong to the given IP family. */
 export function ofFamily(texts: readonly string[], family: Family): string[] {
-  return texts.filter((text) => familyWords(text).family === family);
+  return texts.filter((text) => familySyntax(text).family === family);
 }
 
 /**

@@ -8,15 +8,18 @@
 import type { ServicePortRule } from './virtual-ips.ts';
 
 /** The current endpoints of each Service port, keyed by address and port (`10.96.0.7 53`). */
-export type KeptTargets = ReadonlyMap<string, readonly string[]>;
+export type ServiceTargets = ReadonlyMap<string, readonly string[]>;
 
 /**
  * The `conntrack` filter arguments for each protocol. Established TCP connections are excluded, because they
  * must stay with their endpoint.
  */
-export const keptWays = { UDP: ['-p', 'udp'], TCP: ['-p', 'tcp', '--state', 'SYN_SENT'] } as const;
+export const conntrackFilters = { UDP: ['-p', 'udp'], TCP: ['-p', 'tcp', '--state', 'SYN_SENT'] } as const;
 
-export function keptTargets(rules: readonly ServicePortRule[], protocol: keyof typeof keptWays): KeptTargets {
+export function serviceTargets(
+  rules: readonly ServicePortRule[],
+  protocol: keyof typeof conntrackFilters,
+): ServiceTargets {
   const own = rules.filter((rule) => rule.protocol === protocol);
   return new Map(own.map(({ address, port, targets }) => [`${address} ${port}`, targets]));
 }
@@ -27,7 +30,7 @@ const entry = /dst=(\S+) sport=\d+ dport=(\d+) .*?src=(\S+) dst=\S+ sport=(\d+)/
  * Returns a `conntrack` filter for each Service port and endpoint pair that has entries but is no longer a
  * valid target.
  */
-export function wrongWays(listed: string, targets: KeptTargets): Set<string> {
+export function staleConntrackEntries(listed: string, targets: ServiceTargets): Set<string> {
   const ways = listed.split('\n').flatMap((line) => {
     const [, address, port, to, toPort] = entry.exec(line) ?? [];
     const right = targets.get(`${address} ${port}`);

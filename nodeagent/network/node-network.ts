@@ -17,8 +17,8 @@ import { Forwarder, type Resolver } from '../dns/forwarder.ts';
 import { parseResolvConf, type TaskResolution } from '../dns/resolv-conf.ts';
 import { kubernetesZone } from '../dns/zone.ts';
 import { automatic } from '../flag-values.ts';
-import { familyWords } from './ip-family.ts';
-import { AnsweredAddresses } from './l2-announcer/answered-addresses.ts';
+import { familySyntax } from './ip-family.ts';
+import { L2Announcer } from './l2-announcer/answered-addresses.ts';
 import { NodePolicies, type NodePoliciesOptions } from './policies/node-policies.ts';
 import type { RouteMode } from './routes/decide-routes.ts';
 import { NodeRoutes } from './routes/node-routes.ts';
@@ -68,7 +68,7 @@ export class NodeNetwork {
   #resolution: TaskResolution | undefined;
   readonly #proxy: ServiceProxy | undefined;
   /** The layer 2 announcer for load balancer IPs. Undefined if the service proxy is disabled. */
-  readonly answered: AnsweredAddresses | undefined;
+  readonly answered: L2Announcer | undefined;
   /** Enforces network policies. Undefined if the node has no task network. */
   readonly policies: NodePolicies | undefined;
   /** Prevents tasks from spoofing source addresses. Undefined if the node has no task network. */
@@ -104,7 +104,7 @@ export class NodeNetwork {
       });
     }
     if (options.serviceProxy === 'nft') {
-      this.answered = new AnsweredAddresses({ data: this.data, node, logger, clock });
+      this.answered = new L2Announcer({ data: this.data, node, logger, clock });
       this.#proxy = new ServiceProxy({
         data: this.data,
         client,
@@ -127,8 +127,8 @@ export class NodeNetwork {
   get taskRanges(): readonly string[] {
     const all = this.#ranges?.own ?? [];
     const present = this.#routes.flatMap(({ range }) => range ?? []);
-    const families = new Set(this.#options.addresses.map((address) => familyWords(address).family));
-    const own = all.filter((range) => families.has(familyWords(range).family));
+    const families = new Set(this.#options.addresses.map((address) => familySyntax(address).family));
+    const own = all.filter((range) => families.has(familySyntax(range).family));
     return own.every((range) => present.includes(range)) ? own : [];
   }
 

@@ -5,7 +5,7 @@
 import { readFile, readlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { tryCommand } from '../command.ts';
-import { wordsOf } from './ip-family.ts';
+import { syntaxByFamily } from './ip-family.ts';
 import { removePolicyTables } from './policies/node-policies.ts';
 import { removeNodeRoutes } from './routes/node-routes.ts';
 import { removeServiceRoute } from './service-route.ts';
@@ -35,5 +35,6 @@ export async function removeNodeNetwork(runDirectory: string): Promise<void> {
   await removePolicyTables();
   await removeNodeRoutes();
   await removeServiceRoute();
-  for (const { nft } of Object.values(wordsOf)) await tryCommand('nft', ['delete', 'table', nft, tableName]);
+  for (const { nft } of Object.values(syntaxByFamily))
+    await tryCommand('nft', ['delete', 'table', nft, tableName]);
 }

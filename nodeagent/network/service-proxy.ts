@@ -15,12 +15,12 @@ import { Loop } from '../../lib/loop.ts';
 import { runCommand, tryCommand } from '../command.ts';
 import { Demand } from './demand.ts';
 import { allowForwarding } from './forwarding.ts';
-import { type FamilyWords, familyWords, ofFamily } from './ip-family.ts';
-import { type KeptTargets, keptTargets, keptWays, wrongWays } from './kept-ways.ts';
-import { HealthDoors } from './l2-announcer/health-doors.ts';
+import { type FamilySyntax, familySyntax, ofFamily } from './ip-family.ts';
+import { type ServiceTargets, serviceTargets, conntrackFilters, staleConntrackEntries } from './kept-ways.ts';
+import { HealthCheckServers } from './l2-announcer/health-doors.ts';
 import type { ServiceData } from './service-data.ts';
 import { ensureServiceRoute } from './service-route.ts';
-import { knownIds, listArguments, serviceTable, type TableFacts } from './service-table.ts';
+import { affinitySetIds, listArguments, serviceTable, type TableFacts } from './service-table.ts';
 import { type ServicePortRule, servicePortRules } from './virtual-ips.ts';
 import { Waker, type WakerOptions } from './waker.ts';
 
@@ -49,9 +49,9 @@ const intervalMs = 60_000;
 const routesIntervalMs = 5_000;
 
 /** The state of the nftables table for one IP family. */
-interface FamilyTable extends FamilyWords {
+interface FamilyTable extends FamilySyntax {
   nodeAddress: string;
-  keptTargets: Record<keyof typeof keptWays, KeptTargets>;
+  keptTargets: Record<keyof typeof conntrackFilters, ServiceTargets>;
   /** The session affinity set IDs in the installed table. If undefined, they must be read from the kernel. */
   known: string[] | undefined;
 }
@@ -64,14 +64,14 @@ export class ServiceProxy {
   readonly #ranges = new Map<string, string>();
   readonly #demand: Demand;
   readonly #waker: Waker;
-  readonly #healthDoors: readonly HealthDoors[];
+  readonly #healthDoors: readonly HealthCheckServers[];
   readonly #tables: readonly FamilyTable[];
 
   constructor(options: ServiceProxyOptions) {
     const { logger, clock = systemClock, client, nodeAddresses, isAllowed = () => true } = options;
     this.#options = options;
     this.#tables = nodeAddresses.map((nodeAddress) => ({
-      ...familyWords(nodeAddress),
+      ...familySyntax(nodeAddress),
       nodeAddress,
       keptTargets: { UDP: new Map(), TCP: new Map() },
       known: undefined,
@@ -79,7 +79,9 @@ export class ServiceProxy {
     this.#demand = new Demand({ client, clock, logger });
     const demand = (jobs: readonly string[]) => this.#demand.tell(jobs);
     this.#waker = new Waker({ nodeAddresses, demand, isAllowed, clock, logger });
-    this.#healthDoors = nodeAddresses.map((nodeAddress) => new HealthDoors({ ...options, nodeAddress }));
+    this.#healthDoors = nodeAddresses.map(
+      (nodeAddress) => new HealthCheckServers({ ...options, nodeAddress }),
+    );
     this.#loop = new Loop({ name: 'service-proxy', step: () => this.#apply(), intervalMs, clock, logger });
     this.#routes = new Loop({
       name: 'service-routes',
@@ -128,7 +130,7 @@ export class ServiceProxy {
     const isOpen = services.some((each) => isExternal(each.spec) || externalAddresses(each).length > 0);
     for (const table of this.#tables) {
       const { family } = table;
-      const own = rules.filter(({ address }) => familyWords(address).family === family);
+      const own = rules.filter(({ address }) => familySyntax(address).family === family);
       const [serviceRange] = ofFamily(ranges, family);
       // Do not create an IPv6 table unless a Service uses IPv6.
       if (family === 6 && own.length === 0 && !serviceRange && table.known === undefined) continue;
@@ -161,7 +163,7 @@ export class ServiceProxy {
     const wakerPorts = this.#waker.portsOf(family);
     await this.#replaceRules(table, rules, { nodeAddress, taskRange, serviceRange, wakerPorts });
     for (const protocol of ['UDP', 'TCP'] as const)
-      await this.#endWrongWays(table, protocol, keptTargets(rules, protocol));
+      await this.#deleteStaleConntrack(table, protocol, serviceTargets(rules, protocol));
   }
 
   /**
@@ -173,29 +175,29 @@ export class ServiceProxy {
     rules: readonly ServicePortRule[],
     facts: TableFacts,
   ): Promise<void> {
-    const known = table.known ?? knownIds((await tryCommand('nft', listArguments(table))).stdout);
+    const known = table.known ?? affinitySetIds((await tryCommand('nft', listArguments(table))).stdout);
     const text = serviceTable(rules, facts, known);
     const { exitCode } = await tryCommand('nft', ['-f', '-'], { input: text });
     if (exitCode !== 0) await runCommand('nft', ['-f', '-'], { input: serviceTable(rules, facts) });
-    table.known = knownIds(text);
+    table.known = affinitySetIds(text);
   }
 
   /**
    * Deletes the conntrack entries of removed endpoints, so that their clients are sent to another endpoint.
    * Does nothing if `conntrack` is not installed.
    */
-  async #endWrongWays(
+  async #deleteStaleConntrack(
     table: FamilyTable,
-    protocol: keyof typeof keptWays,
-    targets: KeptTargets,
+    protocol: keyof typeof conntrackFilters,
+    targets: ServiceTargets,
   ): Promise<void> {
     const before = table.keptTargets[protocol];
     if (isDeepStrictEqual(targets, before)) return;
     table.keptTargets[protocol] = targets;
-    const ways = ['-f', table.conntrack, ...keptWays[protocol]];
+    const ways = ['-f', table.conntrack, ...conntrackFilters[protocol]];
     const { stdout } = await tryCommand('conntrack', ['-L', ...ways]);
     const gone = [...before.keys()].map((from) => [from, []] as const);
-    for (const way of wrongWays(stdout, new Map([...gone, ...targets])))
+    for (const way of staleConntrackEntries(stdout, new Map([...gone, ...targets])))
       await tryCommand('conntrack', ['-D', ...ways, ...way.split(' ')]);
   }
 

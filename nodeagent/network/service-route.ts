@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import { addressText, isInRange, parseRange } from '../../lib/ip-address.ts';
 import { runCommand, tryCommand } from '../command.ts';
-import { familyWords, wordsOf } from './ip-family.ts';
+import { familySyntax, syntaxByFamily } from './ip-family.ts';
 
 /** The `protocol` number that marks the route as created by Gantry. */
 const ownMark = ['proto', '78'];
@@ -23,14 +23,14 @@ interface Route {
  */
 export async function ensureServiceRoute(range: string, nodeAddress: string): Promise<void> {
   if (await isOnNetwork(range)) return;
-  const { option, family } = familyWords(range);
+  const { option, family } = familySyntax(range);
   // Use a real interface for IPv6, because the kernel treats an IPv6 route through loopback as unreachable.
   const over = family === 4 ? ['dev', 'lo', 'scope', 'link'] : ['dev', await deviceWith(nodeAddress)];
   await runCommand('ip', [option, 'route', 'replace', range, ...over, 'src', nodeAddress, ...ownMark]);
 }
 
 async function deviceWith(address: string): Promise<string> {
-  const { option, bits } = familyWords(address);
+  const { option, bits } = familySyntax(address);
   const text = await runCommand('ip', ['-json', option, 'address', 'show', 'to', `${address}/${bits}`]);
   const links = JSON.parse(text || '[]') as { ifname?: string }[];
   return links.find(({ ifname }) => ifname !== undefined)?.ifname ?? 'lo';
@@ -43,18 +43,18 @@ async function deviceWith(address: string): Promise<string> {
  */
 export async function refuseServiceAddresses(range: string): Promise<void> {
   if (await isOnNetwork(range)) return;
-  const { option } = familyWords(range);
+  const { option } = familySyntax(range);
   await runCommand('ip', [option, 'route', 'replace', 'unreachable', range, ...ownMark]);
 }
 
 export async function removeServiceRoute(): Promise<void> {
-  for (const { option } of Object.values(wordsOf))
+  for (const { option } of Object.values(syntaxByFamily))
     await tryCommand('ip', [option, 'route', 'flush', ...ownMark]);
 }
 
 async function isOnNetwork(range: string): Promise<boolean> {
   const routes =
-    familyWords(range).family === 4
+    familySyntax(range).family === 4
       ? parseRoutes(await readFile('/proc/net/route', 'utf8'))
       : parseIpv6Routes(await readFile('/proc/net/ipv6_route', 'utf8').catch(() => ''));
   return routes.some((route) => isWithin(route, range));

@@ -13,7 +13,7 @@
  */
 import { createHash } from 'node:crypto';
 import { hostAndPort } from '../../lib/ip-address.ts';
-import { type FamilyWords, familyWords } from './ip-family.ts';
+import { type FamilySyntax, familySyntax } from './ip-family.ts';
 import { useOfServices } from './service-use.ts';
 import type { ServicePortRule } from './virtual-ips.ts';
 
@@ -41,8 +41,8 @@ export function serviceTable(
 ): string {
   const reachable = rules.filter(({ targets }) => targets.length > 0);
   const empty = rules.filter(({ targets }) => targets.length === 0);
-  const stays = stayingClients(reachable);
-  const { nft, icmp } = familyWords(nodeAddress);
+  const stays = affinityChains(reachable);
+  const { nft, icmp } = familySyntax(nodeAddress);
   const table = `${nft} ${tableName}`;
   return [
     `add table ${table}`,
@@ -55,14 +55,17 @@ export function serviceTable(
     `table ${table} {`,
     ...[...stays.values()].flat(),
     ...chain('services', '', reachable.flatMap(translation)),
-    ...chain('unreachable', '', [...empty.map(refusal), ...(serviceRange ? refusals(serviceRange) : [])]),
-    ...chain('sources', '', rules.flatMap(closedDoor)),
-    ...chain('outside', '', reachable.flatMap(arrival)),
+    ...chain('unreachable', '', [
+      ...empty.map(rejectRule),
+      ...(serviceRange ? rejectRangeRules(serviceRange) : []),
+    ]),
+    ...chain('sources', '', rules.flatMap(sourceRangeFilter)),
+    ...chain('outside', '', reachable.flatMap(externalClientRules)),
     ...block('chain use', useOfServices(rules)),
     ...chain(
       'balanced',
       'type filter hook input priority filter; policy accept;',
-      ownNothing(rules, nodeAddress),
+      rejectHostPorts(rules, nodeAddress),
     ),
     ...chain(
       'waker',
@@ -108,13 +111,19 @@ export function serviceTable(
  * Returns the session affinity set IDs in the output of `nft list table`, or undefined if the table does not
  * exist.
  */
-export function knownIds(listed: string): string[] | undefined {
+export function affinitySetIds(listed: string): string[] | undefined {
   if (!/^table ip6? /m.test(listed)) return undefined;
   return [...listed.matchAll(/^\s*set clients_(\w+)/gm)].map(([, id = '']) => id);
 }
 
-export const listArguments = ({ nft }: FamilyWords): string[] => ['--terse', 'list', 'table', nft, tableName];
-export const useArguments = ({ nft }: FamilyWords): string[] => [
+export const listArguments = ({ nft }: FamilySyntax): string[] => [
+  '--terse',
+  'list',
+  'table',
+  nft,
+  tableName,
+];
+export const useArguments = ({ nft }: FamilySyntax): string[] => [
   ...['--numeric', 'list', 'chain', nft, tableName, 'use'],
 ];
 
@@ -146,11 +155,11 @@ function block(head: string, lines: readonly string[]): string[] {
 }
 
 /** Returns the session affinity set and chain of each endpoint, keyed by ID. */
-function stayingClients(rules: readonly ServicePortRule[]): Map<string, string[]> {
+function affinityChains(rules: readonly ServicePortRule[]): Map<string, string[]> {
   const found = new Map<string, string[]>();
   for (const { address, clients, protocol, targets } of rules) {
     if (!clients) continue;
-    const { nft, element } = familyWords(address);
+    const { nft, element } = familySyntax(address);
     for (const target of targets) {
       const id = idOf(clients.of, target);
       found.set(id, [
@@ -171,7 +180,7 @@ function idOf(service: string, target: string): string {
 
 function translation({ targets, clients, fromNode, ...rule }: ServicePortRule): string[] {
   const [only = ''] = targets;
-  const { nft } = familyWords(rule.address);
+  const { nft } = familySyntax(rule.address);
   const match = matchOf(rule);
   const marked = `${match}${fromNode ? ` ${markFromNode}` : ''}`;
   const any = `numgen random mod ${targets.length}`;
@@ -194,9 +203,9 @@ function placeOf(target: string): string {
   return hostAndPort(address, port);
 }
 
-function closedDoor({ sources, ...rule }: ServicePortRule): string[] {
+function sourceRangeFilter({ sources, ...rule }: ServicePortRule): string[] {
   if (!sources) return [];
-  const { nft } = familyWords(rule.address);
+  const { nft } = familySyntax(rule.address);
   return [`${matchOf(rule)}${sources.length > 0 ? ` ${nft} saddr != { ${sources.join(', ')} }` : ''} drop`];
 }
 
@@ -204,7 +213,7 @@ function closedDoor({ sources, ...rule }: ServicePortRule): string[] {
  * Returns the rules for external clients. Without local endpoints, packets are dropped as in Kubernetes, so
  * that the load balancer notices.
  */
-function arrival({ outside, ...rule }: ServicePortRule): string[] {
+function externalClientRules({ outside, ...rule }: ServicePortRule): string[] {
   if (!outside) return [];
   if (outside.length === 0) return [`${matchOf(rule)} drop`];
   return translation({ ...rule, targets: outside, fromNode: false });
@@ -214,10 +223,10 @@ function allottedAddresses(rules: readonly ServicePortRule[]): string[] {
   return [...new Set(rules.filter(({ isAllotted }) => isAllotted).map(({ address }) => address))];
 }
 
-function ownNothing(rules: readonly ServicePortRule[], nodeAddress: string): string[] {
+function rejectHostPorts(rules: readonly ServicePortRule[], nodeAddress: string): string[] {
   const addresses = allottedAddresses(rules).filter((address) => address !== nodeAddress);
   if (addresses.length === 0) return [];
-  const match = `ct direction original ${familyWords(nodeAddress).nft} daddr { ${addresses.join(', ')} }`;
+  const match = `ct direction original ${familySyntax(nodeAddress).nft} daddr { ${addresses.join(', ')} }`;
   return [`${match} meta l4proto tcp reject with tcp reset`, `${match} meta l4proto udp reject`];
 }
 
@@ -227,11 +236,11 @@ function ownNothing(rules: readonly ServicePortRule[], nodeAddress: string): str
  */
 function ownSource(rules: readonly ServicePortRule[]): string[] {
   const addresses = allottedAddresses(rules);
-  const { nft } = familyWords(addresses[0] ?? '');
+  const { nft } = familySyntax(addresses[0] ?? '');
   return addresses.length === 0 ? [] : [`${nft} saddr { ${addresses.join(', ')} } ct status dnat masquerade`];
 }
 
-function refusal(rule: ServicePortRule): string {
+function rejectRule(rule: ServicePortRule): string {
   return `${matchOf(rule)} reject${rule.protocol === 'TCP' ? ' with tcp reset' : ''}`;
 }
 
@@ -239,8 +248,8 @@ function refusal(rule: ServicePortRule): string {
  * Rejects traffic to the Service CIDR that no rule has translated, so that it does not leak out of the
  * cluster.
  */
-function refusals(range: string): string[] {
-  const { nft } = familyWords(range);
+function rejectRangeRules(range: string): string[] {
+  const { nft } = familySyntax(range);
   return [`${nft} daddr ${range} meta l4proto tcp reject with tcp reset`, `${nft} daddr ${range} reject`];
 }
 
@@ -249,5 +258,5 @@ function matchOf({
   protocol,
   port,
 }: Pick<ServicePortRule, 'address' | 'protocol' | 'port'>): string {
-  return `${familyWords(address).nft} daddr ${address} ${protocol.toLowerCase()} dport ${port}`;
+  return `${familySyntax(address).nft} daddr ${address} ${protocol.toLowerCase()} dport ${port}`;
 }

@@ -2,7 +2,7 @@
  * The nftables rules that detect traffic to Services. They cover only Services whose jobs can scale to zero,
  * because they inspect every packet. Pure functions.
  */
-import { familyWords } from './ip-family.ts';
+import { familySyntax } from './ip-family.ts';
 import type { ServicePortRule } from './virtual-ips.ts';
 
 /** Returns the rules that count packets by their connection's original destination, before NAT. */
@@ -13,7 +13,7 @@ export function useOfServices(rules: readonly ServicePortRule[]): string[] {
       .filter(({ wakes }) => wakes)
       .map(
         ({ address, protocol, port }) =>
-          `meta l4proto ${protocol.toLowerCase()} ct original ${familyWords(address).nft} daddr ${address} ct original proto-dst ${port} counter`,
+          `meta l4proto ${protocol.toLowerCase()} ct original ${familySyntax(address).nft} daddr ${address} ct original proto-dst ${port} counter`,
       ),
   ];
 }

@@ -96,7 +96,7 @@ export class SourceGuard {
   readonly #loop: Loop;
   readonly #links = new Map<string, TaskLink>();
   /** Serializes nft updates, so that replacing the table cannot lose an interface that is being added. */
-  readonly #turns = new InFlightLimit(1);
+  readonly #updates = new InFlightLimit(1);
   /** The text of the table at its last full replacement. */
   #text = '';
   #problem: string | undefined;
@@ -106,7 +106,7 @@ export class SourceGuard {
     const { clock, logger } = options;
     this.#loop = new Loop({
       name: 'source-guard',
-      step: () => this.#look(),
+      step: () => this.#resync(),
       intervalMs,
       ...(clock ? { clock } : {}),
       logger,
@@ -125,7 +125,7 @@ export class SourceGuard {
   async start(): Promise<void> {
     for (const each of await taskLinks(this.#options.runDirectory)) this.#links.set(each.link, each);
     try {
-      await this.#turns.run(() => this.#putWhole());
+      await this.#updates.run(() => this.#putWhole());
     } catch (error) {
       this.#problem = messageOf(error);
       this.#options.logger.warn(
@@ -147,15 +147,15 @@ export class SourceGuard {
   async hold(link: TaskLink): Promise<void> {
     this.#links.set(link.link, link);
     if (this.#problem !== undefined) return;
-    await this.#turns.run(async () => {
+    await this.#updates.run(async () => {
       const input = `${linkElements(link).join('\n')}\n`;
       const { exitCode } = await tryStartCommand('nft', ['-f', '-'], { input });
       if (exitCode !== 0) await this.#putWhole();
     });
   }
 
-  #look(): Promise<void> {
-    return this.#turns.run(async () => {
+  #resync(): Promise<void> {
+    return this.#updates.run(async () => {
       const { exitCode } = await tryCommand('nft', ['list', 'chain', 'bridge', name, 'prerouting']);
       // Read synchronously, so that an interface added in the meantime is not mistaken for a deleted one.
       const present = readFileSync('/proc/self/net/dev', 'utf8');

@@ -23,7 +23,7 @@ import type { NetworkNamespace, UserRange } from '../runtime/runtime.ts';
 import { runStartCommand } from '../start-command.ts';
 import { allDone } from '../task/all-done.ts';
 import { type CniCall, type CniResult, type PluginConfig, runPlugin } from './cni.ts';
-import { type Addresses, type FamilyWords, familyWords, wordsOf } from './ip-family.ts';
+import { type Addresses, type FamilySyntax, familySyntax, syntaxByFamily } from './ip-family.ts';
 import { makeNetworkNamespace } from './network-namespace.ts';
 import { hasRates, rateLimit, removeQueues } from './rate-limit.ts';
 import { taskBridge } from './service-table.ts';
@@ -83,7 +83,7 @@ export interface TaskNetwork extends Addresses {
   namespace: NetworkNamespace;
 }
 
-export interface NetworkWish {
+export interface NetworkRequest {
   /** The task's ports. Ports with a hostPort are also exposed on the node's address. */
   ports: readonly ContainerPort[];
   /**
@@ -102,7 +102,7 @@ export function networkDirectory(runDirectory: string): string {
 }
 
 /** The attachment of a task that has only a loopback interface. */
-const nowhere = { address: '127.0.0.1', result: {}, mappings: [], offline: true };
+const loopbackOnly = { address: '127.0.0.1', result: {}, mappings: [], offline: true };
 
 export class TaskNetworks {
   readonly #directory: string;
@@ -111,12 +111,12 @@ export class TaskNetworks {
   /**
    * Network setups in progress, by task uid. A task's containers start concurrently and must share one setup.
    */
-  readonly #inHand = new Map<string, Promise<TaskNetwork>>();
+  readonly #inProgress = new Map<string, Promise<TaskNetwork>>();
   /**
    * Limits concurrent checks and removals, so that they do not starve the agent's other work after a restart.
    */
   readonly #checks = new InFlightLimit(parallelChecks);
-  readonly #acceptsForwarded = new Set<FamilyWords>();
+  readonly #acceptsForwarded = new Set<FamilySyntax>();
   /**
    * Serializes the creation of iptables rules that all tasks share. Concurrent calls would create duplicates.
    */
@@ -147,23 +147,23 @@ export class TaskNetworks {
         type: 'host-local',
         dataDir: join(this.#runDirectory, 'cni'),
         ranges: subnets.map((subnet) => [{ subnet }]),
-        routes: subnets.map((subnet) => ({ dst: familyWords(subnet).everywhere })),
+        routes: subnets.map((subnet) => ({ dst: familySyntax(subnet).everywhere })),
       },
     };
   }
 
   /** Returns the task's network, creating it if needed. */
-  async ensure(uid: string, wish: NetworkWish): Promise<TaskNetwork> {
-    const before = this.#inHand.get(uid);
+  async ensure(uid: string, wish: NetworkRequest): Promise<TaskNetwork> {
+    const before = this.#inProgress.get(uid);
     if (before) return before;
-    const making = this.#ensure(uid, wish).finally(() => this.#inHand.delete(uid));
-    this.#inHand.set(uid, making);
+    const making = this.#ensure(uid, wish).finally(() => this.#inProgress.delete(uid));
+    this.#inProgress.set(uid, making);
     return making;
   }
 
   async #ensure(
     uid: string,
-    { ports, userRange, rates = {}, offline = false }: NetworkWish,
+    { ports, userRange, rates = {}, offline = false }: NetworkRequest,
   ): Promise<TaskNetwork> {
     const path = join(this.#directory, uid);
     const users = `${path}.users`;
@@ -178,10 +178,10 @@ export class TaskNetworks {
       `--net=${path}`,
       'sysctl',
       '-eqw',
-      ...ownSettings(this.#families(offline)),
+      ...namespaceSysctls(this.#families(offline)),
     ]);
     const hasUsers = userRange !== undefined;
-    const attached = offline ? nowhere : await this.#attach(uid, ports);
+    const attached = offline ? loopbackOnly : await this.#attach(uid, ports);
     const isLimited = !offline && hasRates(rates);
     if (isLimited) await runPlugin(callOf('ADD', uid, path), rateLimit(rates), attached.result);
     await this.#write(uid, { ...attached, hasUsers, ...(isLimited ? { rates } : {}) });
@@ -189,7 +189,7 @@ export class TaskNetworks {
   }
 
   #families(offline: boolean): Family[] {
-    return offline ? [] : this.#options.subnets().map((subnet) => familyWords(subnet).family);
+    return offline ? [] : this.#options.subnets().map((subnet) => familySyntax(subnet).family);
   }
 
   /** Attaches the task's namespace to the node's bridge and maps its host ports. */
@@ -202,7 +202,7 @@ export class TaskNetworks {
     const config = { ...this.#bridge(subnets), ipMasq: !masquerades() };
     const result = (await runPlugin(callOf('ADD', uid, path), config)) ?? {};
     for (const link of linksOf(result)) await this.#options.onLink?.(link);
-    for (const words of subnets.map(familyWords)) {
+    for (const words of subnets.map(familySyntax)) {
       if (!this.#acceptsForwarded.has(words)) await this.#sharedRules.run(() => acceptForwarded(words));
       this.#acceptsForwarded.add(words);
     }
@@ -334,7 +334,7 @@ const addressesOf = ({ address, secondAddress }: Addresses): Addresses => ({
  * address detection is off because it takes a second. Router advertisements are ignored, because any task
  * could forge them.
  */
-function ownSettings(families: readonly Family[]): string[] {
+function namespaceSysctls(families: readonly Family[]): string[] {
   const ipv6 = families.includes(6)
     ? ['addr_gen_mode=1', 'accept_dad=0', 'accept_ra=0', 'autoconf=0']
     : ['disable_ipv6=1'];
@@ -401,7 +401,7 @@ const forwardRules = ['--in-interface', '--out-interface'].map((interfaceOf) => 
  * Adds iptables rules that accept forwarded traffic to and from tasks, because Docker sets the FORWARD policy
  * to DROP.
  */
-async function acceptForwarded({ iptables, family }: FamilyWords): Promise<void> {
+async function acceptForwarded({ iptables, family }: FamilySyntax): Promise<void> {
   for (const rule of forwardRules) {
     const { exitCode } = await tryCommand(iptables, ['--wait', '--check', ...rule]);
     // Ignore IPv6 failures. A kernel without the ip6tables filter table drops nothing.
@@ -413,7 +413,7 @@ async function acceptForwarded({ iptables, family }: FamilyWords): Promise<void>
 /** Removes the task bridge and its forwarding rules. Idempotent. */
 export async function removeTaskBridge(): Promise<void> {
   await tryCommand('ip', ['link', 'delete', taskBridge]);
-  for (const { iptables } of Object.values(wordsOf))
+  for (const { iptables } of Object.values(syntaxByFamily))
     for (const rule of forwardRules) await tryCommand(iptables, ['--wait', '--delete', ...rule]);
 }
 

@@ -5,7 +5,7 @@
 import type { EndpointSlice, Service } from '../../api/kinds/resources.ts';
 import type { Endpoint } from '../../api/kinds/services/endpoint-slice.ts';
 import { externalAddresses } from '../../api/kinds/services/external-addresses.ts';
-import { allottedAddresses, balancedAddresses } from '../../api/kinds/services/load-balancer.ts';
+import { allocatedAddresses, balancedAddresses } from '../../api/kinds/services/load-balancer.ts';
 import { wokenJobs } from '../../api/kinds/services/service-labels.ts';
 import {
   canonicalAddress,
@@ -16,7 +16,7 @@ import {
   rangeText,
 } from '../../lib/ip-address.ts';
 import { isReady } from '../dns/zone.ts';
-import { familyWords } from './ip-family.ts';
+import { familySyntax } from './ip-family.ts';
 
 export interface VirtualIpInput {
   services: readonly Service[];
@@ -64,11 +64,13 @@ export interface ServicePortRule {
  * included.
  */
 export function servicePortRules(input: VirtualIpInput): ServicePortRule[] {
-  const families = new Set(input.nodeAddresses.map((address) => familyWords(address).family));
+  const families = new Set(input.nodeAddresses.map((address) => familySyntax(address).family));
   const rules = input.services.flatMap((service) =>
-    [...rulesOf(service, input), ...nodePortRules(service, input), ...leadRules(service, input)].filter(
-      ({ address }) => families.has(familyWords(address).family),
-    ),
+    [
+      ...rulesOf(service, input),
+      ...nodePortRules(service, input),
+      ...externalAddressRules(service, input),
+    ].filter(({ address }) => families.has(familySyntax(address).family)),
   );
   return rules.sort((left, right) => (sortKey(left) < sortKey(right) ? -1 : 1));
 }
@@ -106,7 +108,7 @@ function nodePortRules(
 ): ServicePortRule[] {
   const { ports = [], externalTrafficPolicy, ipFamilies = ['IPv4'] } = spec;
   const addresses = nodeAddresses.filter((address) =>
-    ipFamilies.includes(familyNames[familyWords(address).family]),
+    ipFamilies.includes(familyNames[familySyntax(address).family]),
   );
   const slices = slicesOf(metadata.namespace ?? '', metadata.name);
   const isLocal = externalTrafficPolicy === 'Local';
@@ -130,7 +132,7 @@ function sourceRangesOf({ metadata, spec }: Service): readonly string[] {
 }
 
 /** Returns the rules for a Service's load balancer IPs and external IPs. */
-function leadRules(service: Service, { slicesOf, node }: VirtualIpInput): ServicePortRule[] {
+function externalAddressRules(service: Service, { slicesOf, node }: VirtualIpInput): ServicePortRule[] {
   const { metadata, spec } = service;
   const { ports = [], externalTrafficPolicy, ipFamilies = ['IPv4'] } = spec;
   const loadBalancerSourceRanges = sourceRangesOf(service);
@@ -148,7 +150,7 @@ function leadRules(service: Service, { slicesOf, node }: VirtualIpInput): Servic
   const sourcesOf = (address: string): string[] =>
     loadBalancerSourceRanges.flatMap((range) => {
       const network = networkOf(range.trim());
-      return network && rangeFamily(network) === familyWords(address).family ? [rangeText(network)] : [];
+      return network && rangeFamily(network) === familySyntax(address).family ? [rangeText(network)] : [];
     });
   return [...others, ...balanced].flatMap((address) =>
     ports.map(({ name = '', protocol, port }) => {
@@ -166,7 +168,7 @@ function leadRules(service: Service, { slicesOf, node }: VirtualIpInput): Servic
         ...affinityOf({ metadata, spec }, `${protocol}/${port}`),
         ...(externalTrafficPolicy === 'Local' ? { outside: near } : {}),
         ...(isRestricted ? { sources: sourcesOf(address) } : {}),
-        ...(allottedAddresses(service).includes(address) ? { isAllotted: true } : {}),
+        ...(allocatedAddresses(service).includes(address) ? { isAllotted: true } : {}),
       };
     }),
   );
@@ -187,7 +189,7 @@ function affinityOf(
   return { clients: { of: `${metadata.namespace}/${metadata.name}:${port}`, seconds } };
 }
 
-interface Wanted {
+interface TargetQuery {
   /** The Service address, which determines the IP family of the endpoints. */
   address: string;
   name: string;
@@ -200,8 +202,8 @@ interface Wanted {
  * Returns the ready endpoints. If there are none, returns terminating endpoints that are still serving,
  * unless the job can scale up from zero.
  */
-function targetsOf(slices: readonly EndpointSlice[], wanted: Wanted): Target[] {
-  const { family } = familyWords(wanted.address);
+function targetsOf(slices: readonly EndpointSlice[], wanted: TargetQuery): Target[] {
+  const { family } = familySyntax(wanted.address);
   const among = (isGood: (endpoint: Endpoint) => boolean): Target[] =>
     slices.flatMap(({ endpoints, ports }) => {
       const port = ports.find(

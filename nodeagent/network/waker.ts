@@ -14,7 +14,7 @@ import type { Family } from '../../lib/ip-address.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Random, systemRandom } from '../../lib/random.ts';
 import { connectTo, relay } from './held-connection.ts';
-import { familyWords, ofFamily } from './ip-family.ts';
+import { familySyntax, ofFamily } from './ip-family.ts';
 import type { ServicePortRule } from './virtual-ips.ts';
 
 export interface WakerOptions {
@@ -46,7 +46,7 @@ const repeatMs = 2_000;
 /** The delay between attempts to connect to a ready endpoint. */
 const retryMs = 100;
 
-interface Door {
+interface Listener {
   server: Server;
   address: string;
   port: number;
@@ -59,7 +59,7 @@ interface Door {
 export class Waker {
   readonly #options: Required<WakerOptions>;
   /** The listeners, keyed by Service address and port (`10.96.0.7 80`). */
-  readonly #doors = new Map<string, Door>();
+  readonly #listeners = new Map<string, Listener>();
   readonly #sockets = new Set<Socket>();
   #held = 0;
 
@@ -79,8 +79,10 @@ export class Waker {
    * them.
    */
   portsOf(family: Family): number[] {
-    const doors = [...this.#doors.values()].filter(({ address }) => familyWords(address).family === family);
-    return doors.map(({ port }) => port).sort((left, right) => left - right);
+    const listeners = [...this.#listeners.values()].filter(
+      ({ address }) => familySyntax(address).family === family,
+    );
+    return listeners.map(({ port }) => port).sort((left, right) => left - right);
   }
 
   /**
@@ -89,9 +91,9 @@ export class Waker {
    */
   async lead(rules: readonly ServicePortRule[]): Promise<ServicePortRule[]> {
     const wanted = new Set(rules.filter(canWait).map(keyOf));
-    for (const [key, door] of this.#doors) if (!wanted.has(key)) this.#close(key, door);
+    for (const [key, listener] of this.#listeners) if (!wanted.has(key)) this.#close(key, listener);
     const led: ServicePortRule[] = [];
-    for (const rule of rules) led.push(canWait(rule) ? await this.#leadIn(rule) : rule);
+    for (const rule of rules) led.push(canWait(rule) ? await this.#redirect(rule) : rule);
     return led;
   }
 
@@ -99,43 +101,43 @@ export class Waker {
    * Redirects the rule to a listener if it has no endpoints. The listener also stays open once there are
    * endpoints, to serve the connections it holds.
    */
-  async #leadIn(rule: ServicePortRule): Promise<ServicePortRule> {
-    const { address, port } = await this.#doorOf(rule);
+  async #redirect(rule: ServicePortRule): Promise<ServicePortRule> {
+    const { address, port } = await this.#listenerOf(rule);
     if (rule.targets.length > 0) return rule;
     const { clients: _clients, outside: _outside, ...plain } = rule;
     return { ...plain, targets: [`${address} . ${port}`], fromNode: false };
   }
 
   stop(): void {
-    for (const [key, door] of this.#doors) this.#close(key, door);
+    for (const [key, listener] of this.#listeners) this.#close(key, listener);
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  async #doorOf(rule: ServicePortRule): Promise<Door> {
+  async #listenerOf(rule: ServicePortRule): Promise<Listener> {
     const { wakes = [], targets } = rule;
-    const known = this.#doors.get(keyOf(rule));
+    const known = this.#listeners.get(keyOf(rule));
     if (known) {
       Object.assign(known, { jobs: wakes, targets });
       if (targets.length > 0) for (const wake of [...known.waiting]) wake();
       return known;
     }
-    const [address = ''] = ofFamily(this.#options.nodeAddresses, familyWords(rule.address).family);
+    const [address = ''] = ofFamily(this.#options.nodeAddresses, familySyntax(rule.address).family);
     const server = createServer({ pauseOnConnect: true, allowHalfOpen: true });
     server.listen({ host: address, port: 0 });
     await once(server, 'listening');
     const { port } = server.address() as AddressInfo;
-    const door: Door = { server, address, port, jobs: wakes, targets, waiting: new Set() };
-    server.on('connection', (client) => void this.#take(client, door));
-    this.#doors.set(keyOf(rule), door);
-    return door;
+    const listener: Listener = { server, address, port, jobs: wakes, targets, waiting: new Set() };
+    server.on('connection', (client) => void this.#take(client, listener));
+    this.#listeners.set(keyOf(rule), listener);
+    return listener;
   }
 
-  async #take(client: Socket, door: Door): Promise<void> {
+  async #take(client: Socket, listener: Listener): Promise<void> {
     const { maxHeld, logger } = this.#options;
     client.on('error', () => client.destroy());
     if (this.#held >= maxHeld) {
       logger.warn(
-        { jobs: door.jobs, maxHeld },
+        { jobs: listener.jobs, maxHeld },
         'too many connections are waiting for a job to scale up from zero; rejecting a new connection',
       );
       client.resetAndDestroy();
@@ -144,7 +146,7 @@ export class Waker {
     this.#sockets.add(client);
     client.once('close', () => this.#sockets.delete(client));
     this.#held++;
-    const task = await this.#findTask(client, door).finally(() => this.#held--);
+    const task = await this.#findTask(client, listener).finally(() => this.#held--);
     if (task) relay(client, task);
     else client.resetAndDestroy();
   }
@@ -153,38 +155,38 @@ export class Waker {
    * Waits for a ready task and connects to it. Returns undefined if the client disconnects or the wait times
    * out.
    */
-  async #findTask(client: Socket, door: Door): Promise<Socket | undefined> {
+  async #findTask(client: Socket, listener: Listener): Promise<Socket | undefined> {
     const { clock, random, holdMs, unheardMs, demand, isAllowed, logger } = this.#options;
     const endMs = clock.monotonicMs() + holdMs;
     let refusedMs: number | undefined;
     let askedMs = Number.NEGATIVE_INFINITY;
     while (!client.destroyed && clock.monotonicMs() < endMs) {
-      const { targets } = door;
+      const { targets } = listener;
       const target = targets[Math.floor(random.next() * targets.length)];
       if (target !== undefined && !isAllowed(client.remoteAddress ?? '', target)) {
         refusedMs ??= clock.monotonicMs();
         if (clock.monotonicMs() - refusedMs >= unheardMs) return undefined;
-        await this.#change(door, retryMs);
+        await this.#change(listener, retryMs);
         continue;
       }
       const task = target === undefined ? undefined : await connectTo(target, clock);
       if (task) return task;
       if (clock.monotonicMs() >= askedMs + repeatMs) {
         askedMs = clock.monotonicMs();
-        demand(door.jobs).catch((error: unknown) =>
+        demand(listener.jobs).catch((error: unknown) =>
           logger.warn(
-            { err: error, jobs: door.jobs },
+            { err: error, jobs: listener.jobs },
             'failed to report a waiting connection to the API server; the job may not scale up from zero',
           ),
         );
       }
-      await this.#change(door, targets.length > 0 ? retryMs : repeatMs);
+      await this.#change(listener, targets.length > 0 ? retryMs : repeatMs);
     }
     return undefined;
   }
 
   /** Waits until the endpoints change or `mostMs` has elapsed. */
-  #change({ waiting }: Door, mostMs: number): Promise<void> {
+  #change({ waiting }: Listener, mostMs: number): Promise<void> {
     return new Promise((resolve) => {
       const finish = (): void => {
         timer.cancel();
@@ -197,8 +199,8 @@ export class Waker {
   }
 
   /** Closes a listener. Connections that are already being proxied continue. */
-  #close(key: string, { server, waiting }: Door): void {
-    this.#doors.delete(key);
+  #close(key: string, { server, waiting }: Listener): void {
+    this.#listeners.delete(key);
     server.close();
     for (const wake of [...waiting]) wake();
   }

@@ -3,11 +3,11 @@ import { readFileSync } from 'node:fs';
 import { readFile, statfs } from 'node:fs/promises';
 import { arch, availableParallelism, freemem, release, totalmem, type } from 'node:os';
 import type { NodeStatus } from '../../api/kinds/nodes/node.ts';
-import { gantryVersion, kubernetesMinor, ofThisBuild } from '../../api/kinds/version.ts';
+import { gantryVersion, kubernetesMinor, withBuildMetadata } from '../../api/kinds/version.ts';
 import type { Condition } from '../../api/meta/conditions.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';
 
-const agentVersion = ofThisBuild(`v1.${kubernetesMinor}.0-gantry.${gantryVersion}`);
+const agentVersion = withBuildMetadata(`v1.${kubernetesMinor}.0-gantry.${gantryVersion}`);
 const maxTasks = '110';
 const architectures: Record<string, string> = { x64: 'amd64', ia32: '386' };
 

@@ -6,9 +6,9 @@ import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import {
-  describeEnd,
+  describeExpiry,
   followFiles,
-  isEnding,
+  isExpiringSoon,
   readCertificate,
   rereadMs,
   validityOf,
@@ -87,7 +87,7 @@ async function read(path: string): Promise<string> {
  * Throws ApiError BadRequest if the client certificate belongs to a different node, because every API request
  * would be Forbidden.
  */
-export function refuseOthersCertificate(
+export function checkCertificateMatchesNode(
   { clientCertificate }: Pick<ClusterConfig, 'clientCertificate'>,
   node: string,
 ): void {
@@ -111,7 +111,7 @@ export function certificateCondition(
   const type = 'Certificate';
   const certificate = readCertificate(cert);
   const validity = validityOf(certificate);
-  const message = `node.crt ${describeEnd(validity, nowMs)}`;
+  const message = `node.crt ${describeExpiry(validity, nowMs)}`;
   if (certificate.checkIP(address) === undefined)
     return {
       type,
@@ -119,7 +119,7 @@ export function certificateCondition(
       reason: 'OtherAddress',
       message: `node.crt is not valid for the address ${address}, so logs and exec do not work on this node`,
     };
-  return isEnding(validity, nowMs)
+  return isExpiringSoon(validity, nowMs)
     ? { type, status: 'False', reason: 'Ending', message: `${message}: renew it` }
     : { type, status: 'True', reason: 'Valid', message };
 }

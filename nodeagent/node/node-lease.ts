@@ -9,8 +9,8 @@
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { Lease } from '../../api/kinds/resources.ts';
 import {
-  answersAnnotation,
-  answersForSeconds,
+  announcingAnnotation,
+  announcerTimeoutSeconds,
   linksAnnotation,
 } from '../../api/kinds/services/load-balancer.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -19,7 +19,7 @@ import type { Client } from '../../client/client.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import type { AnsweredAddresses } from '../network/l2-announcer/answered-addresses.ts';
+import type { L2Announcer } from '../network/l2-announcer/answered-addresses.ts';
 
 export interface NodeLeaseOptions {
   /**
@@ -33,7 +33,7 @@ export interface NodeLeaseOptions {
   agent: string;
   leaseDurationSeconds: number;
   /** The layer 2 announcer. While it announces load balancer IPs, the lease is renewed more often. */
-  answered?: Pick<AnsweredAddresses, 'links' | 'isAnswering' | 'onChange' | 'heard'> | undefined;
+  answered?: Pick<L2Announcer, 'links' | 'isAnswering' | 'onChange' | 'heard'> | undefined;
   /**
    * Called before each renewal is sent. The function that it returns is called after the renewal succeeds.
    */
@@ -43,13 +43,13 @@ export interface NodeLeaseOptions {
 }
 
 /** The renewal interval while the node announces load balancer IPs: a quarter of their lifetime. */
-const answeringMs = (answersForSeconds * 1000) / 4;
+const answeringMs = (announcerTimeoutSeconds * 1000) / 4;
 
 /** The Lease annotation that holds the address of the agent that renews it. */
 const agentAnnotation = 'gantry.dev/agent';
 
 /** Another agent that holds the lease. A change of `renewTime` shows that it is still running. */
-interface Rival {
+interface OtherHolder {
   agent: string;
   renewTime: string | undefined;
   /** The monotonic time at which this agent first saw the other holder. */
@@ -71,7 +71,7 @@ export class NodeLease {
   readonly #loop: Loop;
   /** The Lease as this agent last wrote it. */
   #lease: Lease | undefined;
-  #rival: Rival | undefined;
+  #otherHolder: OtherHolder | undefined;
 
   constructor(options: NodeLeaseOptions) {
     const { leaseDurationSeconds, logger, clock = systemClock } = options;
@@ -90,7 +90,7 @@ export class NodeLease {
       const pauseMs = answered?.isAnswering ? Math.min(answeringMs, intervalMs) : intervalMs;
       const late = new AbortController();
       const deadline = clock.after(pauseMs, () => late.abort());
-      await this.#turn(late.signal).finally(() => deadline.cancel());
+      await this.#tryRenew(late.signal).finally(() => deadline.cancel());
       return pauseMs;
     };
     const backoff = { baseMs: 200, maxMs: 2000 };
@@ -107,7 +107,7 @@ export class NodeLease {
     return this.#loop.stop();
   }
 
-  async #turn(signal: AbortSignal): Promise<void> {
+  async #tryRenew(signal: AbortSignal): Promise<void> {
     try {
       const known = this.#lease ?? (await this.#read(signal));
       if (!this.#mayRenew(known)) return;
@@ -117,7 +117,7 @@ export class NodeLease {
       // The cached Lease is outdated if another client wrote it or the response to a renewal was lost.
       const isOutdated = this.#lease && hasReason(error, 'Conflict', 'NotFound');
       this.#lease = undefined;
-      if (isOutdated) return this.#turn(signal);
+      if (isOutdated) return this.#tryRenew(signal);
       this.#settle();
       throw error;
     }
@@ -137,17 +137,18 @@ export class NodeLease {
     const { agent, node, leaseDurationSeconds, logger } = this.#options;
     const holder = lease?.metadata.annotations?.[agentAnnotation] ?? agent;
     if (holder === agent) {
-      this.#rival = undefined;
+      this.#otherHolder = undefined;
       return true;
     }
     const renewTime = lease?.spec.renewTime;
-    if (this.#rival?.agent !== holder) {
-      this.#rival = { agent: holder, renewTime, seenMs: this.#clock.monotonicMs() };
+    if (this.#otherHolder?.agent !== holder) {
+      this.#otherHolder = { agent: holder, renewTime, seenMs: this.#clock.monotonicMs() };
       logger.warn({ node, holder }, "another agent holds this node's lease; waiting for it to expire");
-    } else if (this.#rival.renewTime !== renewTime) this.#take(holder);
+    } else if (this.#otherHolder.renewTime !== renewTime) this.#take(holder);
     const durationMs = 1000 * (lease?.spec.leaseDurationSeconds ?? leaseDurationSeconds);
     return (
-      this.#clock.monotonicMs() - this.#rival.seenMs >= durationMs && this.#rival.renewTime === renewTime
+      this.#clock.monotonicMs() - this.#otherHolder.seenMs >= durationMs &&
+      this.#otherHolder.renewTime === renewTime
     );
   }
 
@@ -155,14 +156,14 @@ export class NodeLease {
     const { answered } = this.#options;
     const {
       [linksAnnotation]: _links,
-      [answersAnnotation]: _answers,
+      [announcingAnnotation]: _answers,
       ...others
     } = known?.metadata.annotations ?? {};
     if (!answered?.links) return others;
     return {
       ...others,
       [linksAnnotation]: answered.links,
-      ...(answered.isAnswering ? { [answersAnnotation]: 'true' } : {}),
+      ...(answered.isAnswering ? { [announcingAnnotation]: 'true' } : {}),
     };
   }
 

@@ -11,11 +11,11 @@ import type { Cgroups, GroupLimits } from '../cgroup/cgroups.ts';
 import { Evictor } from '../eviction/evictor.ts';
 import { observe } from '../eviction/observations.ts';
 import type { AgentFlags } from '../flags.ts';
-import { lastWordsDirectory } from '../hooks/termination.ts';
-import { Lender } from '../overcommit/lender.ts';
+import { terminationMessageDirectory } from '../hooks/termination.ts';
+import { OvercommitManager } from '../overcommit/lender.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { availableMemoryBytes, maxProcesses } from '../stats/machine-usage.ts';
-import { PlainUsage } from '../stats/plain-usage.ts';
+import { ProcessUsage } from '../stats/plain-usage.ts';
 import { type TaskDirectories, UsageSampler, type UsageSamplerOptions } from '../stats/usage-sampler.ts';
 import type { Eviction, TaskRecord } from '../task/task-record.ts';
 import { taskDirectory, taskVolumeDirectory, volumeDirectoryIn } from '../volumes/task-directory.ts';
@@ -55,7 +55,7 @@ export interface NodeResources {
   /** Evicts tasks under resource pressure. Unset with the unconfined driver. */
   evictor?: Evictor;
   /** Manages overcommit. Unset with the unconfined driver or `--lending off`. */
-  lender?: Lender;
+  lender?: OvercommitManager;
   start(): void;
   stop(): Promise<void>;
 }
@@ -102,12 +102,12 @@ function createLender(
   { flags, capacity, ...options }: NodeResourcesOptions,
   usage: UsageSampler,
   limits: GroupLimits,
-): Promise<Lender> {
+): Promise<OvercommitManager> {
   const { cpu: cpuMilli = 0, memory: memoryBytes = 0 } = resourceAmounts(
     allocatable(capacity, flags.reserves, flags.thresholds),
   );
   const mostBytes = limits.memoryBytes ?? memoryBytes;
-  return Lender.open({
+  return OvercommitManager.open({
     ...options,
     usage,
     allocatable: { cpuMilli, memoryBytes },
@@ -127,7 +127,7 @@ export function plainResources({ flags, records, ...options }: PlainOptions): No
     ...options,
     flags,
     records,
-    cgroups: new PlainUsage({ parent: flags.cgroupParent, records }),
+    cgroups: new ProcessUsage({ parent: flags.cgroupParent, records }),
   });
   return { usage, start: () => void usage.start(), stop: () => usage.stop() };
 }
@@ -199,7 +199,7 @@ function directoriesOf(
   return {
     volumes: new Map(onDisk.map(({ name }) => [name, taskVolumeDirectory(directory, name)])),
     logs: new Map(containers.map(({ name }) => [name, join(logs, name)])),
-    others: [taskVolumeDirectory(directory), lastWordsDirectory(directory), logs],
+    others: [taskVolumeDirectory(directory), terminationMessageDirectory(directory), logs],
   };
 }
 

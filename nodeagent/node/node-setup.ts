@@ -16,7 +16,7 @@ import { openCpuPool } from '../cpus-and-devices/open-cpu-pool.ts';
 import { Fence, fenceDirectory } from '../fence/fence.ts';
 import { automatic } from '../flag-values.ts';
 import type { AgentFlags } from '../flags.ts';
-import { KeptLogs } from '../logs/kept-logs.ts';
+import { RetainedLogs } from '../logs/kept-logs.ts';
 import { allAddresses } from '../network/ip-family.ts';
 import { bandwidthCapacity } from '../network/link-speed.ts';
 import { NodeNetwork } from '../network/node-network.ts';
@@ -141,7 +141,7 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
     address,
     secondAddress,
     logDirectory,
-    keptLogs: new KeptLogs({
+    keptLogs: new RetainedLogs({
       logDirectory,
       clock,
       logger,

@@ -111,7 +111,7 @@ export function nodeStatus(
   ];
   const lastHeartbeatTime = heartbeat(known, nowMs, identity.startedMs);
   return {
-    ...roomOf(identity, known),
+    ...capacityOf(identity, known),
     ...reclaimableOf(state, known),
     conditions: own.reduce(
       (all, condition) => withCondition(all, { ...condition, lastHeartbeatTime }, nowMs),
@@ -133,7 +133,7 @@ export function nodeStatus(
  * Returns capacity and allocatable, preserving extended resources such as `example.com/dongle` that users or
  * other programs have added.
  */
-function roomOf(
+function capacityOf(
   { capacity, allocatable }: NodeIdentity,
   known: NodeStatus,
 ): Pick<NodeStatus, 'capacity' | 'allocatable'> {
@@ -185,7 +185,7 @@ export function changedStatus(known: NodeStatus, wanted: NodeStatus): Partial<No
  * Returns a merge patch with the agent's labels, taints and task CIDR that the Node lacks, or undefined if it
  * has them all.
  */
-export function missingMarks(node: Node, identity: NodeIdentity): Record<string, unknown> | undefined {
+export function missingNodeFields(node: Node, identity: NodeIdentity): Record<string, unknown> | undefined {
   const has = node.metadata.labels ?? {};
   const labels = Object.entries(nodeLabels(identity)).filter(([key, value]) => has[key] !== value);
   const present = node.spec.taints ?? [];

@@ -13,7 +13,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import {
   changedStatus,
-  missingMarks,
+  missingNodeFields,
   type NodeIdentity,
   type NodeState,
   nodeLabels,
@@ -63,17 +63,17 @@ export class Registration {
   }
 
   start(): void {
-    let isNobodysDecision = false;
+    let isFromRestore = false;
     // A Node that disappears in a restore was not deleted on purpose: the backup predates it. Register it
     // again.
     this.#node.onList((isRestored) => {
-      isNobodysDecision = isRestored;
+      isFromRestore = isRestored;
       queueMicrotask(() => {
-        isNobodysDecision = false;
+        isFromRestore = false;
       });
     });
     this.#node.onChange(({ type }) => {
-      this.#isDeleted = type === 'deleted' && !isNobodysDecision;
+      this.#isDeleted = type === 'deleted' && !isFromRestore;
       this.#status.wake();
     });
     this.#node.start();
@@ -113,7 +113,7 @@ export class Registration {
    */
   async #mark(node: Node): Promise<void> {
     const { client, identity, logger } = this.#options;
-    const marks = missingMarks(node, identity);
+    const marks = missingNodeFields(node, identity);
     if (!marks) return;
     try {
       await client.patch(Node, { name: identity.name }, { type: 'merge', body: marks });

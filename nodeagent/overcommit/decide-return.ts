@@ -12,7 +12,7 @@
 import { bandRank } from '../../api/kinds/scheduling/priority-bands.ts';
 import { formatMebibytes, formatMilliCpu } from '../../api/meta/quantity.ts';
 
-export interface Guest {
+export interface OvercommitTask {
   uid: string;
   priority: number;
   requestedMemoryBytes: number;
@@ -34,7 +34,7 @@ export interface MemoryView {
   requestedBytes: number;
 }
 
-export interface Return {
+export interface ReclaimEviction {
   uid: string;
   graceSeconds: number;
   message: string;
@@ -43,10 +43,14 @@ export interface Return {
 /** The expected time for an evicted task to exit and release its memory. */
 const endingSeconds = 5;
 
-export function returnMemory(
+export function evictionForMemory(
   now: MemoryView,
-  { before, guests, reserveBytes }: { before?: MemoryView; guests: readonly Guest[]; reserveBytes: number },
-): Return | undefined {
+  {
+    before,
+    guests,
+    reserveBytes,
+  }: { before?: MemoryView; guests: readonly OvercommitTask[]; reserveBytes: number },
+): ReclaimEviction | undefined {
   const coming = guests.filter(({ isEnding }) => isEnding).reduce((sum, one) => sum + one.memoryBytes, 0);
   // Anticipate growth only up to the tasks' requests. Beyond that, only the reserve protects them.
   const owed = Math.max(0, now.requestedBytes - now.ownersBytes);
@@ -71,10 +75,10 @@ function growthOf(now: MemoryView, before: MemoryView | undefined): number {
 /** A task that uses less than this fraction of the shortfall is not worth evicting. */
 const worthwhile = 0.02;
 
-function ranked(guests: readonly Guest[], lackBytes: number): Guest[] {
-  const isOver = ({ memoryBytes, requestedMemoryBytes }: Guest): boolean =>
+function ranked(guests: readonly OvercommitTask[], lackBytes: number): OvercommitTask[] {
+  const isOver = ({ memoryBytes, requestedMemoryBytes }: OvercommitTask): boolean =>
     memoryBytes > requestedMemoryBytes;
-  const isEnough = ({ memoryBytes }: Guest): boolean => memoryBytes >= lackBytes;
+  const isEnough = ({ memoryBytes }: OvercommitTask): boolean => memoryBytes >= lackBytes;
   return guests
     .filter(({ isEnding, memoryBytes }) => !isEnding && memoryBytes >= lackBytes * worthwhile)
     .sort(
@@ -109,10 +113,10 @@ export function starvingSince(now: CpuView, since: number | undefined): number |
   return now.leftMilli < now.requestedMilli * starvingShare ? (since ?? now.atMs) : undefined;
 }
 
-export function returnCpu(
+export function evictionForCpu(
   now: CpuView,
-  { since, guests }: { since: number | undefined; guests: readonly Guest[] },
-): Return | undefined {
+  { since, guests }: { since: number | undefined; guests: readonly OvercommitTask[] },
+): ReclaimEviction | undefined {
   if (since === undefined || now.atMs - since < starvingMs) return undefined;
   const [first] = ranked(guests, 0);
   if (!first) return undefined;

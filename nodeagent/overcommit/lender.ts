@@ -10,10 +10,13 @@
  */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { usualCaution, usualFading } from '../../api/kinds/autoscaling/usage-forecast.ts';
-import { takenRoom } from '../../api/kinds/reservations/taken-room.ts';
+import { defaultForecastSafety, defaultForecastDecay } from '../../api/kinds/autoscaling/usage-forecast.ts';
+import { sumAllocatedResources } from '../../api/kinds/reservations/taken-room.ts';
 import type { Task } from '../../api/kinds/resources.ts';
-import { lentNames, ownsItsRoom } from '../../api/kinds/scheduling/reclaimed-resources.ts';
+import {
+  reclaimedResourceNames,
+  hasDedicatedCapacity,
+} from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import type { ResourceAmounts, ResourceList } from '../../api/meta/quantity.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -21,20 +24,27 @@ import { Loop } from '../../lib/loop.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
 import type { TaskUsage, UsageSampler } from '../stats/usage-sampler.ts';
 import { type Amounts, quantities } from '../stats/usage-window.ts';
-import { type Eviction, isOver, type TaskRecord } from '../task/task-record.ts';
+import { type Eviction, allContainersTerminated, type TaskRecord } from '../task/task-record.ts';
 import {
-  type Guest,
+  type OvercommitTask,
   type MemoryView,
-  type Return,
-  returnCpu,
-  returnMemory,
+  type ReclaimEviction,
+  evictionForCpu,
+  evictionForMemory,
   starvingSince,
 } from './decide-return.ts';
-import { afterEnd, afterTime, type Margin, newMargin } from './margin.ts';
-import { type Forecasts, followed, nothing, type Owner, reclaimable, told } from './reclaimable.ts';
+import { marginAfterEviction, marginAfterTime, type Margin, newMargin } from './margin.ts';
+import {
+  type Forecasts,
+  updatedForecasts,
+  zeroAmounts,
+  type Owner,
+  reclaimable,
+  told,
+} from './reclaimable.ts';
 import { unusedUnits } from './unit-room.ts';
 
-export interface LenderOptions {
+export interface OvercommitOptions {
   /** The half-life with which a task's forecast decays from a past peak towards its current usage. */
   halfLifeMs: number;
   /** The target number of evictions per task-day on reclaimed resources. */
@@ -64,7 +74,7 @@ export interface LenderOptions {
   clock?: Clock;
 }
 
-interface Learnt {
+interface OvercommitState {
   forecasts: Forecasts;
   margin: Margin;
   /** The reclaimable amounts currently reported in the node's status. */
@@ -79,32 +89,32 @@ const forecastMargin = 0.1;
 const watchMs = 1000;
 const saveMs = 5 * 60_000;
 
-export class Lender {
-  readonly #options: LenderOptions;
+export class OvercommitManager {
+  readonly #options: OvercommitOptions;
   readonly #clock: Clock;
   readonly #watch: Loop;
   readonly #saving: Loop;
   /** The offset from the monotonic clock to the timeline of the saved forecasts. */
   readonly #offsetMs: number;
-  #learnt: Learnt;
+  #state: OvercommitState;
   #before: MemoryView | undefined;
   #starvingSince: number | undefined;
 
-  constructor(options: LenderOptions, learnt?: Learnt) {
+  constructor(options: OvercommitOptions, learnt?: OvercommitState) {
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
-    this.#learnt = learnt ?? { forecasts: {}, margin: newMargin(this.#clock.now()), told: nothing };
+    this.#state = learnt ?? { forecasts: {}, margin: newMargin(this.#clock.now()), told: zeroAmounts };
     // Resume the saved timeline, so that usage peaks decay only while the agent runs and are unaffected by
     // clock changes.
-    this.#offsetMs = this.#learnt.margin.atMs - this.#clock.monotonicMs();
+    this.#offsetMs = this.#state.margin.atMs - this.#clock.monotonicMs();
     const loop = { clock: this.#clock, logger: options.logger };
     this.#watch = new Loop({ ...loop, name: 'lent-memory', intervalMs: watchMs, step: () => this.watch() });
     this.#saving = new Loop({ ...loop, name: 'lending-file', intervalMs: saveMs, step: () => this.#save() });
   }
 
   /** Creates an instance with the forecasts that the previous agent process saved. */
-  static async open(options: LenderOptions): Promise<Lender> {
-    return new Lender(options, await learntIn(options.directory));
+  static async open(options: OvercommitOptions): Promise<OvercommitManager> {
+    return new OvercommitManager(options, await loadState(options.directory));
   }
 
   start(): void {
@@ -119,7 +129,7 @@ export class Lender {
 
   /** The reclaimable resources to report in the node's status. */
   get reclaimable(): ResourceList {
-    return quantities(this.#learnt.told);
+    return quantities(this.#state.told);
   }
 
   /** Updates the forecasts and the reclaimable resources. Called after each usage sample. */
@@ -135,21 +145,21 @@ export class Lender {
     } = this.#options;
     const atMs = this.#clock.monotonicMs() + this.#offsetMs;
     const measured = new Map(usage.tasks().map((task) => [task.record.uid, task]));
-    const live = records().filter((record) => !isOver(record));
+    const live = records().filter((record) => !allContainersTerminated(record));
     const owners = live.filter(isOwner).map((record) => ownerOf(record, measured.get(record.uid)));
     const guests = guestsOf(live, measured);
-    const fading = { ...usualFading, peakHalfLifeMs: halfLifeMs };
-    const margin = afterTime(this.#learnt.margin, { atMs, guests: guests.length, budget });
-    const forecasts = followed(this.#learnt.forecasts, owners, { atMs, fading });
-    const caution = { ...usualCaution, margin: forecastMargin, surging: margin.surging };
-    const before = this.#learnt.told;
+    const fading = { ...defaultForecastDecay, peakHalfLifeMs: halfLifeMs };
+    const margin = marginAfterTime(this.#state.margin, { atMs, guests: guests.length, budget });
+    const forecasts = updatedForecasts(this.#state.forecasts, owners, { atMs, fading });
+    const caution = { ...defaultForecastSafety, margin: forecastMargin, surging: margin.surging };
+    const before = this.#state.told;
     const [idle, kept] = [reclaimable(forecasts, owners, caution), unusedUnits(bound())];
     const lendable = {
       cpuMilli: idle.cpuMilli + kept.cpuMilli,
       memoryBytes: idle.memoryBytes + kept.memoryBytes,
     };
     const next = told(before, lendable, allocatable);
-    this.#learnt = { forecasts, margin, told: next };
+    this.#state = { forecasts, margin, told: next };
     if (next.cpuMilli !== before.cpuMilli || next.memoryBytes !== before.memoryBytes) onChange();
     this.#returnCpu(live, measured, guests);
   }
@@ -157,7 +167,7 @@ export class Lender {
   #returnCpu(
     live: readonly TaskRecord[],
     measured: ReadonlyMap<string, TaskUsage>,
-    guests: readonly Guest[],
+    guests: readonly OvercommitTask[],
   ): void {
     const usedMilli = live
       .filter((record) => !isLent(record))
@@ -165,10 +175,10 @@ export class Lender {
     const now = {
       atMs: this.#clock.monotonicMs(),
       leftMilli: this.#options.allocatable.cpuMilli - usedMilli,
-      requestedMilli: requestsOf(live)[lentNames.cpu] ?? 0,
+      requestedMilli: requestsOf(live)[reclaimedResourceNames.cpu] ?? 0,
     };
     this.#starvingSince = starvingSince(now, this.#starvingSince);
-    const back = returnCpu(now, { since: this.#starvingSince, guests });
+    const back = evictionForCpu(now, { since: this.#starvingSince, guests });
     if (!back) return;
     this.#starvingSince = now.atMs;
     this.#end(back);
@@ -176,7 +186,7 @@ export class Lender {
 
   async watch(): Promise<void> {
     const { records, cgroups, cgroupParent, availableBytes, memoryBytes, reserveBytes } = this.#options;
-    const live = records().filter((record) => !isOver(record));
+    const live = records().filter((record) => !allContainersTerminated(record));
     const lent = live.filter(isLent);
     if (lent.length === 0) {
       this.#before = undefined;
@@ -192,7 +202,7 @@ export class Lender {
       ownersBytes: used - guests.reduce((sum, guest) => sum + guest.memoryBytes, 0),
       requestedBytes: requestsOf(live)['memory'] ?? 0,
     };
-    const back = returnMemory(now, {
+    const back = evictionForMemory(now, {
       guests,
       reserveBytes,
       ...(this.#before ? { before: this.#before } : {}),
@@ -208,22 +218,22 @@ export class Lender {
    * the evicted task's replacement would otherwise be scheduled here again.
    */
   #lendNoMemory(): void {
-    const { told: before } = this.#learnt;
+    const { told: before } = this.#state;
     if (before.memoryBytes === 0) return;
-    this.#learnt = { ...this.#learnt, told: { ...before, memoryBytes: 0 } };
+    this.#state = { ...this.#state, told: { ...before, memoryBytes: 0 } };
     this.#options.onChange();
   }
 
-  #end({ uid, graceSeconds, message }: Return): void {
+  #end({ uid, graceSeconds, message }: ReclaimEviction): void {
     const { evict, endsPerDay, logger } = this.#options;
     logger.info({ uid, message }, 'evicting a task that runs on reclaimed resources');
-    this.#learnt = { ...this.#learnt, margin: afterEnd(this.#learnt.margin, endsPerDay) };
+    this.#state = { ...this.#state, margin: marginAfterEviction(this.#state.margin, endsPerDay) };
     evict(uid, { reason: 'RoomReclaimed', message }, graceSeconds);
   }
 
   async #save(): Promise<void> {
     const file = fileIn(this.#options.directory);
-    await writeFile(`${file}.new`, JSON.stringify(this.#learnt));
+    await writeFile(`${file}.new`, JSON.stringify(this.#state));
     await rename(`${file}.new`, file);
   }
 }
@@ -236,13 +246,13 @@ function fileIn(directory: string): string {
  * Loads the saved state. Returns undefined if the file is missing or invalid, in which case forecasting
  * starts over.
  */
-async function learntIn(directory: string): Promise<Learnt | undefined> {
+async function loadState(directory: string): Promise<OvercommitState | undefined> {
   try {
     const {
       forecasts,
       margin,
       told: before,
-    } = JSON.parse(await readFile(fileIn(directory), 'utf8')) as Learnt;
+    } = JSON.parse(await readFile(fileIn(directory), 'utf8')) as OvercommitState;
     const numbers = [margin.ends, margin.taskDays, margin.atMs, before.cpuMilli, before.memoryBytes];
     if (!forecasts || !numbers.every(Number.isFinite)) return undefined;
     // Files from earlier versions have no `surging` field.
@@ -259,12 +269,12 @@ function isLent({ task }: TaskRecord): boolean {
 
 /** Returns whether the task's requests stay reserved for it even while it does not use them. */
 function isOwner({ task }: TaskRecord): boolean {
-  return ownsItsRoom(task.spec);
+  return hasDedicatedCapacity(task.spec);
 }
 
 /** Returns the tasks' total requests by resource name. Reclaimed resources have their own names. */
 function requestsOf(records: readonly TaskRecord[]): ResourceAmounts {
-  return takenRoom(records.map(({ task }) => task));
+  return sumAllocatedResources(records.map(({ task }) => task));
 }
 
 function ownerOf(record: TaskRecord, usage: TaskUsage | undefined): Owner {
@@ -278,7 +288,7 @@ function ownerOf(record: TaskRecord, usage: TaskUsage | undefined): Owner {
   };
 }
 
-function guestsOf(live: readonly TaskRecord[], measured: ReadonlyMap<string, TaskUsage>): Guest[] {
+function guestsOf(live: readonly TaskRecord[], measured: ReadonlyMap<string, TaskUsage>): OvercommitTask[] {
   return live.filter(isLent).flatMap((record) => {
     const usage = measured.get(record.uid)?.measured.usage;
     return usage ? [guestOf(record, usage)] : [];
@@ -288,11 +298,11 @@ function guestsOf(live: readonly TaskRecord[], measured: ReadonlyMap<string, Tas
 function guestOf(
   record: TaskRecord,
   { workingSetBytes, cpuNanos }: { workingSetBytes: number; cpuNanos: number },
-): Guest {
+): OvercommitTask {
   return {
     uid: record.uid,
     priority: record.task.spec.priority ?? 0,
-    requestedMemoryBytes: requestsOf([record])[lentNames.memory] ?? 0,
+    requestedMemoryBytes: requestsOf([record])[reclaimedResourceNames.memory] ?? 0,
     memoryBytes: workingSetBytes,
     workNanos: cpuNanos,
     isEnding: record.stop !== undefined,

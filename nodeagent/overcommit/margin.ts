@@ -46,7 +46,7 @@ export function newMargin(atMs: number): Margin {
  * Returns the margin after time has passed. `budget` is the allowed number of evictions per task-day on
  * reclaimed resources.
  */
-export function afterTime(
+export function marginAfterTime(
   before: Margin,
   { atMs, guests, budget }: { atMs: number; guests: number; budget: number },
 ): Margin {
@@ -62,7 +62,7 @@ export function afterTime(
   return shrinks ? { ...next, surging: Math.max(least, next.surging * 2 ** (-days / shrinkDays)) } : next;
 }
 
-export function afterEnd(before: Margin, budget: number): Margin {
+export function marginAfterEviction(before: Margin, budget: number): Margin {
   const ends = before.ends + 1;
   const isTooMany = ends > before.taskDays * budget;
   return { ...before, ends, surging: isTooMany ? Math.min(1, before.surging * growth) : before.surging };

@@ -3,12 +3,12 @@
  * usage. Some tasks are excluded, as a margin for simultaneous spikes. Pure functions.
  */
 import {
-  type Caution,
-  expectedUse,
-  type Fading,
-  forecastOf,
+  type ForecastSafety,
+  expectedUsage,
+  type ForecastDecay,
+  initialForecast,
   type UsageForecast,
-  withUse,
+  withObservation,
 } from '../../api/kinds/autoscaling/usage-forecast.ts';
 import type { Amounts } from '../stats/usage-window.ts';
 
@@ -25,21 +25,21 @@ export interface Owner {
 /** The CPU and memory usage forecasts, keyed by task uid. */
 export type Forecasts = Readonly<Record<string, Readonly<Record<keyof Amounts, UsageForecast>>>>;
 
-export const nothing: Amounts = { cpuMilli: 0, memoryBytes: 0 };
+export const zeroAmounts: Amounts = { cpuMilli: 0, memoryBytes: 0 };
 const parts = ['cpuMilli', 'memoryBytes'] as const;
 
 /**
  * Returns the forecasts updated with a new usage sample. Forecasts of tasks that no longer exist are dropped.
  */
-export function followed(
+export function updatedForecasts(
   known: Forecasts,
   owners: readonly Owner[],
-  { atMs, fading }: { atMs: number; fading: Fading },
+  { atMs, fading }: { atMs: number; fading: ForecastDecay },
 ): Forecasts {
   const next = owners.map(({ uid, requests, used }) => {
     const one = (part: keyof Amounts): UsageForecast => {
-      const before = known[uid]?.[part] ?? forecastOf(requests[part], atMs);
-      return used ? withUse(before, { amount: used[part], atMs }, fading) : before;
+      const before = known[uid]?.[part] ?? initialForecast(requests[part], atMs);
+      return used ? withObservation(before, { amount: used[part], atMs }, fading) : before;
     };
     return [uid, { cpuMilli: one('cpuMilli'), memoryBytes: one('memoryBytes') }] as const;
   });
@@ -53,14 +53,14 @@ export function followed(
 export function reclaimable(
   forecasts: Forecasts,
   owners: readonly Owner[],
-  { surging, ...caution }: Caution & { surging: number },
+  { surging, ...caution }: ForecastSafety & { surging: number },
 ): Amounts {
   const unlent = Math.floor(surging * owners.length);
-  const sum = { ...nothing };
+  const sum = { ...zeroAmounts };
   for (const part of parts) {
     const idle = owners.map(({ uid, requests }) => {
       const forecast = forecasts[uid];
-      return forecast ? Math.max(0, requests[part] - expectedUse(forecast[part], caution)) : 0;
+      return forecast ? Math.max(0, requests[part] - expectedUsage(forecast[part], caution)) : 0;
     });
     idle.sort((left, right) => right - left);
     for (const amount of idle.slice(unlent)) sum[part] += amount;

@@ -2,7 +2,7 @@
  * Computes the capacity that reservations hold on the node but no task uses yet. It can be overcommitted
  * until a task claims it. Pure functions.
  */
-import { leftIn, unitRooms } from '../../api/kinds/reservations/reservation-units.ts';
+import { freeInUnit, unitCapacities } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import type { Amounts } from '../stats/usage-window.ts';
@@ -12,9 +12,9 @@ import type { Amounts } from '../stats/usage-window.ts';
  */
 export function unusedUnits(tasks: readonly Task[]): Amounts {
   const unused = { cpuMilli: 0, memoryBytes: 0 };
-  for (const unit of unitRooms(tasks.filter(({ status }) => !isTerminal(status.phase))).values()) {
-    unused.cpuMilli += Math.max(0, leftIn(unit, 'cpu'));
-    unused.memoryBytes += Math.max(0, leftIn(unit, 'memory'));
+  for (const unit of unitCapacities(tasks.filter(({ status }) => !isTerminal(status.phase))).values()) {
+    unused.cpuMilli += Math.max(0, freeInUnit(unit, 'cpu'));
+    unused.memoryBytes += Math.max(0, freeInUnit(unit, 'memory'));
   }
   return unused;
 }

@@ -14,13 +14,13 @@ export interface Tally {
 
 export const noOutcomes: Tally = { successes: 0, failures: 0 };
 
-export type Verdict = 'passed' | 'failed' | 'open';
+export type ProbeResult = 'passed' | 'failed' | 'open';
 
 export function countOutcome(
   { successThreshold, failureThreshold }: Pick<Probe, 'successThreshold' | 'failureThreshold'>,
   { successes, failures }: Tally,
   good: boolean,
-): { tally: Tally; verdict: Verdict } {
+): { tally: Tally; verdict: ProbeResult } {
   const tally = good ? { successes: successes + 1, failures: 0 } : { successes: 0, failures: failures + 1 };
   if (tally.successes >= successThreshold) return { tally, verdict: 'passed' };
   return { tally, verdict: tally.failures >= failureThreshold ? 'failed' : 'open' };
@@ -38,16 +38,21 @@ export function firstHealth({ startupProbe, readinessProbe }: Probed): Health {
   return { started: !startupProbe, ready: !startupProbe && !readinessProbe };
 }
 
-export function healthAfter(container: Probed, health: Health, kind: ProbeKind, verdict: Verdict): Health {
+export function healthAfter(
+  container: Probed,
+  health: Health,
+  kind: ProbeKind,
+  verdict: ProbeResult,
+): Health {
   if (verdict === 'open' || kind === 'liveness') return health;
   if (kind === 'readiness') return { ...health, ready: verdict === 'passed' };
   return verdict === 'passed' ? { started: true, ready: !container.readinessProbe } : health;
 }
 
 /** The probes whose failure kills the container. Its restart policy then applies. */
-export type DeadlyProbe = Exclude<ProbeKind, 'readiness'>;
+export type FatalProbe = Exclude<ProbeKind, 'readiness'>;
 
-export function isDeadly(kind: ProbeKind, verdict: Verdict): kind is DeadlyProbe {
+export function isFatalFailure(kind: ProbeKind, verdict: ProbeResult): kind is FatalProbe {
   return verdict === 'failed' && kind !== 'readiness';
 }
 

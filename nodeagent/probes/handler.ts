@@ -24,7 +24,7 @@ export interface Outcome {
 }
 
 /** The address at which a task listens: its own or, on the host network, the node's. */
-export interface TaskPlace {
+export interface TaskAddress {
   address: string;
   hostNetwork: boolean;
   /** The path of the task's network namespace, if it has one. */
@@ -32,16 +32,16 @@ export interface TaskPlace {
 }
 
 /** Returns the variables used to expand `$(NAME)` in a container's commands. */
-export type WordsOf = (container: Container) => ReadonlyMap<string, string>;
+export type ContainerVariables = (container: Container) => ReadonlyMap<string, string>;
 
-export interface HandlerTarget extends TaskPlace {
+export interface HandlerTarget extends TaskAddress {
   container: Container;
-  wordsOf: WordsOf;
+  wordsOf: ContainerVariables;
   cid: string;
   runtime: Pick<Runtime, 'run'>;
 }
 
-export const maxAnswerBytes = 10 * 1024;
+export const maxResponseBytes = 10 * 1024;
 const maxRedirects = 10;
 
 /** Runs the handler with a timeout. Never throws; any error becomes a failed outcome. */
@@ -159,7 +159,7 @@ async function getHttp(httpGet: HttpGet, target: HandlerTarget, signal: AbortSig
   for (let redirects = 0; redirects <= maxRedirects; redirects++) {
     const { status, location, body } = await getOnce(url, httpGet, {
       signal,
-      ...(await way(url, peer, { target, signal })),
+      ...(await connectionOptions(url, peer, { target, signal })),
     });
     if (status < 200 || status >= 400) return { good: false, message: `HTTP ${status}: ${body.trim()}` };
     const next = status >= 300 && location !== undefined ? redirection(location, url) : undefined;
@@ -177,7 +177,7 @@ function redirection(location: string, from: URL): URL | undefined {
   return url && ['http:', 'https:'].includes(url.protocol) ? url : undefined;
 }
 
-interface HttpAnswer {
+interface HttpResponse {
   status: number;
   location: string | undefined;
   body: string;
@@ -187,7 +187,7 @@ interface HttpAnswer {
  * Returns the connection options for a request. Requests to a specified host are dialed from the task's
  * network namespace; others connect directly.
  */
-async function way(
+async function connectionOptions(
   { protocol }: URL,
   peer: ReturnType<typeof peerOf>,
   { target: { network }, signal }: { target: HandlerTarget; signal: AbortSignal },
@@ -198,7 +198,7 @@ async function way(
   return { createConnection: () => (isSecure ? secured({ socket, rejectUnauthorized: false }) : socket) };
 }
 
-function getOnce(url: URL, { httpHeaders = [] }: HttpGet, options: RequestOptions): Promise<HttpAnswer> {
+function getOnce(url: URL, { httpHeaders = [] }: HttpGet, options: RequestOptions): Promise<HttpResponse> {
   const headers: Record<string, string> = {
     'user-agent': 'gantry-probe',
     accept: '*/*',
@@ -225,7 +225,7 @@ async function readSome(response: IncomingMessage): Promise<string> {
     chunks.push(chunk as Buffer);
     bytes += (chunk as Buffer).length;
     // Leaving the loop closes the connection.
-    if (bytes >= maxAnswerBytes) break;
+    if (bytes >= maxResponseBytes) break;
   }
-  return Buffer.concat(chunks).subarray(0, maxAnswerBytes).toString();
+  return Buffer.concat(chunks).subarray(0, maxResponseBytes).toString();
 }

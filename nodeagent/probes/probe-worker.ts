@@ -11,10 +11,10 @@ import { Loop } from '../../lib/loop.ts';
 import {
   activeProbes,
   countOutcome,
-  type DeadlyProbe,
+  type FatalProbe,
   type Health,
   healthAfter,
-  isDeadly,
+  isFatalFailure,
   noOutcomes,
   type Tally,
 } from './decide-probe.ts';
@@ -38,7 +38,7 @@ export interface ProbeWorkerOptions {
 export class ProbeWorker {
   health: Health;
   /** The failed liveness or startup probe that requires the container to be killed, if any. */
-  fatal: { kind: DeadlyProbe; message: string } | undefined;
+  fatal: { kind: FatalProbe; message: string } | undefined;
   readonly #options: ProbeWorkerOptions;
   readonly #loops = new Map<ProbeKind, Loop>();
   readonly #tallies = new Map<ProbeKind, Tally>();
@@ -95,10 +95,10 @@ export class ProbeWorker {
     const { tally, verdict } = countOutcome(probe, this.#tallies.get(kind) ?? noOutcomes, good);
     this.#tallies.set(kind, tally);
     const health = healthAfter(container, this.health, kind, verdict);
-    const isNews = health !== this.health;
+    const hasChanged = health !== this.health;
     this.health = health;
-    if (isDeadly(kind, verdict)) this.fatal = { kind, message };
-    if (isNews || this.fatal) onChange();
+    if (isFatalFailure(kind, verdict)) this.fatal = { kind, message };
+    if (hasChanged || this.fatal) onChange();
     this.#follow();
     return undefined;
   }

@@ -8,14 +8,14 @@ import type { Runtime } from '../runtime/runtime.ts';
 import { stopOf } from '../task/task-order.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from '../task/task-record.ts';
 import { firstHealth } from './decide-probe.ts';
-import { runHandler, type TaskPlace, type WordsOf } from './handler.ts';
+import { runHandler, type TaskAddress, type ContainerVariables } from './handler.ts';
 import { ProbeWorker } from './probe-worker.ts';
 
 export interface TaskProbesOptions {
   runtime: Pick<Runtime, 'run'>;
   /** Returns the address and network namespace in which the task listens. */
-  place: () => TaskPlace;
-  wordsOf: WordsOf;
+  place: () => TaskAddress;
+  wordsOf: ContainerVariables;
   onChange: () => void;
   onFailure: (container: ContainerRecord, kind: ProbeKind, message: string) => void;
   onWarning: (container: ContainerRecord, kind: ProbeKind, message: string) => void;

@@ -8,7 +8,7 @@ import { PrivateFileScan } from './oci/private-file-scan.ts';
 import type { DriverName, Runtime } from './runtime.ts';
 import { UnconfinedRuntime } from './unconfined-runtime.ts';
 
-export interface RuntimePlace {
+export interface OpenRuntimeOptions {
   rootDirectory: string;
   runDirectory: string;
   imageDirectory: string;
@@ -21,7 +21,7 @@ export interface RuntimePlace {
 
 export async function openRuntime(
   driver: DriverName,
-  { cgroups, criEndpoint, ...place }: RuntimePlace,
+  { cgroups, criEndpoint, ...place }: OpenRuntimeOptions,
 ): Promise<Runtime> {
   if (driver === 'unconfined' || !cgroups) return new UnconfinedRuntime(place);
   const startScan = (): PrivateFileScan => new PrivateFileScan({ logger: place.logger }).start();

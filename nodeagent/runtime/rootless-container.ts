@@ -9,12 +9,12 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { tryCommand } from '../command.ts';
-import { configJson, usualSecurity } from './oci/config-json.ts';
+import { configJson, defaultSecurity } from './oci/config-json.ts';
 import type { Mount } from './oci/device-edits.ts';
 import { type PrepareExec, runcExec } from './oci/exec-line.ts';
 import { readHostFacts } from './oci/host-facts.ts';
 import { chosenSeccomp } from './oci/seccomp-choice.ts';
-import type { ContainerSpec, Refusal } from './runtime.ts';
+import type { ContainerSpec, ContainerStartFailure } from './runtime.ts';
 
 /** Flags for `unshare` that map the current user to root and map no other users. */
 const ownNamespaces = ['--user', '--map-root-user', '--mount'];
@@ -30,8 +30,8 @@ echo $$ > namespace && exec runc --root "$1/runc" --log /dev/null run --bundle .
 export async function prepareRootless(
   spec: ContainerSpec,
   { directory, seccompDirectory }: { directory: string; seccompDirectory: string },
-): Promise<Refusal | { command: string[] }> {
-  const { root, security = usualSecurity } = spec;
+): Promise<ContainerStartFailure | { command: string[] }> {
+  const { root, security = defaultSecurity } = spec;
   if (root.from !== 'image') throw new Error('a rootless container requires an image');
   if (/[,:\\]/.test(root.rootfs + directory))
     return refused('paths with commas, colons or backslashes cannot be mounted');
@@ -75,7 +75,7 @@ function withoutRoot({ mounts, process, linux, ...config }: Config): object {
 
 /** Returns the builder of interactive exec commands for the rootless container in `directory`. */
 export async function rootlessExec(directory: string): Promise<PrepareExec> {
-  const enter = await wayInto(directory);
+  const enter = await nsenterPrefix(directory);
   return runcExec(dirname(directory), { name: 'runc', root: join(directory, 'runc'), enter });
 }
 
@@ -90,7 +90,7 @@ export async function rootlessCommand(
 ): Promise<string[]> {
   const runc = ['runc', '--root', join(directory, 'runc'), '--log', '/dev/null'];
   const exec = ['exec', '--pid-file', pidFile, basename(directory), ...command];
-  return [...(await wayInto(directory)), ...runc, ...exec];
+  return [...(await nsenterPrefix(directory)), ...runc, ...exec];
 }
 
 /** A `runc run` that was killed leaves its state behind and, where the user may create them, cgroups named after the container. */
@@ -99,7 +99,7 @@ export async function cleanUpRootless(directory: string): Promise<void> {
   if (existsSync(join(root, cid))) await tryCommand('runc', ['--root', root, 'delete', '--force', cid]);
 }
 
-async function wayInto(directory: string): Promise<string[]> {
+async function nsenterPrefix(directory: string): Promise<string[]> {
   const pid = (await readFile(join(directory, 'namespace'), 'utf8')).trim();
   return ['nsenter', '--preserve-credentials', '--user', '--mount', `--target=${pid}`];
 }
@@ -128,6 +128,6 @@ export async function rootlessProblem(directory: string): Promise<string | undef
   return exitCode === 0 ? undefined : `user namespaces cannot be used: ${stderr.trim()}`;
 }
 
-function refused(why: string): Refusal {
+function refused(why: string): ContainerStartFailure {
   return { reason: 'ContainerCannotRun', message: `this node runs containers without root: ${why}` };
 }

@@ -93,7 +93,7 @@ export type ContainerState =
  * The reason that a container cannot be created or started. It is reported in the task's status and is not an
  * agent error.
  */
-export interface Refusal {
+export interface ContainerStartFailure {
   /** A CamelCase reason, as shown in a container's status. */
   reason: string;
   message: string;
@@ -108,7 +108,7 @@ export type Signal = string;
 
 export type DriverName = 'oci' | 'cri' | 'unconfined';
 
-export type AttachWish = Pick<ExecRequest, 'stdin' | 'tty'>;
+export type AttachStreamOptions = Pick<ExecRequest, 'stdin' | 'tty'>;
 
 export interface Runtime {
   readonly name: DriverName;
@@ -117,9 +117,9 @@ export interface Runtime {
   /** Returns the runtime name and version, such as `runc://1.1.5`. */
   version(): Promise<string>;
   /** Creates the container without running its command. */
-  create(spec: ContainerSpec): Promise<Refusal | undefined>;
+  create(spec: ContainerSpec): Promise<ContainerStartFailure | undefined>;
   /** Starts a created container and returns the PID of its main process. */
-  start(cid: string): Promise<{ pid: number } | Refusal>;
+  start(cid: string): Promise<{ pid: number } | ContainerStartFailure>;
   signal(cid: string, signal: Signal): Promise<void>;
   /** Changes the limits of a running container. Returns an error message if that fails. */
   update(cid: string, limits: ContainerLimits): Promise<string | undefined>;
@@ -141,7 +141,7 @@ export interface Runtime {
   /** Starts an interactive command in a running container. Throws ApiError if it cannot be run. */
   exec(cid: string, request: ExecRequest): Promise<Command>;
   /** Attaches to a running container. `stdin` and `tty` require a container that was created with them. */
-  attach(cid: string, wish: AttachWish): Promise<Attachment>;
+  attach(cid: string, streams: AttachStreamOptions): Promise<Attachment>;
   /** Makes the container write to a new log file after the old one was renamed. */
   reopenLog(cid: string): Promise<void>;
   /**

@@ -2,6 +2,6 @@
  * Returns the command for PID 1 of a task's shared PID namespace, which only reaps orphaned processes.
  * `programs` is the directory that contains sh and sleep.
  */
-export function firstProcess(programs: string): string[] {
+export function pauseCommand(programs: string): string[] {
   return [`${programs}/sh`, '-c', `while :; do ${programs}/sleep 2147483647 & wait $!; done`];
 }

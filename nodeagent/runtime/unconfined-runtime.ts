@@ -32,7 +32,7 @@ import {
   type ContainerSpec,
   type ContainerState,
   maxOutputBytes,
-  type Refusal,
+  type ContainerStartFailure,
   type Runtime,
   type Signal,
 } from './runtime.ts';
@@ -72,7 +72,7 @@ export class UnconfinedRuntime implements Runtime {
     return `unconfined://${process.platform}`;
   }
 
-  async create(spec: ContainerSpec): Promise<Refusal | undefined> {
+  async create(spec: ContainerSpec): Promise<ContainerStartFailure | undefined> {
     const isImage = spec.root.from === 'image';
     const problem = await this.#commandProblem(spec);
     if (problem) return { reason: 'ContainerCannotRun', message: problem };
@@ -90,7 +90,7 @@ export class UnconfinedRuntime implements Runtime {
     return undefined;
   }
 
-  async start(cid: string): Promise<{ pid: number } | Refusal> {
+  async start(cid: string): Promise<{ pid: number } | ContainerStartFailure> {
     const directory = this.#directory(cid);
     const spec = await this.#spec(cid);
     const log = openSync(spec.logPath, 'a', 0o600);

@@ -5,7 +5,7 @@ import { connect } from '../../client/http-client.ts';
 import { ControllerRuntime } from '../../client/runtime.ts';
 import { runProcess, terminated } from '../../lib/process-life.ts';
 import { processLogger } from '../../lib/process-logger.ts';
-import { simulatedLending } from './lending.ts';
+import { simulatedOvercommit } from './lending.ts';
 import { simulatedHeartbeats, simulatedTasks } from './simulated-nodes.ts';
 
 const component = 'gantry-simulated-nodes';
@@ -26,7 +26,7 @@ async function main(): Promise<void> {
   const work = new ControllerRuntime({ client, component, logger })
     .add(simulatedTasks)
     .add(simulatedHeartbeats)
-    .add(simulatedLending)
+    .add(simulatedOvercommit)
     .run(abort.signal);
   await terminated();
   abort.abort();

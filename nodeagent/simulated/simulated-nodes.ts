@@ -5,7 +5,7 @@
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { simulatedLabel, zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { Lease, Node, type Resource, Task } from '../../api/kinds/resources.ts';
-import { nodeIndex, nodesOf } from '../../api/kinds/tasks/tasks-by-node.ts';
+import { nodeIndex, nodeIndexKeys } from '../../api/kinds/tasks/tasks-by-node.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { type KubeObject, keyOf, microTimestamp } from '../../api/meta/object-meta.ts';
@@ -98,7 +98,7 @@ async function write(client: Client, writes: readonly Write[]): Promise<void> {
 
 /** The controller that updates and deletes the tasks on simulated nodes, as a node agent would. */
 export const simulatedTasks: ControllerDefinition = controller(Task)
-  .index(Task, nodeIndex, nodesOf)
+  .index(Task, nodeIndex, nodeIndexKeys)
   // Requeue a node's tasks when the node appears, because a task may be observed first.
   .watches(
     Node,

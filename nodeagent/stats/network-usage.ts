@@ -1,6 +1,6 @@
 /** Reads the traffic counters of a process's network namespace from /proc/PID/net/dev. */
 import type { GroupUsage } from '../cgroup/cgroups.ts';
-import { readIfThere } from '../cgroup/group-files.ts';
+import { readIfExists } from '../cgroup/group-files.ts';
 
 /**
  * Loopback and virtual interfaces, which are skipped: their external traffic is counted on the outgoing
@@ -9,7 +9,7 @@ import { readIfThere } from '../cgroup/group-files.ts';
 const inner = /^(?:lo|veth|bwp|ifb|gantry-|gtry-|docker|br-|virbr|cni)/;
 
 export function networkUsage(pid: number | 'self'): Pick<GroupUsage, 'networkBytes'> {
-  const table = readIfThere(`/proc/${pid}/net/dev`);
+  const table = readIfExists(`/proc/${pid}/net/dev`);
   return table === '' ? {} : { networkBytes: bytesThrough(table) };
 }
 

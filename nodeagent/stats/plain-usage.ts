@@ -9,7 +9,7 @@ import type { Cgroups, GroupUsage } from '../cgroup/cgroups.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { type ProcessRow, processTable } from './process-table.ts';
 
-export interface PlainUsageOptions {
+export interface ProcessUsageOptions {
   /** The path that represents the parent cgroup of all tasks. */
   parent: string;
   records: () => readonly TaskRecord[];
@@ -21,7 +21,7 @@ export interface PlainUsageOptions {
  * Queries this close together share one read of the process table, because the sampler queries all groups in
  * a row.
  */
-const sameLookMs = 500;
+const sampleReuseMs = 500;
 const nothing: GroupUsage = {
   cpuNanos: 0,
   throttledPeriods: 0,
@@ -32,25 +32,25 @@ const nothing: GroupUsage = {
   oomKills: 0,
 };
 
-export class PlainUsage implements Pick<Cgroups, 'usage'> {
-  readonly #options: Required<PlainUsageOptions>;
+export class ProcessUsage implements Pick<Cgroups, 'usage'> {
+  readonly #options: Required<ProcessUsageOptions>;
   #groups = new Map<string, GroupUsage>();
   /** Each container's CPU time at the previous sample. */
   #before = new Map<string, number>();
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #queriedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: PlainUsageOptions) {
+  constructor(options: ProcessUsageOptions) {
     this.#options = { table: processTable, clock: systemClock, ...options };
   }
 
   usage(path: string): GroupUsage {
     const nowMs = this.#options.clock.monotonicMs();
-    if (nowMs - this.#lookedAtMs >= sameLookMs) this.#look();
-    this.#lookedAtMs = nowMs;
+    if (nowMs - this.#queriedAtMs >= sampleReuseMs) this.#sample();
+    this.#queriedAtMs = nowMs;
     return this.#groups.get(path) ?? nothing;
   }
 
-  #look(): void {
+  #sample(): void {
     const { parent, records, table } = this.#options;
     const rows = table();
     const groups = new Map<string, GroupUsage>();

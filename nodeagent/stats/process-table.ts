@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { procStatSync } from '../../lib/proc-stat.ts';
-import { readIfThere } from '../cgroup/group-files.ts';
+import { readIfExists } from '../cgroup/group-files.ts';
 import { toolEnvironment } from '../command.ts';
 
 export interface ProcessRow {
@@ -35,7 +35,7 @@ export function processTable(): ProcessRow[] {
 function fromProc(pid: string): ProcessRow[] {
   const stat = procStatSync(Number(pid));
   if (!stat) return [];
-  const kilobytes = /^VmRSS:\s+(\d+)/m.exec(readIfThere(`/proc/${pid}/status`))?.[1];
+  const kilobytes = /^VmRSS:\s+(\d+)/m.exec(readIfExists(`/proc/${pid}/status`))?.[1];
   const memoryBytes = Number(kilobytes ?? 0) * 1024;
   const { parent, group, cpuTicks } = stat;
   return [{ pid: Number(pid), parent, group, cpuNanos: cpuTicks * nanosPerTick, memoryBytes }];

@@ -4,11 +4,11 @@
  */
 import { joinMetrics, type Labels, metric } from '../../lib/prometheus-text.ts';
 import type { NodeUsage, TaskUsage } from './usage-sampler.ts';
-import type { Measured } from './usage-window.ts';
+import type { UsageMeasurement } from './usage-window.ts';
 
 interface Row {
   labels: Labels;
-  measured: Measured;
+  measured: UsageMeasurement;
 }
 
 export function resourceMetrics(node: NodeUsage | undefined, tasks: readonly TaskUsage[]): string {

@@ -3,7 +3,7 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 import type { DiskUsage } from './disk-usage.ts';
 import type { FileSystemUsage } from './machine-usage.ts';
 import type { ContainerUsage, NodeUsage, TaskUsage } from './usage-sampler.ts';
-import type { Measured } from './usage-window.ts';
+import type { UsageMeasurement } from './usage-window.ts';
 
 export interface SummaryFacts {
   nodeName: string;
@@ -44,7 +44,7 @@ function containerSummary({ name, startedAtMs, measured, rootfs }: ContainerUsag
   };
 }
 
-function measures({ atMs, usage, cpuMilli, spanMs, rates }: Measured): object {
+function measures({ atMs, usage, cpuMilli, spanMs, rates }: UsageMeasurement): object {
   const time = timestamp(atMs);
   const rate =
     cpuMilli === undefined

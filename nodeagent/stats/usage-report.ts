@@ -6,7 +6,7 @@ import type { TaskStatus } from '../../api/kinds/tasks/task.ts';
 import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
 
 type Usage = NonNullable<TaskStatus['usage']>;
-type Told = Pick<Usage, 'p50' | 'p95' | 'peak'>;
+type Percentiles = Pick<Usage, 'p50' | 'p95' | 'peak'>;
 
 /**
  * A 25% change is reported after one minute, and a 10% change after five. Changes below `floors` are never
@@ -22,13 +22,15 @@ const floors: Record<string, number> = { cpu: 10, memory: 8 * 1024 ** 2 };
  * Reports whether to write the new usage to the task's status. `isLast` means that the task has terminated
  * and this is its final report.
  */
-export function isWorthTelling(known: Usage | undefined, next: Usage, isLast = false): boolean {
+export function shouldReportUsage(known: Usage | undefined, next: Usage, isLast = false): boolean {
   if (!known) return true;
   const ageMs = Date.parse(next.time) - Date.parse(known.time);
   const rule = rules.filter(({ afterMs }) => isLast || ageMs >= afterMs).at(-1);
   if (!rule) return false;
-  const isChanged = (before: Told, now: Told): boolean =>
-    (['p50', 'p95', 'peak'] as const).some((which) => isOther(before[which], now[which], rule.share));
+  const isChanged = (before: Percentiles, now: Percentiles): boolean =>
+    (['p50', 'p95', 'peak'] as const).some((which) =>
+      differsSignificantly(before[which], now[which], rule.share),
+    );
   const containers = next.containers ?? [];
   return (
     isChanged(known, next) ||
@@ -40,7 +42,7 @@ export function isWorthTelling(known: Usage | undefined, next: Usage, isLast = f
   );
 }
 
-function isOther(before: ResourceList, now: ResourceList, share: number): boolean {
+function differsSignificantly(before: ResourceList, now: ResourceList, share: number): boolean {
   const [known, next] = [resourceAmounts(before), resourceAmounts(now)];
   return Object.entries(floors).some(([name, floor]) => {
     const change = Math.abs((next[name] ?? 0) - (known[name] ?? 0));

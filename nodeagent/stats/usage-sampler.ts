@@ -14,7 +14,7 @@ import { liveCid, type TaskRecord } from '../task/task-record.ts';
 import { type DiskUsage, diskUsage } from './disk-usage.ts';
 import { machineUsage } from './machine-usage.ts';
 import { networkUsage } from './network-usage.ts';
-import { type Measured, quantities, UsageWindow } from './usage-window.ts';
+import { type UsageMeasurement, quantities, UsageWindow } from './usage-window.ts';
 
 export interface UsageSamplerOptions {
   cgroups: Pick<Cgroups, 'usage'>;
@@ -56,7 +56,7 @@ interface ContainerStorage extends ContainerFiles {
 }
 
 export interface ContainerUsage extends ContainerFiles {
-  measured: Measured;
+  measured: UsageMeasurement;
 }
 
 export interface TaskStorage {
@@ -69,14 +69,14 @@ export interface TaskStorage {
 }
 
 export interface TaskUsage extends Omit<TaskStorage, 'containers'> {
-  measured: Measured;
+  measured: UsageMeasurement;
   containers: ContainerUsage[];
 }
 
 export interface NodeUsage {
-  measured: Measured;
+  measured: UsageMeasurement;
   /** The combined usage of all tasks. */
-  tasks: Measured;
+  tasks: UsageMeasurement;
 }
 
 const intervalMs = 10_000;
@@ -110,12 +110,12 @@ export class UsageSampler {
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
     const loop = { clock: this.#clock, logger: options.logger };
-    this.#loop = new Loop({ ...loop, name: 'usage', step: () => this.#turn(), intervalMs });
+    this.#loop = new Loop({ ...loop, name: 'usage', step: () => this.#sampleStep(), intervalMs });
     this.#diskLoop = new Loop({
       ...loop,
       name: 'disk-usage',
       intervalMs: diskIntervalMs,
-      step: () => this.#diskTurn(),
+      step: () => this.#diskStep(),
     });
   }
 
@@ -203,9 +203,9 @@ export class UsageSampler {
     const all = this.#options.records().find((record) => record.uid === uid)?.containers ?? [];
     if (all.length < 2) return {};
     const containers = all.flatMap(({ name, life }) => {
-      const told = life.state === 'running' ? this.#containers.get(life.cid)?.quantiles() : undefined;
-      if (!told) return [];
-      const { p50, p95, peak } = told;
+      const percentiles = life.state === 'running' ? this.#containers.get(life.cid)?.quantiles() : undefined;
+      if (!percentiles) return [];
+      const { p50, p95, peak } = percentiles;
       return [{ name, p50: quantities(p50), p95: quantities(p95), peak: quantities(peak) }];
     });
     return { containers };
@@ -224,12 +224,12 @@ export class UsageSampler {
     return this.#measuring;
   }
 
-  async #turn(): Promise<void> {
+  async #sampleStep(): Promise<void> {
     await this.#sample();
     this.#onSample();
   }
 
-  async #diskTurn(): Promise<void> {
+  async #diskStep(): Promise<void> {
     await this.measureDisk();
     await this.#onDisk();
   }

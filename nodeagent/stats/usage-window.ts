@@ -14,7 +14,7 @@ export interface Sample {
 }
 
 /** The latest sample, with the rates since the previous sample. */
-export interface Measured extends Sample {
+export interface UsageMeasurement extends Sample {
   /**
    * The average CPU usage over `spanMs`, in millicores. Unset for a first sample if the start time is
    * unknown.
@@ -55,7 +55,7 @@ const shortestSpanMs = 500;
 
 export class UsageWindow {
   readonly #points: Point[] = [];
-  #latest: Measured | undefined;
+  #latest: UsageMeasurement | undefined;
 
   /**
    * `beganMs` is the monotonic time at which the CPU counter was zero. It lets the first sample have a rate.
@@ -83,7 +83,7 @@ export class UsageWindow {
   }
 
   /** The latest sample, or undefined before the first one. */
-  get latest(): Measured | undefined {
+  get latest(): UsageMeasurement | undefined {
     return this.#latest?.usage === nothing ? undefined : this.#latest;
   }
 
@@ -112,7 +112,11 @@ const nothing: GroupUsage = {
   oomKills: 0,
 };
 
-function ratesOf(now: GroupUsage, before: GroupUsage, spanMs: number): NonNullable<Measured['rates']> {
+function ratesOf(
+  now: GroupUsage,
+  before: GroupUsage,
+  spanMs: number,
+): NonNullable<UsageMeasurement['rates']> {
   const rate = (next?: number, last?: number): number | undefined =>
     next === undefined || last === undefined ? undefined : (Math.max(0, next - last) * 1000) / spanMs;
   const disk = rate(now.diskBytes, before.diskBytes);

@@ -15,7 +15,7 @@ import type { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import type { Command } from '../runtime/command.ts';
 
 /** The output streams that the client requested. */
-export interface WantedOutput {
+export interface RequestedOutput {
   stdout: boolean;
   stderr: boolean;
 }
@@ -27,7 +27,7 @@ export interface WantedOutput {
 export async function serveExec(
   socket: ChannelSocket,
   command: Command,
-  wanted: WantedOutput,
+  wanted: RequestedOutput,
 ): Promise<void> {
   const input = readInput(socket, command).catch(async (error: unknown) => {
     const { reason, message } = asApiError(error);

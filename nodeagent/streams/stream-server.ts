@@ -19,7 +19,7 @@ import {
   attachRequestOf,
   execRequestOf,
   portOf,
-  refusalText,
+  upgradeErrorResponse,
 } from '../../api/meta/streams/stream-requests.ts';
 import { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
@@ -189,5 +189,5 @@ function runningCid(record: TaskRecord, name: string): string {
 }
 
 function refuse(socket: Duplex, error: unknown): void {
-  if (!socket.destroyed) socket.end(refusalText(asApiError(error)));
+  if (!socket.destroyed) socket.end(upgradeErrorResponse(asApiError(error)));
 }

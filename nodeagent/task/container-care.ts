@@ -10,18 +10,18 @@ import type { Logger } from '../../lib/logger.ts';
 import { plainVariables } from '../hooks/environment.ts';
 import { OutputFiles } from '../logs/output-files.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
-import type { TaskPlace, WordsOf } from '../probes/handler.ts';
+import type { TaskAddress, ContainerVariables } from '../probes/handler.ts';
 import { TaskProbes } from '../probes/task-probes.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { allDone } from './all-done.ts';
-import { endForNewImage } from './image-change.ts';
+import { stopForNewImage } from './image-change.ts';
 import { LifecycleHooks } from './lifecycle-hooks.ts';
 import { Resizer } from './resize.ts';
 import { SandboxCheck } from './sandbox-check.ts';
 import { stopOf } from './task-order.ts';
 import { type ContainerRecord, containerSpec, liveCid, type TaskRecord } from './task-record.ts';
 
-export interface ContainerCareOptions {
+export interface RunningContainersOptions {
   runtime: Pick<Runtime, 'run' | 'update' | 'logRotation'>;
   node: NodeFacts;
   save: () => Promise<void>;
@@ -35,26 +35,26 @@ export interface ContainerCareOptions {
 /** The postStart hook timeout. Kubernetes has none, but a hung hook would silently block its container. */
 const maxPostStartMs = 600_000;
 
-export class ContainerCare {
+export class RunningContainers {
   readonly #record: TaskRecord;
-  readonly #options: ContainerCareOptions;
+  readonly #options: RunningContainersOptions;
   readonly #probes: TaskProbes;
   readonly #hooks: LifecycleHooks;
   readonly #resizer: Resizer;
   readonly #sandbox: SandboxCheck;
   readonly #outputs: OutputFiles;
 
-  constructor(record: TaskRecord, options: ContainerCareOptions) {
+  constructor(record: TaskRecord, options: RunningContainersOptions) {
     this.#record = record;
     this.#options = options;
     const { runtime, node, clock, logger, wake, onEvent, save } = options;
     const { hostNetwork = true } = record.task.spec;
-    const place = (): TaskPlace => ({
+    const place = (): TaskAddress => ({
       address: record.address ?? node.address,
       hostNetwork,
       network: hostNetwork ? undefined : node.networks?.pathOf(record.uid),
     });
-    const wordsOf: WordsOf = (container) => plainVariables({ record, node, container });
+    const wordsOf: ContainerVariables = (container) => plainVariables({ record, node, container });
     this.#probes = new TaskProbes({
       runtime,
       place,
@@ -77,7 +77,7 @@ export class ContainerCare {
     const { containers } = this.#record;
     this.#hooks.keepOnly(new Set(containers.flatMap((container) => liveCid(container) ?? [])));
     await this.#sandbox.attend();
-    await allDone(containers.map((container) => this.#begin(container)));
+    await allDone(containers.map((container) => this.#runPostStart(container)));
     await allDone(containers.map((container) => this.#applyHealth(container)));
     await this.#renewImages();
     await this.#resizer.attend();
@@ -90,7 +90,7 @@ export class ContainerCare {
   }
 
   /** Runs the container's postStart hook, and stops the container if the hook fails. */
-  async #begin(container: ContainerRecord): Promise<void> {
+  async #runPostStart(container: ContainerRecord): Promise<void> {
     const { life } = container;
     if (life.state !== 'running' || !life.isBeginning || stopOf(this.#record, container)) return;
     const spec = containerSpec(this.#record, container);
@@ -127,7 +127,7 @@ export class ContainerCare {
 
   async #renewImages(): Promise<void> {
     const nowMs = this.#options.clock.now();
-    const ended = this.#record.containers.filter((each) => endForNewImage(this.#record, each, nowMs));
+    const ended = this.#record.containers.filter((each) => stopForNewImage(this.#record, each, nowMs));
     if (ended.length > 0) await this.#options.save();
   }
 

@@ -5,16 +5,16 @@
 
 import type { Happening } from '../../client/event-recorder.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { forgetLastWords, lastWords } from '../hooks/termination.ts';
+import { removeTerminationMessage, readTerminationMessage } from '../hooks/termination.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import type { TaskVolumes } from '../volumes/task-volumes.ts';
-import { decideEnd } from './decide-end.ts';
+import { decideAfterExit } from './decide-end.ts';
 import { stopOf } from './task-order.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord, type Termination } from './task-record.ts';
-import { refused } from './terminations.ts';
+import { failedToStart } from './terminations.ts';
 
-export interface ContainerEndOptions {
+export interface ContainerTerminatorOptions {
   runtime: Pick<Runtime, 'signal' | 'delete'>;
   node: NodeFacts;
   volumes: Pick<TaskVolumes, 'release'>;
@@ -23,11 +23,11 @@ export interface ContainerEndOptions {
   clock: Clock;
 }
 
-export class ContainerEnd {
+export class ContainerTerminator {
   readonly #record: TaskRecord;
-  readonly #options: ContainerEndOptions;
+  readonly #options: ContainerTerminatorOptions;
 
-  constructor(record: TaskRecord, options: ContainerEndOptions) {
+  constructor(record: TaskRecord, options: ContainerTerminatorOptions) {
     this.#record = record;
     this.#options = options;
   }
@@ -60,7 +60,7 @@ export class ContainerEnd {
     const record = this.#record;
     const { cid, exitCode } = end;
     const spec = containerSpec(record, container);
-    const words = await lastWords({
+    const words = await readTerminationMessage({
       node,
       record,
       container: spec,
@@ -69,7 +69,7 @@ export class ContainerEnd {
       exitCode,
     });
     const facts = { end, lastWords: words, nowMs: clock.now() };
-    const { changes, warnings } = decideEnd(record, container, facts);
+    const { changes, warnings } = decideAfterExit(record, container, facts);
     Object.assign(container, changes);
     for (const { reason, message } of warnings) onEvent('Warning', reason, message);
     await this.remove(cid);
@@ -78,7 +78,7 @@ export class ContainerEnd {
   /** Marks a waiting container as terminated because its task is stopping. */
   async abandon(container: ContainerRecord): Promise<void> {
     const { clock, save } = this.#options;
-    const termination = container.last ?? refused('', { reason: 'ContainerNotStarted' }, clock.now());
+    const termination = container.last ?? failedToStart('', { reason: 'ContainerNotStarted' }, clock.now());
     container.life = { state: 'ended', termination };
     await save();
   }
@@ -90,6 +90,6 @@ export class ContainerEnd {
     await save();
     await runtime.delete(cid);
     await volumes.release(cid);
-    await forgetLastWords({ node, record: this.#record, cid });
+    await removeTerminationMessage({ node, record: this.#record, cid });
   }
 }

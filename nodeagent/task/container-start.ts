@@ -16,15 +16,15 @@ import type { ImagePuller } from '../images/image-puller.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import { firstHealth } from '../probes/decide-probe.ts';
 import { hasProbes } from '../probes/task-probes.ts';
-import type { Refusal, Runtime } from '../runtime/runtime.ts';
+import type { ContainerStartFailure, Runtime } from '../runtime/runtime.ts';
 import type { TaskVolumes } from '../volumes/task-volumes.ts';
-import type { ContainerEnd } from './container-end.ts';
-import { problemWords } from './problem-words.ts';
+import type { ContainerTerminator } from './container-end.ts';
+import { startErrorMessage } from './problem-words.ts';
 import type { RecordWriter } from './record-writer.ts';
 import { preparationDelayMs } from './restart-policy.ts';
 import { isEnding, isEphemeral } from './task-order.ts';
 import { type ContainerRecord, containerId, containerSpec, type TaskRecord } from './task-record.ts';
-import { refused, tooLate } from './terminations.ts';
+import { failedToStart, leaseExpiredFailure } from './terminations.ts';
 
 export interface ContainerStartOptions {
   runtime: Pick<Runtime, 'create' | 'start'>;
@@ -33,7 +33,7 @@ export interface ContainerStartOptions {
   volumes: TaskVolumes;
   tasks: () => readonly TaskRecord[];
   file: RecordWriter;
-  end: Pick<ContainerEnd, 'settle' | 'remove'>;
+  end: Pick<ContainerTerminator, 'settle' | 'remove'>;
   /** Stops the whole task. */
   stop: (graceSeconds: number) => void;
   wake: () => void;
@@ -41,7 +41,7 @@ export interface ContainerStartOptions {
   clock: Clock;
 }
 
-const notWanted: Postponement = {
+const taskStopping: Postponement = {
   reason: 'ContainerCreating',
   message: 'the task was stopped before this container started',
   retryAtMs: 0,
@@ -68,18 +68,18 @@ export class ContainerStart {
       return refusal.isFinal ? this.#fail(container, refusal) : this.#postpone(container, refusal);
     }
     if (isEnding(this.#record, container)) return;
-    const problem = await this.#enter(container, cid, start);
+    const problem = await this.#recordStart(container, cid, start);
     if (problem) return this.#postpone(container, problem);
     const { runtime } = this.#options;
-    let refusal: Refusal | undefined;
+    let refusal: ContainerStartFailure | undefined;
     try {
       refusal = await runtime.create(prepared.spec);
     } catch (error) {
       return this.unmake(container, cid, { reason: 'CreateContainerError', message: messageOf(error) });
     }
     if (refusal) return this.#cannotRun(container, cid, refusal);
-    if (isEnding(this.#record, container)) return this.unmake(container, cid, notWanted);
-    if (this.#isTooLate()) return this.#cannotRun(container, cid, tooLate);
+    if (isEnding(this.#record, container)) return this.unmake(container, cid, taskStopping);
+    if (this.#isTooLate()) return this.#cannotRun(container, cid, leaseExpiredFailure);
     const { node, onEvent } = this.#options;
     const limit = (): Promise<string | undefined> => limitDisk(node, this.#record, start.container, cid);
     await limit();
@@ -96,11 +96,11 @@ export class ContainerStart {
    * Saves the new container ID to disk. Does not trigger a status update, because another change follows
    * immediately.
    */
-  async #enter(
+  async #recordStart(
     container: ContainerRecord,
     cid: string,
     { container: { lifecycle }, imageConfig }: Start,
-  ): Promise<Refusal | undefined> {
+  ): Promise<ContainerStartFailure | undefined> {
     const before = { ...container };
     const signal = stopSignal(lifecycle?.stopSignal ?? imageConfig.StopSignal ?? '');
     delete container.stopSignal;
@@ -171,7 +171,7 @@ export class ContainerStart {
    */
   async #postpone(container: ContainerRecord, postponement: Postponement): Promise<void> {
     const { reason } = postponement;
-    const message = this.#words(postponement);
+    const message = this.#userMessage(postponement);
     if (postponement.retryAtMs === undefined) {
       container.refusals++;
       this.#options.onEvent('Warning', reason, message);
@@ -185,9 +185,9 @@ export class ContainerStart {
   /**
    * Fails the task because the node cannot provide what it needs, so that its job can retry on another node.
    */
-  async #fail(container: ContainerRecord, refusal: Refusal): Promise<void> {
+  async #fail(container: ContainerRecord, refusal: ContainerStartFailure): Promise<void> {
     this.#options.onEvent('Warning', refusal.reason, refusal.message);
-    const termination = refused(container.last?.cid ?? '', refusal, this.#options.clock.now());
+    const termination = failedToStart(container.last?.cid ?? '', refusal, this.#options.clock.now());
     container.life = { state: 'ended', termination };
     if (!isEphemeral(container)) {
       this.#record.refusal ??= { reason: refusal.reason, message: refusal.message };
@@ -196,14 +196,14 @@ export class ContainerStart {
     await this.#options.file.save();
   }
 
-  async #cannotRun(container: ContainerRecord, cid: string, problem: Refusal): Promise<void> {
-    const refusal = { ...problem, message: this.#words(problem) };
+  async #cannotRun(container: ContainerRecord, cid: string, problem: ContainerStartFailure): Promise<void> {
+    const refusal = { ...problem, message: this.#userMessage(problem) };
     this.#options.onEvent('Warning', 'Failed', `container ${container.name}: ${refusal.message}`);
-    await this.#options.end.settle(container, refused(cid, refusal, this.#options.clock.now()));
+    await this.#options.end.settle(container, failedToStart(cid, refusal, this.#options.clock.now()));
   }
 
-  #words({ message }: Refusal): string {
-    return problemWords(message, this.#options.node.ownDirectories ?? []);
+  #userMessage({ message }: ContainerStartFailure): string {
+    return startErrorMessage(message, this.#options.node.ownDirectories ?? []);
   }
 
   /**

@@ -3,7 +3,7 @@ import { decideRestart, restartPolicyOf } from './restart-policy.ts';
 import { isEnding } from './task-order.ts';
 import type { ContainerLife, ContainerRecord, TaskRecord, Termination } from './task-record.ts';
 
-export interface End {
+export interface ExitDecision {
   /** The fields to update in the container's record. */
   changes: { life: ContainerLife; last?: Termination; failures?: number };
   /** The warning events to emit. */
@@ -11,11 +11,11 @@ export interface End {
 }
 
 /** Decides what follows a container's exit. `lastWords` is the container's termination message. */
-export function decideEnd(
+export function decideAfterExit(
   record: TaskRecord,
   container: ContainerRecord,
   { end, lastWords, nowMs }: { end: Termination; lastWords: string | undefined; nowMs: number },
-): End {
+): ExitDecision {
   const { startedAtMs, stop } =
     container.life.state === 'running' ? container.life : { startedAtMs: undefined, stop: undefined };
   const message = lastWords || (stop?.message ?? end.message);
@@ -26,7 +26,7 @@ export function decideEnd(
     ...(record.lost || stop?.isInterruption ? { isInterruption: true } : {}),
     ...(stop?.failedProbe ? { failedProbe: stop.failedProbe } : {}),
   };
-  const warnings: End['warnings'] = [];
+  const warnings: ExitDecision['warnings'] = [];
   const warn = (reason: string, message: string): void => void warnings.push({ reason, message });
   if (end.reason === 'OOMKilled')
     warn('OOMKilled', `container ${container.name} used more memory than its limit`);

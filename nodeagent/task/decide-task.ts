@@ -7,7 +7,7 @@ import { mayStart, mayStop, stopOf } from './task-order.ts';
 import {
   type ContainerRecord,
   containerSpec,
-  isOver,
+  allContainersTerminated,
   killTimeMs,
   type Stop,
   type TaskRecord,
@@ -39,7 +39,7 @@ const killAgainMs = 1000;
 const shortestWarningMs = 2000;
 
 export function decideTask(record: TaskRecord, nowMs: number): Plan {
-  if (isOver(record)) return { steps: record.cleaned ? [] : [{ do: 'clean' }] };
+  if (allContainersTerminated(record)) return { steps: record.cleaned ? [] : [{ do: 'clean' }] };
   const plans = record.containers.map((container) => decideContainer(record, container, nowMs));
   const times = plans.flatMap(({ nextAtMs }) => nextAtMs ?? []);
   return {
@@ -50,13 +50,13 @@ export function decideTask(record: TaskRecord, nowMs: number): Plan {
 
 function decideContainer(record: TaskRecord, container: ContainerRecord, nowMs: number): Plan {
   const stop = stopOf(record, container);
-  if (stop) return decideEnd(record, container, { stop, nowMs });
+  if (stop) return decideStop(record, container, { stop, nowMs });
   if (container.life.state !== 'waiting' || !mayStart(record, container)) return nothing;
   const { retryAtMs } = container.life;
   return retryAtMs > nowMs ? { steps: [], nextAtMs: retryAtMs } : { steps: [{ do: 'start', container }] };
 }
 
-function decideEnd(
+function decideStop(
   record: TaskRecord,
   container: ContainerRecord,
   { stop, nowMs }: { stop: Stop; nowMs: number },

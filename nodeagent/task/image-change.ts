@@ -7,7 +7,7 @@ import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from './task-record.ts';
 
 /** Marks a running container for restart if its image has changed, and reports whether it did. */
-export function endForNewImage(record: TaskRecord, container: ContainerRecord, nowMs: number): boolean {
+export function stopForNewImage(record: TaskRecord, container: ContainerRecord, nowMs: number): boolean {
   const { life } = container;
   const { image } = containerSpec(record, container);
   if (life.state !== 'running' || life.stop || image === undefined) return false;

@@ -7,15 +7,15 @@
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { type Outcome, runHandler, type TaskPlace, type WordsOf } from '../probes/handler.ts';
+import { type Outcome, runHandler, type TaskAddress, type ContainerVariables } from '../probes/handler.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 
 export type HookName = 'postStart' | 'preStop';
 
 export interface LifecycleHooksOptions {
   runtime: Pick<Runtime, 'run'>;
-  place: () => TaskPlace;
-  wordsOf: WordsOf;
+  place: () => TaskAddress;
+  wordsOf: ContainerVariables;
   /** Called when a hook finishes. */
   onEnd: () => void;
   clock: Clock;

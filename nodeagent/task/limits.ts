@@ -58,7 +58,7 @@ export interface GroupLimits extends Omit<ContainerLimits, 'oomScoreAdj' | 'cpus
  * Returns the QoS class that determines OOM kill order. Tasks running on reclaimed (overcommitted) resources
  * count as BestEffort.
  */
-export function memoryClaim(spec: TaskSpec): QosClass {
+export function oomQosClass(spec: TaskSpec): QosClass {
   return spec.lent ? 'BestEffort' : qosClass(spec);
 }
 

@@ -7,8 +7,8 @@
  * Returns a user-facing version of a start error. Paths under `directories`, the agent's own directories, are
  * hidden.
  */
-export function problemWords(said: string, directories: readonly string[]): string {
-  const message = said
+export function startErrorMessage(rawMessage: string, directories: readonly string[]): string {
+  const message = rawMessage
     // Each runtime and shim adds a prefix to the error. Keep only the innermost message.
     .replace(/^.*unable to start container process: (?:error during container init: )?/s, '')
     .replace(/^(?:runc|crun) create failed: /, '')
@@ -26,7 +26,7 @@ export function problemWords(said: string, directories: readonly string[]): stri
 
 const tooLittleMemory = 'the memory limit is too low for the container to start';
 
-function mountProblem(_said: string, place: string, problem: string): string {
+function mountProblem(_match: string, place: string, problem: string): string {
   const hint =
     problem === 'not a directory'
       ? ' (cannot mount a directory onto a file, or a file onto a directory)'

@@ -15,7 +15,7 @@ import { limitDisk } from '../cgroup/disk-limit.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { containerLimits, memoryClaim, wholeTaskLimits } from './limits.ts';
+import { containerLimits, oomQosClass, wholeTaskLimits } from './limits.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from './task-record.ts';
 
 type Resources = Container['resources'];
@@ -104,7 +104,7 @@ export class Resizer {
       life.stop = { sinceMs: nowMs(), graceSeconds, message, isInterruption: true };
     }
     if (decision.do === 'apply') {
-      const limits = containerLimits(spec, node.memoryBytes, memoryClaim(this.#record.task.spec));
+      const limits = containerLimits(spec, node.memoryBytes, oomQosClass(this.#record.task.spec));
       const problem =
         (await runtime.update(life.cid, limits)) ?? (await limitDisk(node, this.#record, spec, life.cid));
       if (problem === undefined) {

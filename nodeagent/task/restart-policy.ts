@@ -22,7 +22,7 @@ export function restartPolicyOf(
   return role === 'init' && restartPolicy === 'Always' ? 'OnFailure' : restartPolicy;
 }
 
-export type Verdict = { restart: false } | { restart: true; failures: number; delayMs: number };
+export type RestartDecision = { restart: false } | { restart: true; failures: number; delayMs: number };
 
 /**
  * Decides on a restart. The first is immediate; then the delay is 10 s, doubling up to 5 minutes (the
@@ -37,7 +37,7 @@ export function decideRestart(
     finishedAtMs,
     isInterruption,
   }: Pick<Termination, 'exitCode' | 'startedAtMs' | 'finishedAtMs' | 'isInterruption'>,
-): Verdict {
+): RestartDecision {
   const isWanted = restartPolicy === 'Always' || (restartPolicy === 'OnFailure' && exitCode !== 0);
   if (!isWanted) return { restart: false };
   if (isInterruption) return { restart: true, failures: before, delayMs: 0 };

@@ -7,8 +7,8 @@
 import type { Happening } from '../../client/event-recorder.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
-import { beginAnew } from './task-order.ts';
-import { isOver, type Loss, liveCid, type TaskRecord } from './task-record.ts';
+import { reinitializeTask } from './task-order.ts';
+import { allContainersTerminated, type SandboxLoss, liveCid, type TaskRecord } from './task-record.ts';
 
 export interface SandboxCheckOptions {
   node: Pick<NodeFacts, 'networks' | 'bootId'>;
@@ -17,7 +17,7 @@ export interface SandboxCheckOptions {
   clock: Clock;
 }
 
-const rebooted: Loss = {
+const rebooted: SandboxLoss = {
   reason: 'StoppedWithMachine',
   message: 'stopped because the machine was shut down or rebooted',
 };
@@ -35,22 +35,22 @@ export class SandboxCheck {
   async attend(): Promise<void> {
     if (this.#isDue) {
       this.#isDue = false;
-      await this.#look();
+      await this.#check();
     }
     const { lost, containers } = this.#record;
     if (!lost || containers.some(liveCid)) return;
-    beginAnew(this.#record);
+    reinitializeTask(this.#record);
     await this.#options.save();
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const record = this.#record;
     const { bootId = '' } = this.#options.node;
     const hasRebooted = record.bootId !== undefined && record.bootId !== bootId;
     record.bootId = bootId;
     // Skip a stopping task, whose network may be partly removed, and a task already marked as lost by a node
     // shutdown.
-    if (record.stop || isOver(record) || record.lost) return;
+    if (record.stop || allContainersTerminated(record) || record.lost) return;
     if (hasRebooted) record.lost = rebooted;
     // A new task has no address yet, and so no network to check.
     else if (record.address !== undefined) await this.#checkNetwork();

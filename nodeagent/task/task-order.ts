@@ -49,7 +49,7 @@ export function mayStart(
  * Restarts a task whose sandbox was lost. Waiting containers are retried immediately. Init containers run
  * again, because their work was lost, unless no main container is left to run.
  */
-export function beginAnew(record: TaskRecord): void {
+export function reinitializeTask(record: TaskRecord): void {
   delete record.lost;
   const { containers } = record;
   for (const { life } of containers) if (life.state === 'waiting') life.retryAtMs = 0;

@@ -9,8 +9,8 @@ import type { Task } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Endpoint } from '../executors/endpoint.ts';
-import type { DeadlyProbe, Health } from '../probes/decide-probe.ts';
-import type { Refusal, UserRange } from '../runtime/runtime.ts';
+import type { FatalProbe, Health } from '../probes/decide-probe.ts';
+import type { ContainerStartFailure, UserRange } from '../runtime/runtime.ts';
 
 /** Describes how a container terminated. */
 export interface Termination {
@@ -24,7 +24,7 @@ export interface Termination {
   /** Set if the node stopped the container or went down with it, so the exit does not count as a failure. */
   isInterruption?: true;
   /** The probe whose failure made the agent stop the container. */
-  failedProbe?: DeadlyProbe;
+  failedProbe?: FatalProbe;
 }
 
 export type ContainerLife =
@@ -104,7 +104,7 @@ export interface ContainerStop extends Stop {
   message: string;
   /** Set if the stop is not the container's fault, so it does not count as a failure. */
   isInterruption?: true;
-  failedProbe?: DeadlyProbe;
+  failedProbe?: FatalProbe;
   /**
    * Set if the container is being replaced, as for a new image. It then restarts regardless of its restart
    * policy.
@@ -113,7 +113,7 @@ export interface ContainerStop extends Stop {
 }
 
 /** Records why a task's sandbox (its network or memory-backed volumes) was lost. */
-export interface Loss {
+export interface SandboxLoss {
   reason: 'StoppedWithCluster' | 'StoppedWithMachine' | 'SandboxChanged';
   message: string;
 }
@@ -142,7 +142,7 @@ export interface TaskRecord {
   /** The machine's boot ID when the agent last managed this task, used to detect reboots. */
   bootId?: string;
   /** Set when the task's sandbox was lost. The task is reinitialized once all its containers have exited. */
-  lost?: Loss;
+  lost?: SandboxLoss;
   /** The host ID range of the task's user namespace, shared by all its containers and volumes. */
   userRange?: UserRange;
   /** Set once the task must stop, because it is being deleted or no longer exists in the API. */
@@ -152,7 +152,7 @@ export interface TaskRecord {
    */
   eviction?: Eviction;
   /** Set if the task failed because the node could not provide something that a container needs. */
-  refusal?: Pick<Refusal, 'reason' | 'message'>;
+  refusal?: Pick<ContainerStartFailure, 'reason' | 'message'>;
   /** Set for an at-most-once task once the control plane has confirmed that it may run on this node. */
   isClaimed?: boolean;
   /** Set to a human-readable reason if the task was stopped because the node's lease expired. */
@@ -245,6 +245,6 @@ export function liveCid({ life }: ContainerRecord): string | undefined {
   return life.state === 'starting' || life.state === 'running' ? life.cid : undefined;
 }
 
-export function isOver(record: TaskRecord): boolean {
+export function allContainersTerminated(record: TaskRecord): boolean {
   return record.containers.every(({ life }) => life.state === 'ended');
 }

@@ -21,15 +21,15 @@ import { removeTaskDirectory, taskDirectory } from '../volumes/task-directory.ts
 import { TaskVolumes } from '../volumes/task-volumes.ts';
 import { allDone } from './all-done.ts';
 import { ClockChanges } from './clock-changes.ts';
-import { ContainerCare } from './container-care.ts';
-import { ContainerEnd } from './container-end.ts';
+import { RunningContainers } from './container-care.ts';
+import { ContainerTerminator } from './container-end.ts';
 import { ContainerStart } from './container-start.ts';
 import { decideTask, type Step } from './decide-task.ts';
 import { RecordWriter, type RecordWriterOptions } from './record-writer.ts';
 import {
   type ContainerRecord,
   type Eviction,
-  isOver,
+  allContainersTerminated,
   liveCid,
   longestEvictionSeconds,
   type TaskRecord,
@@ -60,9 +60,9 @@ export class TaskRunner {
   readonly #clock: Clock;
   readonly #loop: Loop;
   readonly #file: RecordWriter;
-  readonly #care: ContainerCare;
+  readonly #care: RunningContainers;
   readonly #begin: ContainerStart;
-  readonly #end: ContainerEnd;
+  readonly #end: ContainerTerminator;
   readonly #volumes: TaskVolumes;
   readonly #clockChanges: ClockChanges;
   readonly #logger: Logger;
@@ -91,8 +91,8 @@ export class TaskRunner {
         this.#event(type, reason, message),
       clock: this.#clock,
     };
-    this.#care = new ContainerCare(record, { ...parts, wake: () => this.wake(), logger });
-    this.#end = new ContainerEnd(record, { ...parts, volumes: this.#volumes });
+    this.#care = new RunningContainers(record, { ...parts, wake: () => this.wake(), logger });
+    this.#end = new ContainerTerminator(record, { ...parts, volumes: this.#volumes });
     this.#begin = new ContainerStart(record, {
       ...parts,
       images: context.images,
@@ -105,7 +105,7 @@ export class TaskRunner {
     });
     this.#loop = new Loop({
       name: 'task',
-      step: () => this.#turn(),
+      step: () => this.#sync(),
       intervalMs: checkMs,
       clock: this.#clock,
       logger,
@@ -144,7 +144,7 @@ export class TaskRunner {
   evict(eviction: Eviction, graceSeconds?: number): void {
     const { stop, task } = this.record;
     const grace = graceSeconds ?? Math.min(task.spec.terminationGracePeriodSeconds, longestEvictionSeconds);
-    if (isOver(this.record) || (stop && stop.graceSeconds <= grace)) return;
+    if (allContainersTerminated(this.record) || (stop && stop.graceSeconds <= grace)) return;
     this.record.eviction ??= eviction;
     this.#event('Warning', eviction.reason, eviction.message);
     this.stop(grace);
@@ -161,7 +161,7 @@ export class TaskRunner {
 
   #fence(message: string): void {
     const { record } = this;
-    if (!record.isClaimed || record.fenced !== undefined || isOver(record)) return;
+    if (!record.isClaimed || record.fenced !== undefined || allContainersTerminated(record)) return;
     record.fenced = message;
     this.#file.isBehind = true;
     this.#event('Warning', 'Fenced', message);
@@ -182,12 +182,12 @@ export class TaskRunner {
     await this.#context.records.remove(this.record.uid);
   }
 
-  async #turn(): Promise<number> {
+  async #sync(): Promise<number> {
     this.#checkSoon = false;
     this.#clockChanges.follow();
     const { fence } = this.#context.node;
     if (fence?.hasPassed()) this.#fence(fence.message);
-    const deadlineMs = this.#keepDeadline();
+    const deadlineMs = this.#enforceDeadline();
     await allDone(this.record.containers.map((container) => this.#observe(container)));
     await this.#care.attend();
     if (this.record.containers.some((container) => liveCid(container))) this.#volumes.refresh();
@@ -210,10 +210,11 @@ export class TaskRunner {
    * Stops the task if it has exceeded activeDeadlineSeconds. Returns the deadline, or infinity if none is
    * pending.
    */
-  #keepDeadline(): number {
+  #enforceDeadline(): number {
     const { task, startedAtMs, stop } = this.record;
     const { activeDeadlineSeconds: seconds } = task.spec;
-    if (seconds === undefined || stop || isOver(this.record)) return Number.POSITIVE_INFINITY;
+    if (seconds === undefined || stop || allContainersTerminated(this.record))
+      return Number.POSITIVE_INFINITY;
     const deadlineMs = startedAtMs + seconds * 1000;
     if (this.#clock.now() < deadlineMs) return deadlineMs;
     const message = `the task was active for longer than ${seconds} s (activeDeadlineSeconds)`;

@@ -17,7 +17,7 @@ import { qosClass } from './limits.ts';
 import { isInPlace } from './resize.ts';
 import { hasStarted, isEphemeral, isInit, isInitialised, isMain } from './task-order.ts';
 import type { ContainerRecord, TaskRecord, Termination } from './task-record.ts';
-import { containerSpec, isOver, isReady } from './task-record.ts';
+import { containerSpec, allContainersTerminated, isReady } from './task-record.ts';
 
 /**
  * Builds the task's status. `node` holds the node's IP addresses. Conditions set by other components are
@@ -46,7 +46,7 @@ export function taskStatus(record: TaskRecord, node: Addresses, nowMs: number): 
     ...hostStatus(node),
     addresses: allAddresses(record.address === undefined ? node : record),
     startTime: timestamp(startedAtMs),
-    ...(isOver(record) ? { finishTime: timestamp(finishedAtMs) } : {}),
+    ...(allContainersTerminated(record) ? { finishTime: timestamp(finishedAtMs) } : {}),
     ...(generation === undefined ? {} : { observedGeneration: generation }),
   };
 }
@@ -59,7 +59,7 @@ export function hostStatus(node: Addresses): Pick<TaskStatus, 'hostIP' | 'hostIP
 
 function phaseOf(record: TaskRecord): TaskPhase {
   const { containers } = record;
-  if (isOver(record))
+  if (allContainersTerminated(record))
     return containers.every(hasSucceeded) &&
       (record.eviction ?? record.fenced ?? record.refusal) === undefined
       ? 'Succeeded'
@@ -131,7 +131,7 @@ function gatedReadiness(
  */
 function disruptionConditions(conditions: Condition[], record: TaskRecord, nowMs: number): Condition[] {
   const { eviction, fenced, containers } = record;
-  const interrupted = isOver(record) ? firstFailure(containers) : undefined;
+  const interrupted = allContainersTerminated(record) ? firstFailure(containers) : undefined;
   const message =
     fenced ??
     (eviction?.isOwnFault ? undefined : eviction?.message) ??

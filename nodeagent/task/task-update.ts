@@ -11,7 +11,7 @@ import type { TaskRunner } from './task-runner.ts';
  * Stores the new Task in the runner's record. The task keeps its previous resources until a resize is
  * admitted.
  */
-export function update(
+export function applyTaskUpdate(
   runner: Pick<TaskRunner, 'record' | 'wake'>,
   task: Task,
   policies?: Pick<NodePolicies, 'wake'>,

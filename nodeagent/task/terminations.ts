@@ -1,14 +1,14 @@
 /**
  * Builds the termination records of containers that exited, disappeared or could not start. Pure functions.
  */
-import type { ContainerState, Refusal } from '../runtime/runtime.ts';
-import type { Loss, Termination } from './task-record.ts';
+import type { ContainerState, ContainerStartFailure } from '../runtime/runtime.ts';
+import type { SandboxLoss, Termination } from './task-record.ts';
 
 /** The exit code reported for a container whose command could not be run. */
 const cannotRunCode = 128;
 const unknownCode = 255;
 
-export const tooLate: Refusal = {
+export const leaseExpiredFailure: ContainerStartFailure = {
   reason: 'Fenced',
   message: "the node's lease expired while the container was being created",
 };
@@ -25,7 +25,7 @@ export function exited(
  * Returns the termination of a container that disappeared without an exit code. `lost` gives the cause, if it
  * is known.
  */
-export function vanished(cid: string, finishedAtMs: number, lost?: Loss): Termination {
+export function vanished(cid: string, finishedAtMs: number, lost?: SandboxLoss): Termination {
   const unknown = {
     reason: 'ContainerStatusUnknown',
     message:
@@ -35,9 +35,9 @@ export function vanished(cid: string, finishedAtMs: number, lost?: Loss): Termin
 }
 
 /** Returns the termination of a container that could not start. `cid` is empty if it was never created. */
-export function refused(
+export function failedToStart(
   cid: string,
-  { reason, message }: Pick<Refusal, 'reason'> & Partial<Refusal>,
+  { reason, message }: Pick<ContainerStartFailure, 'reason'> & Partial<ContainerStartFailure>,
   finishedAtMs: number,
 ): Termination {
   return {

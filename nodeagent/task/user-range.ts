@@ -36,15 +36,15 @@ export function userRangeOf(record: Holder, tasks: () => readonly Holder[]): Use
   return record.userRange;
 }
 
-type UserWishes = Pick<TaskSpec, 'hostUsers' | 'hostNetwork' | 'containers' | 'securityContext'>;
+type UserNamespaceSpec = Pick<TaskSpec, 'hostUsers' | 'hostNetwork' | 'containers' | 'securityContext'>;
 
 /**
  * Reports whether a container should get a user namespace, if the node supports them. Containers that use the
  * host's files, devices or privileged ports do not, because root in a user namespace has no privileges on the
  * host network.
  */
-export function wantsOwnUsers(
-  { hostUsers, hostNetwork = true, containers, securityContext: common = {} }: UserWishes,
+export function usesUserNamespace(
+  { hostUsers, hostNetwork = true, containers, securityContext: common = {} }: UserNamespaceSpec,
   { securityContext = {} }: Pick<Container, 'securityContext'>,
   { root, user }: { root: ContainerRoot; user: { uid: number; gid: number } },
 ): boolean {

@@ -59,12 +59,12 @@ export function apiAccessMounts({ volumeMounts = [] }: Pick<Container, 'volumeMo
   return isTaken ? [] : [{ name: apiAccessVolume.name, mountPath: apiAccessPath, readOnly: true }];
 }
 
-export interface TokenWish {
+export interface TokenOptions {
   audience?: string;
   expirationSeconds: number;
 }
 
-interface Held {
+interface CachedToken {
   token: Promise<string>;
   /** Requests a new token with the same audience and lifetime. */
   ask: () => Promise<string>;
@@ -85,7 +85,7 @@ export class ApiAccess {
   readonly variables: Readonly<Record<string, string>>;
   readonly #client: ApiAccessOptions['client'];
   readonly #clock: Clock;
-  readonly #held = new Map<string, Held>();
+  readonly #held = new Map<string, CachedToken>();
 
   constructor({ client, server, certificateAuthority, clock }: ApiAccessOptions) {
     this.#client = client;
@@ -125,22 +125,22 @@ export class ApiAccess {
    * Returns a cached or new service account token. Throws ApiError if the request is denied or the API server
    * is unreachable.
    */
-  token({ uid, task }: Pick<TaskRecord, 'uid' | 'task'>, wish: TokenWish): Promise<string> {
+  token({ uid, task }: Pick<TaskRecord, 'uid' | 'task'>, tokenOptions: TokenOptions): Promise<string> {
     const nowMs = this.#clock.monotonicMs();
     for (const [key, { renewMs }] of this.#held) if (renewMs <= nowMs) this.#held.delete(key);
-    const key = JSON.stringify([uid, wish.audience, wish.expirationSeconds]);
+    const key = JSON.stringify([uid, tokenOptions.audience, tokenOptions.expirationSeconds]);
     const known = this.#held.get(key);
     if (known) return known.token;
-    const ask = (): Promise<string> => this.#ask(task, wish);
+    const ask = (): Promise<string> => this.#requestToken(task, tokenOptions);
     const token = ask();
-    this.#held.set(key, { token, ask, renewMs: nowMs + wish.expirationSeconds * 800 });
+    this.#held.set(key, { token, ask, renewMs: nowMs + tokenOptions.expirationSeconds * 800 });
     token.catch(() => this.#held.delete(key));
     return token;
   }
 
-  async #ask(
+  async #requestToken(
     { metadata, spec }: TaskRecord['task'],
-    { audience, expirationSeconds }: TokenWish,
+    { audience, expirationSeconds }: TokenOptions,
   ): Promise<string> {
     const { namespace = '', name, uid } = metadata;
     const account = spec.serviceAccountName ?? defaultAccount;

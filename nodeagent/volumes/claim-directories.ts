@@ -12,7 +12,7 @@ import { PersistentVolume } from '../../api/kinds/resources.ts';
 import { dataMissingAnnotation, hasData, hasDataAnnotation } from '../../api/kinds/storage/volume-names.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { answerInTime } from './answer-in-time.ts';
+import { withApiTimeout } from './answer-in-time.ts';
 import { forgetVolume, persistentDirectoryIn, recordVolume } from './stored-volumes.ts';
 import { removeFiles } from './task-directory.ts';
 
@@ -43,14 +43,14 @@ export class ClaimDirectories {
     if (await isThere(path)) return path;
     const { node, client, clock } = this.#options;
     const found = client.list(PersistentVolume, { fieldSelector: `spec.nodeName=${node}` });
-    const { items } = await answerInTime(clock, found);
+    const { items } = await withApiTimeout(clock, found);
     const volume = items.find(({ spec }) => spec.local?.path === path);
     if (volume && hasData(volume)) throw new Error(lossOf(volume, node));
     const made = await mkdir(path, { recursive: true, mode: 0o711 });
     // Set the mode only on creation, since tasks may change it later.
     if (made !== undefined) await chmod(path, 0o777);
     // If annotating fails, the LocalVolumes loop retries it later.
-    if (volume) await answerInTime(clock, this.note(volume)).catch(() => {});
+    if (volume) await withApiTimeout(clock, this.note(volume)).catch(() => {});
     return path;
   }
 

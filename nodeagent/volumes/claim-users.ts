@@ -2,7 +2,7 @@
  * Finds terminating tasks that still write to a task's PersistentVolumeClaims. The new task waits for them;
  * otherwise a recreated database could start on files that its predecessor is still writing. Pure functions.
  */
-import { isOver, type TaskRecord } from '../task/task-record.ts';
+import { allContainersTerminated, type TaskRecord } from '../task/task-record.ts';
 
 export interface ClaimUser {
   claim: string;
@@ -13,9 +13,14 @@ export interface ClaimUser {
  * Returns a terminating task that writes to one of this task's claims. Undefined if there is none, or if this
  * task has already started.
  */
-export function endingUserOf(record: TaskRecord, others: readonly TaskRecord[]): ClaimUser | undefined {
+export function terminatingClaimUser(
+  record: TaskRecord,
+  others: readonly TaskRecord[],
+): ClaimUser | undefined {
   if (record.containers.some(({ starts }) => starts > 0)) return undefined;
-  const ending = others.filter((other) => other.uid !== record.uid && other.stop && !isOver(other));
+  const ending = others.filter(
+    (other) => other.uid !== record.uid && other.stop && !allContainersTerminated(other),
+  );
   for (const [claim, path] of writtenClaims(record)) {
     const user = ending.find((other) => writtenClaims(other).some(([, taken]) => taken === path));
     if (user) return { claim, task: user.task.metadata.name };

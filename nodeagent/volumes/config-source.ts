@@ -6,7 +6,7 @@ import { ConfigMap, Secret } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { answerInTime } from './answer-in-time.ts';
+import { withApiTimeout } from './answer-in-time.ts';
 
 export type ConfigKind = 'configMap' | 'secret';
 /** The data of a ConfigMap or Secret, by key. */
@@ -15,14 +15,14 @@ export type ConfigData = ReadonlyMap<string, Buffer>;
 const maxAgeMs = 3000;
 
 /** Formats a reference for messages, such as `configmap "web"`. */
-export function shownConfig(kind: ConfigKind, name: string): string {
+export function formatConfigRef(kind: ConfigKind, name: string): string {
   return `${kind.toLowerCase()} ${JSON.stringify(name)}`;
 }
 
 export class ConfigSource {
   readonly #client: Pick<Client, 'get'>;
   readonly #clock: Clock;
-  readonly #answers = new Map<string, { atMs: number; data: Promise<ConfigData | undefined> }>();
+  readonly #cache = new Map<string, { atMs: number; data: Promise<ConfigData | undefined> }>();
 
   constructor(client: Pick<Client, 'get'>, clock: Clock) {
     this.#client = client;
@@ -35,18 +35,18 @@ export class ConfigSource {
    */
   read(kind: ConfigKind, key: ObjectKey, asOf?: string): Promise<ConfigData | undefined> {
     const nowMs = this.#clock.monotonicMs();
-    for (const [known, { atMs }] of this.#answers) if (nowMs - atMs > maxAgeMs) this.#answers.delete(known);
+    for (const [known, { atMs }] of this.#cache) if (nowMs - atMs > maxAgeMs) this.#cache.delete(known);
     const id = `${kind}/${key.namespace}/${key.name}@${asOf ?? 'now'}`;
-    const answer = this.#answers.get(id) ?? {
+    const answer = this.#cache.get(id) ?? {
       atMs: nowMs,
-      data: answerInTime(this.#clock, this.#ask(kind, key, asOf)),
+      data: withApiTimeout(this.#clock, this.#fetch(kind, key, asOf)),
     };
-    this.#answers.set(id, answer);
-    answer.data.catch(() => this.#answers.delete(id));
+    this.#cache.set(id, answer);
+    answer.data.catch(() => this.#cache.delete(id));
     return answer.data;
   }
 
-  async #ask(kind: ConfigKind, key: ObjectKey, asOf: string | undefined): Promise<ConfigData | undefined> {
+  async #fetch(kind: ConfigKind, key: ObjectKey, asOf: string | undefined): Promise<ConfigData | undefined> {
     const then = asOf === undefined ? {} : { asOf };
     try {
       return kind === 'secret'

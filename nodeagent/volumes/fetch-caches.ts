@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { Namespace, Task } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { answerInTime } from './answer-in-time.ts';
+import { withApiTimeout } from './answer-in-time.ts';
 import { removeFiles } from './task-directory.ts';
 
 export interface FetchCachesOptions {
@@ -29,7 +29,7 @@ export class FetchCaches {
    */
   async open(task: Task): Promise<string> {
     const { rootDirectory, clock } = this.#options;
-    const uid = await answerInTime(clock, this.#namespaceUid(task));
+    const uid = await withApiTimeout(clock, this.#namespaceUid(task));
     const parent = join(rootDirectory, 'fetch-cache', task.metadata.namespace ?? '');
     const directory = join(parent, uid);
     await mkdir(directory, { recursive: true, mode: 0o711 });

@@ -48,7 +48,7 @@ const expectations: Record<HostPathType, Expected> = {
   BlockDevice: { is: (stats) => stats.isBlockDevice() },
 };
 
-export interface HostPathWish {
+export interface HostPathRequest {
   path: string;
   type?: HostPathType | undefined;
   /** A path inside the volume. It is created if it is missing and the mount is writable. */
@@ -61,7 +61,7 @@ export interface HostPathWish {
  * the wrong type.
  */
 export async function openHostPath(
-  { path, type = '', subPath = '', readOnly }: HostPathWish,
+  { path, type = '', subPath = '', readOnly }: HostPathRequest,
   allowed: readonly AllowedPath[],
 ): Promise<FileHandle> {
   const { is, makes } = expectations[type];
@@ -86,7 +86,7 @@ async function makeMissing(
   what: 'directory' | 'file',
   allowed: readonly AllowedPath[],
 ): Promise<void> {
-  const { real, isThere } = await placeOf(path);
+  const { real, isThere } = await resolveRealPath(path);
   if (isThere || !(await findEntry(real, allowed))?.writable) return;
   const parent = await openBelow('/', what === 'file' ? dirname(real) : real, {
     create: what === 'directory',
@@ -110,7 +110,7 @@ export async function allowedRealPath(
   readOnly: boolean,
   allowed: readonly AllowedPath[],
 ): Promise<string> {
-  const { real, isThere } = await placeOf(path);
+  const { real, isThere } = await resolveRealPath(path);
   // Use one error for missing and forbidden paths, so that users cannot probe for files on the node.
   const entry = isThere ? await findEntry(real, allowed) : undefined;
   if (!entry)
@@ -127,17 +127,17 @@ export async function allowedRealPath(
 /** Returns the most specific allowlist entry that contains the path. */
 async function findEntry(real: string, allowed: readonly AllowedPath[]): Promise<AllowedPath | undefined> {
   const roots = await Promise.all(
-    allowed.map(async (entry) => ({ entry, root: (await placeOf(entry.path)).real })),
+    allowed.map(async (entry) => ({ entry, root: (await resolveRealPath(entry.path)).real })),
   );
   return roots.filter(({ root }) => isWithin(real, root)).sort((a, b) => b.root.length - a.root.length)[0]
     ?.entry;
 }
 
 /** Resolves the symlinks in a path, even if its last components do not exist. */
-async function placeOf(path: string): Promise<{ real: string; isThere: boolean }> {
+async function resolveRealPath(path: string): Promise<{ real: string; isThere: boolean }> {
   const real = await realpath(path).catch(() => undefined);
   if (real !== undefined || path === '/') return { real: real ?? path, isThere: true };
-  const parent = await placeOf(dirname(path));
+  const parent = await resolveRealPath(dirname(path));
   return { real: join(parent.real, basename(path)), isThere: false };
 }
 

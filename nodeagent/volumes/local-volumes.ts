@@ -27,7 +27,7 @@ export interface LocalVolumesOptions extends Pick<MountedVolumes, 'records' | 'e
 }
 
 /** The resync interval. A volume directory that goes missing or reappears is reported within this time. */
-const lookAgainMs = 10_000;
+const resyncMs = 10_000;
 const measureMs = 60_000;
 
 export class LocalVolumes {
@@ -43,8 +43,8 @@ export class LocalVolumes {
     this.#volumes = new Informer({ client, resource: PersistentVolume, scope, logger });
     this.#loop = new Loop({
       name: 'local-volumes',
-      step: () => this.#look(),
-      intervalMs: lookAgainMs,
+      step: () => this.#sync(),
+      intervalMs: resyncMs,
       logger,
       backoff: { baseMs: 500, maxMs: 30_000 },
     });
@@ -67,7 +67,7 @@ export class LocalVolumes {
     await Promise.all([this.#volumes.stop(), this.#loop.stop(), this.#capacity.stop()]);
   }
 
-  async #look(): Promise<void> {
+  async #sync(): Promise<void> {
     const volumes = this.#volumes.cache.list();
     const deleted = volumes.filter(({ metadata }) => {
       const { deletionTimestamp, finalizers = [] } = metadata;

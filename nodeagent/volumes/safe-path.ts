@@ -46,12 +46,12 @@ export async function openBelow(
 
 /** Rewrites a system error to name the user's path instead of the internal /proc path. */
 function readable(error: unknown, path: string, part: string): unknown {
-  const { code, message: said } = error as NodeJS.ErrnoException;
+  const { code, message: systemMessage } = error as NodeJS.ErrnoException;
   if (code === undefined) return error;
   const message =
     code === 'ELOOP' || code === 'ENOTDIR'
       ? `${JSON.stringify(part)} is not a directory or file inside the volume: symbolic links are not followed`
-      : `${path}: ${said.replace(/, \w+ '.*'$/s, '')}`;
+      : `${path}: ${systemMessage.replace(/, \w+ '.*'$/s, '')}`;
   return Object.assign(new Error(message, { cause: error }), { code });
 }
 

@@ -3,7 +3,7 @@
  * sources. Private keys are generated on the node and written only to the task's tmpfs. A certificate is
  * renewed well before it expires, and when a new Service selects the task.
  */
-import { serviceAuthority } from '../../api/kinds/certificates/certificate-names.ts';
+import { serviceCaConfigMap } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, type Service } from '../../api/kinds/resources.ts';
 import { serviceHosts, serviceSigner, taskHost } from '../../api/kinds/tasks/service-identity.ts';
 import type { ProjectedSource } from '../../api/kinds/tasks/task-volumes.ts';
@@ -14,7 +14,7 @@ import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 
-type Wish = Pick<
+type PodCertificateOptions = Pick<
   NonNullable<ProjectedSource['podCertificate']>,
   'signerName' | 'keyType' | 'maxExpirationSeconds'
 >;
@@ -26,7 +26,7 @@ export interface TaskCertificateOptions {
   services: (namespace: string) => readonly Service[];
 }
 
-interface Held {
+interface CachedCertificate {
   issued: Promise<IssuedCertificate>;
   askedMs: number;
   renewMs: number;
@@ -43,7 +43,7 @@ const rootLifeMs = 300_000;
 
 export class TaskCertificates {
   readonly #options: TaskCertificateOptions;
-  readonly #held = new Map<string, Held>();
+  readonly #held = new Map<string, CachedCertificate>();
   #root: { pem: string; untilMs: number } | undefined;
 
   constructor(options: TaskCertificateOptions) {
@@ -53,17 +53,24 @@ export class TaskCertificates {
   /**
    * Returns the task's certificate and key, from the cache or newly issued. Throws if it cannot be issued.
    */
-  credential({ uid, task }: Pick<TaskRecord, 'uid' | 'task'>, wish: Wish): Promise<IssuedCertificate> {
-    if (wish.signerName !== serviceSigner)
-      throw new Error(`unsupported podCertificate signerName ${wish.signerName}; use ${serviceSigner}`);
-    if (wish.keyType !== 'ECDSAP256')
-      throw new Error(`unsupported podCertificate keyType ${wish.keyType}; use ECDSAP256`);
+  credential(
+    { uid, task }: Pick<TaskRecord, 'uid' | 'task'>,
+    requested: PodCertificateOptions,
+  ): Promise<IssuedCertificate> {
+    if (requested.signerName !== serviceSigner)
+      throw new Error(`unsupported podCertificate signerName ${requested.signerName}; use ${serviceSigner}`);
+    if (requested.keyType !== 'ECDSAP256')
+      throw new Error(`unsupported podCertificate keyType ${requested.keyType}; use ECDSAP256`);
     const nowMs = this.#options.clock.monotonicMs();
-    const key = `${uid} ${wish.maxExpirationSeconds}`;
+    const key = `${uid} ${requested.maxExpirationSeconds}`;
     const known = this.#held.get(key);
     if (known && nowMs < known.renewMs && !this.#lacksName(known, task)) return known.issued;
     for (const [other, { renewMs }] of this.#held) if (renewMs < nowMs - rootLifeMs) this.#held.delete(other);
-    const held: Held = { issued: this.#ask(task, wish), askedMs: nowMs, renewMs: Number.POSITIVE_INFINITY };
+    const held: CachedCertificate = {
+      issued: this.#request(task, requested),
+      askedMs: nowMs,
+      renewMs: Number.POSITIVE_INFINITY,
+    };
     this.#held.set(key, held);
     held.issued.then(
       ({ certPem }) => this.#note(held, certPem),
@@ -85,7 +92,7 @@ export class TaskCertificates {
     const nowMs = clock.monotonicMs();
     if (this.#root && nowMs < this.#root.untilMs) return this.#root.pem;
     const read = async () =>
-      (await client.get(ConfigMap, serviceAuthority).catch(undefinedIfNotFound))?.data?.['ca.crt'];
+      (await client.get(ConfigMap, serviceCaConfigMap).catch(undefinedIfNotFound))?.data?.['ca.crt'];
     let pem = await read();
     if (!pem) {
       // The CA is created when it signs its first certificate, so request one.
@@ -97,21 +104,24 @@ export class TaskCertificates {
     return pem;
   }
 
-  #ask(task: TaskRecord['task'], { maxExpirationSeconds: seconds }: Wish): Promise<IssuedCertificate> {
+  #request(
+    task: TaskRecord['task'],
+    { maxExpirationSeconds: seconds }: PodCertificateOptions,
+  ): Promise<IssuedCertificate> {
     const { client, clock } = this.#options;
     const usages = ['digital signature', 'client auth', 'server auth'];
     const wanted = { signer: serviceSigner, commonName: 'task', hosts: [taskHost(task)], usages, seconds };
     return requestCertificate(client, wanted, { clock });
   }
 
-  #note(held: Held, certPem: string): void {
+  #note(held: CachedCertificate, certPem: string): void {
     const { clock } = this.#options;
     const certificate = readCertificate(certPem);
     held.names = (certificate.subjectAltName ?? '').split(', ').map((name) => name.replace(/^DNS:/, ''));
     held.renewMs = clock.monotonicMs() + renewalMs(validityOf(certificate)) - clock.now();
   }
 
-  #lacksName({ names, askedMs }: Held, task: TaskRecord['task']): boolean {
+  #lacksName({ names, askedMs }: CachedCertificate, task: TaskRecord['task']): boolean {
     const { clock, services } = this.#options;
     if (!names || clock.monotonicMs() < askedMs + pauseMs) return false;
     return serviceHosts(task, services(task.metadata.namespace ?? '')).some((host) => !names.includes(host));

@@ -10,7 +10,7 @@
 import { chmod, chown, type FileHandle, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { rootCertificates } from '../../api/kinds/names.ts';
-import { pinsOf } from '../../api/kinds/tasks/task-settings.ts';
+import { parseConfigPins } from '../../api/kinds/tasks/task-settings.ts';
 import type { Volume, VolumeMount } from '../../api/kinds/tasks/task-volumes.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
@@ -18,8 +18,8 @@ import type { BindMount } from '../runtime/runtime.ts';
 import { runStartCommand } from '../start-command.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 import { apiAccessVolume, hasApiAccess } from './api-access.ts';
-import { type ConfigData, type ConfigKind, type ConfigSource, shownConfig } from './config-source.ts';
-import { type HostPathWish, openHostPath } from './host-path.ts';
+import { type ConfigData, type ConfigKind, type ConfigSource, formatConfigRef } from './config-source.ts';
+import { type HostPathRequest, openHostPath } from './host-path.ts';
 import { currentVersion, type ProjectedFile, writeProjected } from './projected-files.ts';
 import { bindHandle, openBelow } from './safe-path.ts';
 import { hasCode } from './system-errors.ts';
@@ -38,7 +38,7 @@ import {
   missingFile,
   volumeFiles,
 } from './volume-files.ts';
-import { giveToGroup } from './volume-group.ts';
+import { applyFsGroup } from './volume-group.ts';
 
 /** The tmpfs size for a Secret volume. A Secret is at most 1 MiB, and two versions exist during an update. */
 const maxSecretBytes = 8 * 1024 ** 2;
@@ -86,9 +86,9 @@ export class TaskVolumes {
   async #source({ name, subPath, readOnly }: VolumeMount, place: string): Promise<string> {
     const volume = this.#volume(name);
     if (volume.foreign) throw new Error(`volume ${name}: volume type ${volume.foreign} is not supported`);
-    const fromNode = (wish: Pick<HostPathWish, 'path' | 'type'>): Promise<string> => {
+    const fromNode = (hostPathRequest: Pick<HostPathRequest, 'path' | 'type'>): Promise<string> => {
       const allowed = this.#node.allowedHostPaths ?? [];
-      return bindOpened(() => openHostPath({ ...wish, subPath, readOnly }, allowed), place);
+      return bindOpened(() => openHostPath({ ...hostPathRequest, subPath, readOnly }, allowed), place);
     };
     if (volume.hostPath) return fromNode(volume.hostPath);
     const { persistentVolumeClaim: claim } = volume;
@@ -140,7 +140,7 @@ export class TaskVolumes {
     if (kind === 'configMap' && name === rootCertificates && apiAccess) return apiAccess.rootCertificates;
     const { metadata } = this.#record.task;
     const { namespace = '' } = metadata;
-    const pin = pinsOf(metadata).get(`${kind.toLowerCase()}/${name}`);
+    const pin = parseConfigPins(metadata).get(`${kind.toLowerCase()}/${name}`);
     const id = `${kind}/${name}@${pin?.revision ?? ''}`;
     const known = this.#known.get(id);
     // Use the cache for a pinned revision: it never changes, and historical reads are expensive for the API
@@ -155,7 +155,7 @@ export class TaskVolumes {
       throw error;
     }
     if (optional) return new Map();
-    throw new Error(`${shownConfig(kind, name)} not found`);
+    throw new Error(`${formatConfigRef(kind, name)} not found`);
   }
 
   /**
@@ -166,7 +166,7 @@ export class TaskVolumes {
     if (known) return known;
     const making =
       own !== undefined
-        ? this.#giveClaimed(volume, own)
+        ? this.#prepareClaimVolume(volume, own)
         : volume.emptyDir
           ? this.#makeEmpty(volume)
           : this.#makeProjected(volume);
@@ -214,9 +214,10 @@ export class TaskVolumes {
   /**
    * Applies fsGroup to a claim's volume, whose files may have no such group yet or that of an earlier task.
    */
-  async #giveClaimed({ persistentVolumeClaim: claim }: Volume, directory: string): Promise<string> {
+  async #prepareClaimVolume({ persistentVolumeClaim: claim }: Volume, directory: string): Promise<string> {
     const { fsGroup, fsGroupChangePolicy } = this.#record.task.spec.securityContext ?? {};
-    if (fsGroup !== undefined && !claim?.readOnly) await giveToGroup(directory, fsGroup, fsGroupChangePolicy);
+    if (fsGroup !== undefined && !claim?.readOnly)
+      await applyFsGroup(directory, fsGroup, fsGroupChangePolicy);
     return directory;
   }
 

@@ -5,7 +5,7 @@ import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { fieldValue, resourceValue } from '../hooks/downward-values.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import type { TaskRecord } from '../task/task-record.ts';
-import { type ConfigData, type ConfigKind, shownConfig } from './config-source.ts';
+import { type ConfigData, type ConfigKind, formatConfigRef } from './config-source.ts';
 import { type ProjectedFile, projectedFiles } from './projected-files.ts';
 
 export interface FileSources {
@@ -39,8 +39,9 @@ export function isOptional({ configMap, secret, projected }: Volume): boolean {
 /** Returns the error message for a subPath that does not exist in the volume. */
 export function missingFile({ name, configMap, secret }: Volume, path: string): string {
   const file = JSON.stringify(path);
-  if (configMap && !configMap.items) return `${shownConfig('configMap', configMap.name)} has no key ${file}`;
-  if (secret && !secret.items) return `${shownConfig('secret', secret.secretName)} has no key ${file}`;
+  if (configMap && !configMap.items)
+    return `${formatConfigRef('configMap', configMap.name)} has no key ${file}`;
+  if (secret && !secret.items) return `${formatConfigRef('secret', secret.secretName)} has no key ${file}`;
   return `volume ${JSON.stringify(name)} has no file ${file}`;
 }
 
@@ -53,7 +54,7 @@ export async function volumeFiles(volume: Volume, from: FileSources): Promise<Pr
     projection: Projection,
   ): Promise<ProjectedFile[]> => {
     const data = await from.config(kind, name, projection.optional);
-    return projectedFiles(data, projection, shownConfig(kind, name));
+    return projectedFiles(data, projection, formatConfigRef(kind, name));
   };
   if (secret) return filesOf('secret', secret.secretName, secret);
   if (configMap) return filesOf('configMap', configMap.name, configMap);
@@ -74,12 +75,12 @@ export async function volumeFiles(volume: Volume, from: FileSources): Promise<Pr
 }
 
 async function tokenFile(
-  { path, ...wish }: NonNullable<ProjectedSource['serviceAccountToken']>,
+  { path, ...requested }: NonNullable<ProjectedSource['serviceAccountToken']>,
   mode: number,
   { node, record }: FileSources,
 ): Promise<ProjectedFile> {
   if (!node.apiAccess) throw new Error('service account tokens are not available on this node');
-  return { path, mode, content: Buffer.from(await node.apiAccess.token(record, wish)) };
+  return { path, mode, content: Buffer.from(await node.apiAccess.token(record, requested)) };
 }
 
 async function certificateFiles(
@@ -98,8 +99,8 @@ async function certificateFiles(
     });
     return pem === undefined ? [] : [{ path, mode, content: Buffer.from(pem) }];
   }
-  const { credentialBundlePath, keyPath, certificateChainPath, ...wish } = podCertificate!;
-  const { keyPem, certPem } = await node.certificates.credential(record, wish);
+  const { credentialBundlePath, keyPath, certificateChainPath, ...requested } = podCertificate!;
+  const { keyPem, certPem } = await node.certificates.credential(record, requested);
   const texts: [string | undefined, string][] = [
     [credentialBundlePath, `${keyPem.trim()}\n${certPem}`],
     [keyPath, keyPem],

@@ -18,7 +18,7 @@ const keepsOwner = -1;
 /** The maximum directory depth, because the agent holds one file descriptor per level. */
 const maxDepth = 1000;
 
-export async function giveToGroup(
+export async function applyFsGroup(
   directory: string,
   group: number,
   changePolicy: TaskSecurity['fsGroupChangePolicy'] = 'Always',

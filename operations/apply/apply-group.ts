@@ -4,12 +4,12 @@ import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { type Applied, type ApplySettings, applyTogether } from './apply-objects.ts';
 import { untilServed } from './defined-kinds.ts';
-import { placedError, type WantedObject } from './manifest-objects.ts';
+import { withManifestPosition, type DesiredObject } from './manifest-objects.ts';
 
 /** Applies all of the objects or none. An error names the file and line that caused it. */
 export async function applyManifestObjects(
   { client, clock }: { client: Client; clock: Clock },
-  group: readonly WantedObject[],
+  group: readonly DesiredObject[],
   settings: ApplySettings,
 ): Promise<Applied[]> {
   try {
@@ -25,10 +25,10 @@ export async function applyManifestObjects(
 }
 
 /** Adds the manifest file and line of the affected object to an error. */
-function placed(error: unknown, group: readonly WantedObject[]): unknown {
+function placed(error: unknown, group: readonly DesiredObject[]): unknown {
   const { kind, name } = asApiError(error).details;
-  const isMeant = ({ resource, object }: WantedObject): boolean =>
+  const isMeant = ({ resource, object }: DesiredObject): boolean =>
     [resource.plural, resource.kind].includes(kind ?? '') && object.metadata.name === name;
   const one = group.length === 1 ? group[0] : group.find(isMeant);
-  return one ? placedError(error, one) : error;
+  return one ? withManifestPosition(error, one) : error;
 }

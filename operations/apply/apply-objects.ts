@@ -7,15 +7,15 @@ import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write, WriteParameters } from '../../client/client.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import { isUnchanged } from '../objects/unchanged.ts';
-import type { WantedObject } from './manifest-objects.ts';
-import { sparingReplicas } from './scaled-replicas.ts';
+import type { DesiredObject } from './manifest-objects.ts';
+import { omitAutoscaledReplicas } from './scaled-replicas.ts';
 import {
   applyWrite,
   clientSideManager,
   needsServer,
   type ServerSide,
   takeOver,
-  unasked,
+  serverSideFallback,
 } from './server-side-apply.ts';
 import {
   lastAppliedAnnotation,
@@ -57,21 +57,21 @@ export interface ApplySettings {
  */
 export async function applyTogether(
   client: Client,
-  group: readonly WantedObject[],
+  group: readonly DesiredObject[],
   settings: ApplySettings,
 ): Promise<Applied[]> {
   for (let attempt = 1; ; attempt++) {
     try {
       const steps: Step[] = [];
       for (const wanted of group) steps.push(await decideStep(client, wanted, settings.serverSide));
-      return settings.pretend ? steps : await take(client, steps, settings.parameters);
+      return settings.pretend ? steps : await executeSteps(client, steps, settings.parameters);
     } catch (error) {
       if (attempt === maxTries || !hasReason(error, 'Conflict', 'AlreadyExists')) throw error;
     }
   }
 }
 
-async function decideStep(client: Client, wanted: WantedObject, asked?: ServerSide): Promise<Step> {
+async function decideStep(client: Client, wanted: DesiredObject, asked?: ServerSide): Promise<Step> {
   const { resource, object } = wanted;
   if (!object.metadata.name)
     throw new UsageError('apply requires metadata.name; use `gantry create` for objects with generateName');
@@ -81,7 +81,7 @@ async function decideStep(client: Client, wanted: WantedObject, asked?: ServerSi
     throw error;
   });
   if (asked || needsServer(modified, live)) {
-    const how = asked ?? unasked;
+    const how = asked ?? serverSideFallback;
     const write = applyWrite(wanted, how);
     if (live === undefined) return { verb: 'created', object, write };
     return { verb: 'configured', before: live, object: live, write, successor: how.fieldManager };
@@ -89,7 +89,7 @@ async function decideStep(client: Client, wanted: WantedObject, asked?: ServerSi
   if (live === undefined)
     return { verb: 'created', object: modified, write: { verb: 'create', resource, draft: modified } };
   const merge = threeWayMergePatch(lastAppliedOf(live), modified, live);
-  const { body, ...spared } = await sparingReplicas(client, wanted, { live, body: merge });
+  const { body, ...spared } = await omitAutoscaledReplicas(client, wanted, { live, body: merge });
   if (Object.keys(body).length === 0) return { verb: 'unchanged', before: live, object: live, ...spared };
   const known = live.metadata.annotations?.[lastAppliedAnnotation] !== undefined;
   return {
@@ -103,7 +103,11 @@ async function decideStep(client: Client, wanted: WantedObject, asked?: ServerSi
   };
 }
 
-async function take(client: Client, steps: readonly Step[], parameters: WriteParameters): Promise<Applied[]> {
+async function executeSteps(
+  client: Client,
+  steps: readonly Step[],
+  parameters: WriteParameters,
+): Promise<Applied[]> {
   if (!parameters.dryRun) {
     for (const { write, before, successor } of steps)
       if (write && before && successor)

@@ -12,7 +12,7 @@ import { ofKind } from '../objects/resource-names.ts';
 import type { Manifest } from './manifest.ts';
 
 const pollMs = 50;
-const patienceMs = 10_000;
+const servedTimeoutMs = 10_000;
 
 /**
  * Returns the API resource for an apiVersion and kind, if a CustomResourceDefinition in the manifests defines
@@ -51,12 +51,12 @@ function resourcesOf(object: { kind: string; spec?: unknown }): ApiResource[] {
 
 /** Waits until the API server serves the resource. Throws ApiError Timeout. */
 export async function untilServed(client: Client, resource: ApiResource, clock: Clock): Promise<void> {
-  const giveUpMs = clock.monotonicMs() + patienceMs;
+  const giveUpMs = clock.monotonicMs() + servedTimeoutMs;
   while (!(await isServed(client, resource))) {
     if (clock.monotonicMs() >= giveUpMs)
       throw new ApiError(
         'Timeout',
-        `${resource.kind} of ${resource.apiVersion} is not served after ${patienceMs / 1000} s`,
+        `${resource.kind} of ${resource.apiVersion} is not served after ${servedTimeoutMs / 1000} s`,
       );
     await sleep(clock, pollMs);
   }

@@ -18,7 +18,7 @@ import {
   type YAMLMap,
 } from 'yaml';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { isTextElsewhere, kubernetesYaml } from '../../api/meta/yaml-reading.ts';
+import { isStringInYaml12, kubernetesYaml } from '../../api/meta/yaml-reading.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { decodeText } from '../../lib/text-encoding.ts';
 import { errorAt, type Place, SourceText } from './source-text.ts';
@@ -140,7 +140,7 @@ function checkTree(document: Document.Parsed, source: SourceText): boolean {
     Scalar: (_key, node) => {
       if (typeof node.value === 'number' && !Number.isFinite(node.value))
         throw errorAt(placeOf(node, source), 'is not a finite number');
-      hasDoubts ||= typeof node.value !== 'string' && isTextElsewhere(node.source ?? '');
+      hasDoubts ||= typeof node.value !== 'string' && isStringInYaml12(node.source ?? '');
     },
   });
   return hasDoubts;

@@ -12,10 +12,10 @@ import { checkName } from '../objects/target.ts';
 import { definedKind } from './defined-kinds.ts';
 import { DocumentedTypes } from './documented-types.ts';
 import type { Manifest } from './manifest.ts';
-import { withTexts } from './meant-texts.ts';
+import { withStringScalars } from './meant-texts.ts';
 import { errorAt } from './source-text.ts';
 
-export interface WantedObject {
+export interface DesiredObject {
   manifest: Manifest;
   resource: ApiResource;
   /** The object with its namespace filled in. `metadata.name` may be unset if it has a generateName. */
@@ -28,18 +28,18 @@ interface NamespaceOption {
 }
 
 /** Resolves all manifests. Throws on the first error, with its file and line. */
-export async function wantedObjects(
+export async function desiredObjects(
   manifests: readonly Manifest[],
   access: ClusterAccess,
   options: NamespaceOption,
-): Promise<WantedObject[]> {
+): Promise<DesiredObject[]> {
   const types = new DocumentedTypes(access.client, manifests);
-  const wanted: WantedObject[] = [];
+  const wanted: DesiredObject[] = [];
   for (const read of manifests) {
     const resource = await resourceOf(read, manifests, access);
     const type = read.hasDoubts ? await types.of(resource) : undefined;
-    const manifest = type ? { ...read, object: withTexts(read.object, type, read.written) } : read;
-    wanted.push(wantedObject(manifest, resource, { ...options, current: access.namespace }));
+    const manifest = type ? { ...read, object: withStringScalars(read.object, type, read.written) } : read;
+    wanted.push(desiredObject(manifest, resource, { ...options, current: access.namespace }));
   }
   return wanted;
 }
@@ -63,11 +63,11 @@ async function resourceOf(
   }
 }
 
-function wantedObject(
+function desiredObject(
   manifest: Manifest,
   resource: ApiResource,
   options: NamespaceOption & { current: string },
-): WantedObject {
+): DesiredObject {
   const { metadata } = manifest.object;
   for (const field of ['name', 'namespace'] as const) {
     const word = metadata[field];
@@ -99,12 +99,12 @@ function atPlace(manifest: Manifest, field: string, act: () => void): void {
   }
 }
 
-function nameOfWanted({ resource, object }: WantedObject): string {
+function nameOfWanted({ resource, object }: DesiredObject): string {
   return object.metadata.name ? shownName(resource, object.metadata.name) : shownType(resource);
 }
 
 /** Rewrites an API server error so that it points to the relevant lines of the manifest. */
-export function placedError(error: unknown, wanted: WantedObject): unknown {
+export function withManifestPosition(error: unknown, wanted: DesiredObject): unknown {
   if (!(error instanceof ApiError)) return error;
   const { manifest } = wanted;
   // For other reasons, such as a policy denial, the error's own message already names the fields.
@@ -117,10 +117,10 @@ export function placedError(error: unknown, wanted: WantedObject): unknown {
     const hint = isOthers ? '\nUse --force-conflicts to take ownership of these fields.' : '';
     return new ApiError(error.reason, `${name} (${file}:${line}): ${error.message}${hint}`, {}, error);
   }
-  const told = causes.map(
+  const messages = causes.map(
     (cause) => errorAt(manifest.place(cause.field), `${name}: ${causeText(cause)}`).message,
   );
-  return new ApiError(error.reason, told.join('\n'), {}, error);
+  return new ApiError(error.reason, messages.join('\n'), {}, error);
 }
 
 function causeText({ field, message }: Cause): string {

@@ -6,7 +6,7 @@ import { isAlias, isMap, isNode, isScalar, isSeq, type Node, type Pair, Scalar }
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { isJsonObject } from '../../lib/json.ts';
 import { type SourceDocument as Origin, placeOf, plainValue, readDocuments } from './documents.ts';
-import { metadataFields, withTexts } from './meant-texts.ts';
+import { metadataFields, withStringScalars } from './meant-texts.ts';
 import { errorAt, type Place } from './source-text.ts';
 
 /** One object of a manifest file, with its source position. */
@@ -58,7 +58,7 @@ function objectsOf(value: unknown, prefix: readonly string[], { origin, type }: 
   }
   const written = (path: readonly string[]): string | undefined => writtenAt(origin, [...prefix, ...path]);
   const { hasDoubts } = origin;
-  const object = hasDoubts ? withTexts(given, metadataFields, written) : given;
+  const object = hasDoubts ? withStringScalars(given, metadataFields, written) : given;
   checkMetadata(object, { place, written });
   return [{ object: object as AnyObject, hasDoubts, place, written }];
 }

@@ -2,7 +2,7 @@
  * Resolves ambiguous unquoted YAML scalars, such as `no`, `on` or `1_000`, by the field's type: they stay
  * strings in a string field. If the type is unknown, they are parsed as kubectl parses them.
  */
-import { isTextElsewhere } from '../../api/meta/yaml-reading.ts';
+import { isStringInYaml12 } from '../../api/meta/yaml-reading.ts';
 
 /** The type of a field. `of` returns the type of an object's field, a map's value or a list's item. */
 export interface FieldType {
@@ -15,7 +15,7 @@ type Written = (path: readonly string[]) => string | undefined;
 /**
  * Returns a copy of the value in which ambiguous scalars in string fields are replaced by their source text.
  */
-export function withTexts<T>(value: T, type: FieldType, written: Written): T {
+export function withStringScalars<T>(value: T, type: FieldType, written: Written): T {
   return settled(value, type, { written, path: [] }) as T;
 }
 
@@ -32,7 +32,7 @@ function settled(
     return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, inside(name, item)]));
   if (!type.isText || typeof value === 'string' || value === null) return value;
   const word = written(path);
-  return word !== undefined && isTextElsewhere(word) ? word : value;
+  return word !== undefined && isStringInYaml12(word) ? word : value;
 }
 
 const text: FieldType = { isText: true, of: () => undefined };

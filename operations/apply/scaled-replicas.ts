@@ -8,7 +8,7 @@ import type { Client } from '../../client/client.ts';
 import { isJsonObject } from '../../lib/json.ts';
 import { autoscalersOf } from '../jobs/autoscalers.ts';
 import type { Json } from './canonical-json.ts';
-import type { WantedObject } from './manifest-objects.ts';
+import type { DesiredObject } from './manifest-objects.ts';
 import { lastAppliedOf } from './three-way-merge.ts';
 
 interface Patch {
@@ -21,15 +21,16 @@ interface Patch {
  * Removes `replicas` from `body`, the merge patch from `live` to the desired object, if an autoscaler manages
  * it.
  */
-export async function sparingReplicas(
+export async function omitAutoscaledReplicas(
   client: Client,
-  { resource: { group, kind }, object }: WantedObject,
+  { resource: { group, kind }, object }: DesiredObject,
   { live, body }: { live: AnyObject; body: Json },
 ): Promise<Patch> {
   const { namespace, name } = live.metadata;
   const [wanted, before, now] = [object, lastAppliedOf(live), live].map(replicasOf);
-  const isUnsaid = wanted === undefined || (wanted === before && wanted !== 0);
-  if (replicasOf(body) === undefined || !isUnsaid || !now || namespace === undefined) return { body };
+  const isLeftToAutoscaler = wanted === undefined || (wanted === before && wanted !== 0);
+  if (replicasOf(body) === undefined || !isLeftToAutoscaler || !now || namespace === undefined)
+    return { body };
   const [autoscaler] = await autoscalersOf(client, { group, kind, namespace, name });
   if (!autoscaler) return { body };
   const { spec: changes, ...others } = body;

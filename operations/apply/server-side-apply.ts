@@ -6,7 +6,7 @@ import type { Resource } from '../../api/kinds/resources.ts';
 import type { AnyObject, KubeObject, ManagedFieldsEntry } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';
 import type { Json } from './canonical-json.ts';
-import type { WantedObject } from './manifest-objects.ts';
+import type { DesiredObject } from './manifest-objects.ts';
 import { lastAppliedAnnotation, merged } from './three-way-merge.ts';
 
 /** The same field manager names as kubectl, so that the API server treats both tools as one manager. */
@@ -27,7 +27,7 @@ export interface ServerSide {
  * The options for an automatic fallback to server-side apply. It forces conflicts, to behave like client-side
  * apply.
  */
-export const unasked: ServerSide = { fieldManager: serverSideManager, force: true };
+export const serverSideFallback: ServerSide = { fieldManager: serverSideManager, force: true };
 
 /**
  * Returns whether the object requires server-side apply, because its annotations would be too large or it is
@@ -48,7 +48,7 @@ function isOurs({ manager, operation }: ManagedFieldsEntry): boolean {
 }
 
 export function applyWrite(
-  { resource, object }: WantedObject,
+  { resource, object }: DesiredObject,
   how: ServerSide,
 ): Extract<Write, { verb: 'patch' }> {
   return { verb: 'patch', resource, key: object.metadata, patch: { type: 'apply', body: object, ...how } };

@@ -63,7 +63,7 @@ export function errorAt({ file, line, column, text }: Place, message: string): A
   const indent = text.slice(start, column - 1).replace(/[^\t]/g, ' ');
   return new ApiError(
     'BadRequest',
-    `${file}:${line}:${column}: ${message}${copied(text)}\n${number} | ${shown}\n${' '.repeat(5)} | ${indent}^`,
+    `${file}:${line}:${column}: ${message}${pasteHint(text)}\n${number} | ${shown}\n${' '.repeat(5)} | ${indent}^`,
   );
 }
 
@@ -73,7 +73,7 @@ const quoted = /"(?:[^"\\]|\\.)*"|'[^']*'/g;
  * Returns a hint if the line has a copy-and-paste artifact that YAML errors do not explain: a Markdown fence,
  * a `//` comment or an invisible character.
  */
-function copied(text: string): string {
+function pasteHint(text: string): string {
   if (text.startsWith('```')) return ' (this line is Markdown, not YAML: remove it and the closing fence)';
   if (/^\s*\/\//.test(text)) return ' (comments begin with #)';
   const unquoted = text.replace(quoted, (word) => 'x'.repeat(word.length));

@@ -23,7 +23,7 @@ export async function* versionsOf(client: Client, located: Located): AsyncGenera
   let version = await at(Number(metadata.resourceVersion));
   while (version) {
     yield version;
-    version = await lastOther(version, at);
+    version = await previousVersion(version, at);
   }
 }
 
@@ -55,7 +55,7 @@ async function versionAt(client: Client, located: Located, revision: number): Pr
  * Finds the version that preceded `version`, by stepping back exponentially until the object differs and then
  * bisecting.
  */
-async function lastOther(
+async function previousVersion(
   version: Version,
   at: (revision: number) => Promise<Version | undefined>,
 ): Promise<Version | undefined> {

@@ -52,7 +52,7 @@ export async function queryTimeline(
   const latest = matching.sort((left, right) => left.time.localeCompare(right.time)).slice(-limit);
   const changes = await changesOf(latest, access);
   return {
-    entries: latest.map((entry) => ({ ...entry, details: changes.get(entry) ?? wordsOf(entry) })),
+    entries: latest.map((entry) => ({ ...entry, details: changes.get(entry) ?? entryDetails(entry) })),
     total: matching.length,
   };
 }
@@ -131,8 +131,8 @@ function changeBetween(before: AnyObject | undefined, after: AnyObject | undefin
   return isEnding ? 'deletion began' : changeText(before, after);
 }
 
-function wordsOf({ message = '', node, user, program }: JournalEntry): string {
+function entryDetails({ message = '', node, user, program }: JournalEntry): string {
   const by = [user, program].filter(Boolean).join(', ');
-  const isSaid = message.split(/[\s,:]+/).includes(node ?? '');
-  return [message, !isSaid && node && `on ${node}`, by && `by ${by}`].filter(Boolean).join('  ');
+  const mentionsNode = message.split(/[\s,:]+/).includes(node ?? '');
+  return [message, !mentionsNode && node && `on ${node}`, by && `by ${by}`].filter(Boolean).join('  ');
 }

@@ -10,8 +10,8 @@ import { UsageError } from '../../lib/usage-error.ts';
 import {
   awaitsSettings,
   differInSettingsAlone,
-  type SettingsBack,
-  settingsBack,
+  type SettingsRestore,
+  planSettingsRestore,
 } from '../jobs/job-settings.ts';
 import { isJob } from '../jobs/rollout.ts';
 import type { Located } from '../objects/object-source.ts';
@@ -54,7 +54,7 @@ export async function undoChange(client: Client, located: Located, toRevision?: 
   refuseReclaim(located, { now, wanted });
   const { status: _status, metadata, ...content } = wanted;
   const { name, namespace, labels, ownerReferences } = metadata;
-  const back = isJob(located) ? await settingsBack(client, wanted) : undefined;
+  const back = isJob(located) ? await planSettingsRestore(client, wanted) : undefined;
   const annotations = back ? { ...metadata.annotations, ...back.annotations } : metadata.annotations;
   const settings = back?.told ?? [];
   const { resource } = located;
@@ -112,7 +112,7 @@ async function asItRan(client: Client, located: Located, job: AnyObject): Promis
 }
 
 /** Writes the restored object, in one transaction with any restored ConfigMaps and Secrets. */
-async function write(client: Client, own: Write, back: SettingsBack | undefined): Promise<void> {
+async function write(client: Client, own: Write, back: SettingsRestore | undefined): Promise<void> {
   const by = { fieldManager: 'gantry' };
   if (back && back.writes.length > 0) await client.transact([own, ...back.writes], by);
   else if (own.verb === 'create') await client.create(own.resource, own.draft, by);

@@ -4,7 +4,12 @@
  */
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { ConfigMap, Job, type Resource, Secret } from '../../api/kinds/resources.ts';
-import { pinsOf, settingsAnnotation, settingsOf, textOfPins } from '../../api/kinds/tasks/task-settings.ts';
+import {
+  parseConfigPins,
+  settingsAnnotation,
+  followedConfigObjects,
+  formatConfigPins,
+} from '../../api/kinds/tasks/task-settings.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';
@@ -15,7 +20,7 @@ import { canonicalJson } from '../apply/canonical-json.ts';
  * Formats a timestamp in local time, as `2026-12-24 14:02:05`, or as `14:02` if it is on the same day as
  * `nowMs`.
  */
-export function momentText(time: string, nowMs?: number): string {
+export function formatLocalTime(time: string, nowMs?: number): string {
   const date = new Date(time);
   const isToday = nowMs !== undefined && dayText(new Date(nowMs)) === dayText(date);
   return isToday ? clockText(date).slice(0, 'hh:mm'.length) : `${dayText(date)} ${clockText(date)}`;
@@ -26,10 +31,10 @@ export function momentText(time: string, nowMs?: number): string {
  * of 14:02`.
  */
 export function newSettings({ spec, status }: Job, nowMs: number): string[] {
-  const before = pinsOf(status.stableTemplate?.metadata ?? {});
-  return [...pinsOf(spec.template.metadata)]
+  const before = parseConfigPins(status.stableTemplate?.metadata ?? {});
+  return [...parseConfigPins(spec.template.metadata)]
     .filter(([name, { revision }]) => before.size > 0 && before.get(name)?.revision !== revision)
-    .map(([name, { time }]) => `${name} of ${momentText(time, nowMs)}`);
+    .map(([name, { time }]) => `${name} of ${formatLocalTime(time, nowMs)}`);
 }
 
 interface WithTemplate {
@@ -46,7 +51,10 @@ export function withSettingsApart(content: Record<string, unknown>): Record<stri
   const { annotations = {}, ...metadata } = template?.metadata ?? {};
   const { [settingsAnnotation]: _settings, ...others } = annotations;
   const rest = Object.keys(others).length > 0 ? { ...metadata, annotations: others } : metadata;
-  const times = [...pinsOf({ annotations })].map(([name, { time }]) => [name, `of ${momentText(time)}`]);
+  const times = [...parseConfigPins({ annotations })].map(([name, { time }]) => [
+    name,
+    `of ${formatLocalTime(time)}`,
+  ]);
   return {
     ...content,
     spec: { ...(content['spec'] as object), template: { ...template, metadata: rest } },
@@ -59,8 +67,8 @@ export function withSettingsApart(content: Record<string, unknown>): Record<stri
  */
 export function awaitsSettings(job: AnyObject): boolean {
   const { update, template } = job['spec'] as Job['spec'];
-  const pins = pinsOf(template.metadata);
-  return update.follow === 'settings' && settingsOf(template.spec).some((name) => !pins.has(name));
+  const pins = parseConfigPins(template.metadata);
+  return update.follow === 'settings' && followedConfigObjects(template.spec).some((name) => !pins.has(name));
 }
 
 export function differInSettingsAlone(one: AnyObject, other: AnyObject): boolean {
@@ -68,7 +76,7 @@ export function differInSettingsAlone(one: AnyObject, other: AnyObject): boolean
   return specOf(one) === specOf(other);
 }
 
-export interface SettingsBack {
+export interface SettingsRestore {
   /**
    * Annotations for the job that mark the restored revisions as already followed, so that the restore does
    * not trigger another update.
@@ -80,20 +88,20 @@ export interface SettingsBack {
 }
 
 /** Returns the writes that restore the ConfigMaps and Secrets pinned by a version of a job. */
-export async function settingsBack(client: Client, job: AnyObject): Promise<SettingsBack> {
+export async function planSettingsRestore(client: Client, job: AnyObject): Promise<SettingsRestore> {
   const { template } = job['spec'] as Job['spec'];
-  const pins = pinsOf(template.metadata);
-  const back: SettingsBack = { annotations: {}, writes: [], told: [] };
+  const pins = parseConfigPins(template.metadata);
+  const back: SettingsRestore = { annotations: {}, writes: [], told: [] };
   if (pins.size === 0) return back;
-  back.annotations[followedAnnotation] = textOfPins(pins);
+  back.annotations[followedAnnotation] = formatConfigPins(pins);
   const { namespace, name: own } = job.metadata;
   for (const [name, { revision, time }] of pins) {
-    const write = await writeBack(client, { name, namespace, revision });
+    const write = await restoreWrite(client, { name, namespace, revision });
     if (!write) continue;
     back.writes.push(write);
     const others = await usersOf(client, { name, namespace, own });
     const shared = others.length === 0 ? '' : ` (also used by ${others.join(', ')})`;
-    back.told.push(`${name} as of ${momentText(time)}${shared}`);
+    back.told.push(`${name} as of ${formatLocalTime(time)}${shared}`);
   }
   return back;
 }
@@ -102,7 +110,7 @@ export async function settingsBack(client: Client, job: AnyObject): Promise<Sett
  * Returns the write that restores one ConfigMap or Secret to a revision, or undefined if its content is
  * unchanged.
  */
-async function writeBack(
+async function restoreWrite(
   client: Client,
   { name, namespace, revision }: { name: string; namespace: string | undefined; revision: string },
 ): Promise<Write | undefined> {
@@ -135,6 +143,9 @@ async function usersOf(
 ): Promise<string[]> {
   const { items } = await client.list(Job, namespace === undefined ? {} : { namespace });
   return items
-    .filter(({ metadata, spec }) => metadata.name !== own && settingsOf(spec.template.spec).includes(name))
+    .filter(
+      ({ metadata, spec }) =>
+        metadata.name !== own && followedConfigObjects(spec.template.spec).includes(name),
+    )
     .map(({ metadata }) => `job/${metadata.name}`);
 }

@@ -1,5 +1,5 @@
 /** Explains the current task count of an autoscaled job. */
-import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { age } from '../../lib/terminal/age.ts';
@@ -13,7 +13,7 @@ export function scaleLines(job: Job, nowMs: number): string[] {
   const active = conditionOf(job.status.conditions, 'ScalingActive');
   const limited = conditionOf(job.status.conditions, 'ScalingLimited');
   return [
-    `${wantedTasks(job)} tasks (min ${scale.min}, max ${scale.max})${since}: ${reason}`,
+    `${desiredTaskCount(job)} tasks (min ${scale.min}, max ${scale.max})${since}: ${reason}`,
     ...metrics.map(
       ({ name, current = 'unknown', target }) => `${name} is ${current}; the target is ${target}`,
     ),

@@ -1,5 +1,5 @@
 /** Describes the progress and result of a drain, in the same words for the CLI and the dashboard. */
-import type { DrainTroubles } from '../plan/loss-plan.ts';
+import type { DrainForecast } from '../plan/loss-plan.ts';
 import { cordonMessage } from './cordon.ts';
 import type { DrainEvent, DrainResult } from './drain.ts';
 
@@ -30,7 +30,7 @@ export function drainEventMessages(event: DrainEvent): DrainMessages {
   }
 }
 
-function forecastLines({ homeless, gaps }: DrainTroubles): string[] {
+function forecastLines({ homeless, gaps }: DrainForecast): string[] {
   const [moreTasks, moreJobs] = [homeless.length - namedAtMost, gaps.length - namedAtMost];
   return [
     ...homeless.slice(0, namedAtMost).map(({ task, why }) => `${task} fits on no other node: ${why}`),

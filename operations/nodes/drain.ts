@@ -6,7 +6,7 @@
  * are deleted regardless of their budgets. Tasks of PerNode jobs stay, because they serve the node itself.
  */
 import { Job, Node, Task } from '../../api/kinds/resources.ts';
-import { firstToGo } from '../../api/kinds/scheduling/priority-bands.ts';
+import { nextBandToEvict } from '../../api/kinds/scheduling/priority-bands.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
@@ -14,9 +14,9 @@ import type { Client, DeleteParameters } from '../../client/client.ts';
 import { evictTask } from '../../client/evict-task.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { sleep } from '../../lib/clock.ts';
-import { type DrainTroubles, drainTroubles } from '../plan/loss-plan.ts';
+import { type DrainForecast, forecastDrain } from '../plan/loss-plan.ts';
 import { type CordonResult, setUnschedulable } from './cordon.ts';
-import { standInTrouble } from './stand-ins.ts';
+import { replacementProblem } from './stand-ins.ts';
 
 export interface DrainRequest {
   node: string;
@@ -34,7 +34,7 @@ export interface DrainRequest {
 export type DrainEvent =
   | { type: 'cordoned'; result: CordonResult }
   /** What the drain is expected to disrupt, before the first eviction. */
-  | { type: 'forecast'; troubles: DrainTroubles }
+  | { type: 'forecast'; troubles: DrainForecast }
   | { type: 'warning'; message: string }
   /**
    * `deleted`: the deadline left no time for an eviction. `replacing`: the task terminates when its
@@ -58,7 +58,7 @@ export interface DrainResult {
 }
 
 const pauseMs = 500;
-const askAgainMs = 10_000;
+const evictionRetryMs = 10_000;
 /** How long tasks that were deleted at the deadline may take to disappear. */
 const lateMs = 10_000;
 
@@ -81,7 +81,7 @@ export async function drainNode(
   if (!force) refuseBareTasks(tasks);
   onEvent({ type: 'cordoned', result: await setUnschedulable(client, name, true) });
   const staying = await perNodeJobs(client);
-  const troubles = await drainTroubles(client, name, (message) => onEvent({ type: 'warning', message }));
+  const troubles = await forecastDrain(client, name, (message) => onEvent({ type: 'warning', message }));
   onEvent({ type: 'forecast', troubles });
   await new Drain(context, {
     name,
@@ -134,7 +134,7 @@ class Drain {
   readonly #node: DrainedNode;
   readonly #startMs: number;
   /** The UIDs of tasks that were already evicted or deleted. */
-  readonly #told = new Set<string>();
+  readonly #terminated = new Set<string>();
   /** For each task that is waiting for its replacement, by UID: the time of the last eviction request. */
   readonly #leaving = new Map<string, number>();
   /** The UIDs of tasks that the drain no longer waits for, because their priority band's time is up. */
@@ -159,13 +159,13 @@ class Drain {
       const tasks = all.filter((task) => !this.#node.staying.has(jobOf(task)));
       if (tasks.length === 0) return;
       if (signal.aborted || this.#passedMs() >= this.#node.timeoutMs) throw this.#timeout(tasks);
-      await this.#turn(tasks.filter((task) => !this.#late.has(uidOf(task))));
+      await this.#drainNextBand(tasks.filter((task) => !this.#late.has(uidOf(task))));
       await sleep(clock, pauseMs, signal);
     }
   }
 
-  async #turn(waiting: readonly Task[]): Promise<void> {
-    const next = firstToGo(waiting, ({ spec }) => spec.priority ?? 0);
+  async #drainNextBand(waiting: readonly Task[]): Promise<void> {
+    const next = nextBandToEvict(waiting, ({ spec }) => spec.priority ?? 0);
     if (!next) return;
     const nowMs = this.#passedMs();
     if (next.band !== this.#band.name) {
@@ -173,7 +173,7 @@ class Drain {
       this.#band = { name: next.band, startMs: nowMs, endMs: nowMs + leftMs * next.share };
     }
     for (const task of next.tasks) {
-      if (!this.#told.has(uidOf(task)) && this.#isTurnOf(task)) await this.#tell(task);
+      if (!this.#terminated.has(uidOf(task)) && this.#isDue(task)) await this.#evictOrDelete(task);
       if (nowMs >= this.#band.endMs) this.#late.add(uidOf(task));
     }
   }
@@ -182,10 +182,10 @@ class Drain {
    * Returns whether to request the task's eviction now. For a task that awaits its replacement, the request
    * is repeated periodically, because the move may have been abandoned.
    */
-  #isTurnOf(task: Task): boolean {
+  #isDue(task: Task): boolean {
     const askedMs = this.#leaving.get(uidOf(task));
     if (askedMs !== undefined && task.metadata.deletionTimestamp !== undefined) return false;
-    return askedMs === undefined || this.#passedMs() - askedMs >= askAgainMs || this.#isUrgent(task);
+    return askedMs === undefined || this.#passedMs() - askedMs >= evictionRetryMs || this.#isUrgent(task);
   }
 
   /**
@@ -199,7 +199,7 @@ class Drain {
   }
 
   /** Requests the task's eviction, or deletes the task if the deadline is too close. */
-  async #tell(task: Task): Promise<void> {
+  async #evictOrDelete(task: Task): Promise<void> {
     const leftMs = this.#band.endMs - this.#passedMs();
     const ownMs = task.spec.terminationGracePeriodSeconds * 1000;
     const isUrgent = this.#isUrgent(task);
@@ -208,7 +208,7 @@ class Drain {
     try {
       if (isUrgent) await this.#context.client.delete(Task, task.metadata, options);
       else if ((await this.#evict(task, options)) === 'leaving') return await this.#follow(task);
-      this.#told.add(uidOf(task));
+      this.#terminated.add(uidOf(task));
       this.#context.onEvent({
         type: isUrgent ? 'deleted' : 'evicted',
         task: nameOf(task),
@@ -236,7 +236,7 @@ class Drain {
       this.#context.onEvent({ type: 'replacing', task: nameOf(task), band: this.#band.name });
       return;
     }
-    const trouble = await standInTrouble(this.#context.client, task);
+    const trouble = await replacementProblem(this.#context.client, task);
     if (trouble !== undefined) this.#refused(task, trouble);
   }
 
@@ -253,7 +253,7 @@ class Drain {
   #timeout(tasks: readonly Task[]): ApiError {
     const left = tasks.map((task) => {
       const refusal = this.#refusals.get(uidOf(task));
-      return refusal && !this.#told.has(uidOf(task)) ? `${nameOf(task)} (${refusal})` : nameOf(task);
+      return refusal && !this.#terminated.has(uidOf(task)) ? `${nameOf(task)} (${refusal})` : nameOf(task);
     });
     const { signal } = this.#context;
     const what = signal.aborted ? 'interrupted' : 'timed out';

@@ -55,7 +55,7 @@ const commonLength = 10;
  * starting near the first difference.
  */
 export function changeLine({ path, before, after }: Change, longest = 40): string {
-  const texts = [textOf(before), textOf(after)] as const;
+  const texts = [formatValue(before), formatValue(after)] as const;
   const isLong = texts.some((text) => text.length > longest);
   const from = isLong ? Math.max(0, commonStart(...texts) - commonLength) : 0;
   const shown = texts.map(
@@ -65,7 +65,7 @@ export function changeLine({ path, before, after }: Change, longest = 40): strin
   return `${path}: ${shown.join(' → ')}`;
 }
 
-function textOf(value: unknown): string {
+function formatValue(value: unknown): string {
   if (value === undefined) return 'none';
   return typeof value === 'string' ? value.replaceAll('\n', '\\n') : canonicalJson(value);
 }

@@ -33,7 +33,7 @@ export interface ObjectQuery {
 }
 
 /** Returns the request parameters for reading at the query's past revision or time. */
-export function pastOf({
+export function historicalReadParameters({
   at,
 }: ObjectQuery): Pick<GetParameters, 'resourceVersion' | 'resourceVersionMatch' | 'at'> {
   if (at === undefined) return {};
@@ -50,7 +50,9 @@ export async function fetchObjects(
   const { resource, name, namespace, labelSelector, fieldSelector, pageSize = 500 } = query;
   const scope = namespace === undefined ? {} : { namespace };
   if (name !== undefined)
-    return [{ resource, object: await client.get(resource, { ...scope, name }, pastOf(query)) }];
+    return [
+      { resource, object: await client.get(resource, { ...scope, name }, historicalReadParameters(query)) },
+    ];
   const parameters = {
     ...scope,
     ...(labelSelector === undefined ? {} : { labelSelector }),
@@ -62,7 +64,7 @@ export async function fetchObjects(
   do {
     const page = await client.list(resource, {
       ...parameters,
-      ...(from === undefined ? pastOf(query) : { continue: from }),
+      ...(from === undefined ? historicalReadParameters(query) : { continue: from }),
     });
     for (const object of page.items) fetched.push({ resource, object });
     from = page.metadata.continue || undefined;

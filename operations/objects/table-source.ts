@@ -5,7 +5,7 @@ import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { collectionPath, objectPath, withQuery } from '../../client/resource-path.ts';
 import { lines } from '../../lib/terminal/lines.ts';
-import { type ObjectQuery, pastOf } from './object-source.ts';
+import { type ObjectQuery, historicalReadParameters } from './object-source.ts';
 
 export interface TableColumn {
   name: string;
@@ -59,13 +59,16 @@ function pagePath(query: Query, from: string | undefined): string {
   const { resource, name, namespace, wholeObjects = false, pageSize = 500 } = query;
   const includeObject = wholeObjects ? 'Object' : undefined;
   if (name !== undefined)
-    return withQuery(objectPath(resource, { ...scopeOf(query), name }), { includeObject, ...pastOf(query) });
+    return withQuery(objectPath(resource, { ...scopeOf(query), name }), {
+      includeObject,
+      ...historicalReadParameters(query),
+    });
   return withQuery(collectionPath(resource, namespace), {
     ...selectorsOf(query),
     includeObject,
     limit: pageSize > 0 ? pageSize : undefined,
     // The continue token already fixes the revision of later pages.
-    ...(from === undefined ? pastOf(query) : { continue: from }),
+    ...(from === undefined ? historicalReadParameters(query) : { continue: from }),
   });
 }
 

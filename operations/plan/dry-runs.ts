@@ -8,8 +8,8 @@ import { Namespace, PriorityClass, type Resource } from '../../api/kinds/resourc
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../client/client.ts';
 import { type Applied, applyTogether } from '../apply/apply-objects.ts';
-import { placedError, type WantedObject } from '../apply/manifest-objects.ts';
-import type { LiveCell } from '../live-cell.ts';
+import { withManifestPosition, type DesiredObject } from '../apply/manifest-objects.ts';
+import type { ClusterSnapshot } from '../live-cell.ts';
 
 type Json = Record<string, unknown>;
 
@@ -22,7 +22,7 @@ export class DryRuns {
   /** The values of the manifest's new priority classes, by name. */
   readonly #classes: ReadonlyMap<string, unknown>;
 
-  constructor(client: Client, wanted: readonly WantedObject[], live: LiveCell) {
+  constructor(client: Client, wanted: readonly DesiredObject[], live: ClusterSnapshot) {
     const broughtAlong = (resource: Resource<KubeObject>, known: readonly KubeObject[]): AnyObject[] =>
       wanted
         .map(({ object }) => object)
@@ -38,7 +38,7 @@ export class DryRuns {
   }
 
   /** Returns the result that `gantry apply` would have for the object. */
-  async apply(wanted: WantedObject): Promise<Applied> {
+  async apply(wanted: DesiredObject): Promise<Applied> {
     const { resource, object } = wanted;
     try {
       if (this.#namespaces.has(object.metadata.namespace ?? ''))
@@ -49,10 +49,10 @@ export class DryRuns {
         [{ ...wanted, object: this.#without(object) }],
         settings,
       );
-      this.#putBack(applied!.object, object);
+      this.#restorePriorityClasses(applied!.object, object);
       return applied!;
     } catch (error) {
-      throw placedError(error, wanted);
+      throw withManifestPosition(error, wanted);
     }
   }
 
@@ -63,7 +63,7 @@ export class DryRuns {
     const elsewhere = { ...nameless, namespace: defaultNamespace, generateName: 'plan-' };
     const asked = this.#without({ ...draft, metadata: isNowhere ? elsewhere : metadata });
     const stored = await this.#client.create(resource, asked, parameters);
-    this.#putBack(stored, draft);
+    this.#restorePriorityClasses(stored, draft);
     const own = {
       name: metadata.name ?? stored.metadata.name,
       namespace: metadata.namespace ?? defaultNamespace,
@@ -82,14 +82,14 @@ export class DryRuns {
    * Restores the removed priority class names in a dry run's result. In tasks and Pods, also sets the class's
    * priority value.
    */
-  #putBack(stored: object, asked: object, path = ''): void {
+  #restorePriorityClasses(stored: object, asked: object, path = ''): void {
     const target = stored as Json;
     for (const [key, value] of Object.entries(asked)) {
       if (key === 'priorityClassName' && this.#classes.has(value)) {
         target[key] = value;
         if (path === '.spec' && 'containers' in asked) target['priority'] = this.#classes.get(value);
       } else if (isObject(value) && isObject(target[key]))
-        this.#putBack(target[key], value, `${path}.${key}`);
+        this.#restorePriorityClasses(target[key], value, `${path}.${key}`);
     }
   }
 }

@@ -5,7 +5,7 @@
  */
 
 import { coversLabels } from '../../api/kinds/disruptions/pod-budget-counts.ts';
-import { whyNoStandIn } from '../../api/kinds/disruptions/stand-in.ts';
+import { whyCannotSurge } from '../../api/kinds/disruptions/stand-in.ts';
 import { disruptionBudget } from '../../api/kinds/jobs/job-state.ts';
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { isServing, isTerminal } from '../../api/kinds/tasks/task-phase.ts';
@@ -16,7 +16,13 @@ import type { Profile } from '../../scheduler/core/profile.ts';
 import { unbound } from '../../scheduler/placed-task.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
-import { ifReadable, type LiveCell, profileOfScheduler, readLiveCell, waitingTasks } from '../live-cell.ts';
+import {
+  ifReadable,
+  type ClusterSnapshot,
+  profileOfScheduler,
+  readClusterSnapshot,
+  waitingTasks,
+} from '../live-cell.ts';
 import type { WarningHandler } from '../warnings.ts';
 
 export interface LossOptions extends ProfileFlags {
@@ -44,11 +50,11 @@ export interface LossPlan {
 /** Throws ApiError NotFound if a target matches no node. */
 export async function planLoss(options: LossOptions): Promise<LossPlan> {
   const { client, kind, targets, onWarning } = options;
-  const cell = await readLiveCell(client);
+  const cell = await readClusterSnapshot(client);
   const profile = await profileOfScheduler(client, options, onWarning);
   const gone = new Set(targets.flatMap((target) => nodesOf(cell.nodes, target)));
   const { lost, ours } = withoutNodes({ ...cell, profile }, gone);
-  const unowned = lost.filter((task) => !isMadeAnew(task)).map(keyOf);
+  const unowned = lost.filter((task) => !wouldBeRecreated(task)).map(keyOf);
   const held =
     kind === 'drain'
       ? heldBack(
@@ -56,11 +62,11 @@ export async function planLoss(options: LossOptions): Promise<LossPlan> {
           lost.filter(({ metadata }) => !metadata.deletionTimestamp),
         )
       : [];
-  const gaps = kind === 'drain' ? gapsOf(cell, gone, ours) : [];
+  const gaps = kind === 'drain' ? downtimeWarnings(cell, gone, ours) : [];
   return { nodes: [...gone], tasks: ours, unowned, held, gaps };
 }
 
-export interface DrainTroubles {
+export interface DrainForecast {
   /** The tasks that fit on no other node, each with the reason. */
   homeless: { task: string; why: string }[];
   /** One sentence for each service that would have downtime. */
@@ -71,12 +77,12 @@ export interface DrainTroubles {
  * Predicts the problems that draining the node would cause. Returns none if the user may not read the whole
  * cluster.
  */
-export async function drainTroubles(
+export async function forecastDrain(
   client: Client,
   node: string,
   onWarning: WarningHandler,
-): Promise<DrainTroubles> {
-  const cell = await ifReadable(readLiveCell(client), onWarning);
+): Promise<DrainForecast> {
+  const cell = await ifReadable(readClusterSnapshot(client), onWarning);
   if (!cell) return { homeless: [], gaps: [] };
   const profile = await profileOfScheduler(client, {}, onWarning);
   const gone = new Set([node]);
@@ -84,15 +90,15 @@ export async function drainTroubles(
   const homeless = ours.flatMap((one) =>
     one.node === undefined ? [{ task: keyOf(one.task), why: one.explanation.message }] : [],
   );
-  return { homeless, gaps: gapsOf(cell, gone, ours) };
+  return { homeless, gaps: downtimeWarnings(cell, gone, ours) };
 }
 
 /**
  * Lists the services that would have downtime, because they run only on these nodes and cannot surge.
  * Services that fit on no other node are omitted, because that is reported separately.
  */
-function gapsOf(
-  { jobs, tasks }: LiveCell,
+function downtimeWarnings(
+  { jobs, tasks }: ClusterSnapshot,
   gone: ReadonlySet<string>,
   ours: readonly PlannedTask[],
 ): string[] {
@@ -104,7 +110,7 @@ function gapsOf(
   return jobs.flatMap((job) => {
     const key = keyOf(job);
     if (job.spec.type !== 'Service' || !here.has(key) || elsewhere.has(key) || !moving.has(key)) return [];
-    const why = whyNoStandIn(job);
+    const why = whyCannotSurge(job);
     return why === undefined
       ? []
       : [`job ${key} runs on no other node, and will be unavailable while it moves: ${why}`];
@@ -116,7 +122,7 @@ function gapsOf(
  * replacements.
  */
 function withoutNodes(
-  cell: LiveCell & { profile: Profile },
+  cell: ClusterSnapshot & { profile: Profile },
   gone: ReadonlySet<string>,
 ): { lost: Task[]; ours: PlannedTask[] } {
   const isLost = ({ spec, status }: Task): boolean =>
@@ -126,10 +132,10 @@ function withoutNodes(
   const lost = cell.tasks.filter(
     (task) => isLost(task) && !ofNodes.has(`${task.metadata.namespace}/${task.spec.job}`),
   );
-  const moving = lost.filter((task) => isMadeAnew(task) && !task.metadata.deletionTimestamp);
+  const moving = lost.filter((task) => wouldBeRecreated(task) && !task.metadata.deletionTimestamp);
   const left = cell.tasks.filter((task) => !isLost(task));
   const nodes = cell.nodes.filter(({ metadata }) => !gone.has(metadata.name));
-  const copies = new Set(moving.map(madeAnew));
+  const copies = new Set(moving.map(replacementOf));
   const planned = planTasks({ ...cell, nodes, tasks: left }, [...waitingTasks(left), ...copies]);
   return { lost, ours: planned.filter(({ task }) => copies.has(task)) };
 }
@@ -148,12 +154,12 @@ function nodesOf(nodes: readonly Node[], target: string): string[] {
 }
 
 /** Returns whether a job, a reservation or another controller would recreate the task. */
-function isMadeAnew(task: Task): boolean {
+function wouldBeRecreated(task: Task): boolean {
   return task.spec.job !== undefined || controllerOf(task) !== undefined;
 }
 
 /** Returns the unscheduled replacement that the task's controller would create. */
-function madeAnew(task: Task): Task {
+function replacementOf(task: Task): Task {
   return { ...unbound(task), metadata: { ...task.metadata, uid: `plan/${task.metadata.uid}` } };
 }
 
@@ -161,7 +167,7 @@ function madeAnew(task: Task): Task {
  * Describes the disruption budgets that would slow down or block a drain, because they allow fewer
  * disruptions than it needs.
  */
-function heldBack({ jobs, podBudgets }: LiveCell, ending: readonly Task[]): string[] {
+function heldBack({ jobs, podBudgets }: ClusterSnapshot, ending: readonly Task[]): string[] {
   const ofJobs = jobs.flatMap((job) => {
     const budget = disruptionBudget(job);
     const { name, namespace } = job.metadata;

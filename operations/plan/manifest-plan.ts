@@ -42,22 +42,22 @@ import type { Clock } from '../../lib/clock.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
 import type { Applied } from '../apply/apply-objects.ts';
-import type { WantedObject } from '../apply/manifest-objects.ts';
+import type { DesiredObject } from '../apply/manifest-objects.ts';
 import {
-  type LiveCell,
+  type ClusterSnapshot,
   profileOfScheduler,
-  readLiveCell,
+  readClusterSnapshot,
   readNamespaces,
   waitingTasks,
 } from '../live-cell.ts';
 import type { WarningHandler } from '../warnings.ts';
 import { DryRuns } from './dry-runs.ts';
-import { claimsToCome } from './planned-claims.ts';
+import { plannedClaims } from './planned-claims.ts';
 import {
   afterQueues,
   changesOfJobs,
   changesWithoutCluster,
-  replaced,
+  mergePlanned,
   type TaskChange,
 } from './planned-jobs.ts';
 import { jobsOfWorkloads } from './workload-jobs.ts';
@@ -66,7 +66,7 @@ export type { PlannedTask };
 
 export interface PlanOptions extends ProfileFlags {
   client: Client;
-  wanted: readonly WantedObject[];
+  wanted: readonly DesiredObject[];
   clock: Clock;
   onWarning: WarningHandler;
 }
@@ -123,7 +123,7 @@ const workloadKinds: readonly Resource<KubeObject>[] = [
 
 export async function planManifest(options: PlanOptions): Promise<ManifestPlan> {
   const { client, clock, wanted, onWarning } = options;
-  const whole = await readLiveCell(client).catch((error: unknown) => {
+  const whole = await readClusterSnapshot(client).catch((error: unknown) => {
     if (hasReason(error, 'Forbidden')) return undefined;
     throw error;
   });
@@ -160,7 +160,7 @@ export async function planManifest(options: PlanOptions): Promise<ManifestPlan> 
   const schedulerName = created[0]?.spec.schedulerName;
   const profile = await profileOfScheduler(client, { ...options, schedulerName }, onWarning);
   const cell = withPlanned(live, manifest);
-  const claims = await claimsToCome(dryRuns, jobs, { tasks: created, claims: cell.claims.claims });
+  const claims = await plannedClaims(dryRuns, jobs, { tasks: created, claims: cell.claims.claims });
   cell.claims.claims.push(...claims);
   const planned = planTasks({ ...cell, tasks: left, profile }, [...waitingTasks(left), ...created]);
   const isNew = new Set(created);
@@ -224,7 +224,7 @@ function withOwnUid(task: Task): Task {
 async function jobsToCome(
   dryRuns: DryRuns,
   manifest: Planned,
-  { live, now }: { live: LiveCell; now: number },
+  { live, now }: { live: ClusterSnapshot; now: number },
 ): Promise<Job[]> {
   const there = new Set(live.jobs.map(keyOf));
   const runs = manifest.of(CronJob).map((cronJob) => {
@@ -251,18 +251,18 @@ async function jobsToCome(
   return jobs;
 }
 
-function withPlanned(live: LiveCell, manifest: Planned) {
+function withPlanned(live: ClusterSnapshot, manifest: Planned) {
   const { claims, volumes, classes } = live.claims;
   return {
     ...live,
-    namespaces: replaced(live.namespaces, manifest.of(Namespace)),
-    jobs: replaced(live.jobs, manifest.of(Job)),
-    podBudgets: replaced(live.podBudgets, manifest.of(PodDisruptionBudget)),
+    namespaces: mergePlanned(live.namespaces, manifest.of(Namespace)),
+    jobs: mergePlanned(live.jobs, manifest.of(Job)),
+    podBudgets: mergePlanned(live.podBudgets, manifest.of(PodDisruptionBudget)),
     claims: {
-      claims: replaced(claims, manifest.of(PersistentVolumeClaim)),
-      volumes: replaced(volumes, manifest.of(PersistentVolume)),
-      classes: replaced(classes, manifest.of(StorageClass)),
+      claims: mergePlanned(claims, manifest.of(PersistentVolumeClaim)),
+      volumes: mergePlanned(volumes, manifest.of(PersistentVolume)),
+      classes: mergePlanned(classes, manifest.of(StorageClass)),
     },
-    priorityClasses: replaced(live.priorityClasses, manifest.of(PriorityClass)),
+    priorityClasses: mergePlanned(live.priorityClasses, manifest.of(PriorityClass)),
   };
 }

@@ -8,7 +8,7 @@ import type { DryRuns } from './dry-runs.ts';
  * Returns the missing claims. One claim per template is created with a dry run to get the defaults, and the
  * rest are copies with other names.
  */
-export async function claimsToCome(
+export async function plannedClaims(
   dryRuns: DryRuns,
   jobs: readonly Job[],
   { tasks, claims }: { tasks: readonly Task[]; claims: readonly PersistentVolumeClaim[] },

@@ -5,14 +5,14 @@
  */
 import { withClaims } from '../../api/kinds/jobs/claim-names.ts';
 import { jobNameLabel, taskIndexLabel, templateHashLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import { outsideQueue, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
 import { type Job, type Node, type Queue, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
-import { tiedTo } from '../../controllers/job/node-fit.ts';
-import { placesOf } from '../../controllers/job/places.ts';
+import { pinnedToNode } from '../../controllers/job/node-fit.ts';
+import { assignNodes } from '../../controllers/job/places.ts';
 import { taskName } from '../../controllers/job/plan.ts';
 import { factsOf } from '../../controllers/job/task-facts.ts';
 import { taskDraft, templateHash } from '../../controllers/job/task-template.ts';
@@ -99,11 +99,11 @@ async function admittedTasks(
   const view = await readQueueView(client);
   const decisions = settledQueues({
     ...view,
-    jobs: replaced(
+    jobs: mergePlanned(
       view.jobs,
       jobs.filter(({ spec }) => spec.queue),
     ),
-    queues: replaced(view.queues, queues),
+    queues: mergePlanned(view.queues, queues),
   });
   return new Map(
     decisions.flatMap(({ admissions }) =>
@@ -113,7 +113,7 @@ async function admittedTasks(
 }
 
 /** Merges planned objects into the live ones. A planned object replaces the live object of the same name. */
-export function replaced<T extends KubeObject>(live: readonly T[], planned: readonly T[]): T[] {
+export function mergePlanned<T extends KubeObject>(live: readonly T[], planned: readonly T[]): T[] {
   const isPlanned = new Set(planned.map(keyOf));
   return [...live.filter((object) => !isPlanned.has(keyOf(object))), ...planned];
 }
@@ -139,13 +139,13 @@ async function changeOfJob(
   const done = new Set(current.map(indexOf));
   const missing = [...places.keys()].filter((index) => !done.has(index));
   const running = current.filter(({ status }) => !isTerminal(status.phase)).length;
-  const room = (job.spec.type === 'Batch' ? (job.spec.parallelism ?? wanted) : wanted) - running;
-  const needed = missing.slice(0, Math.max(0, room));
+  const freeSlots = (job.spec.type === 'Batch' ? (job.spec.parallelism ?? wanted) : wanted) - running;
+  const needed = missing.slice(0, Math.max(0, freeSlots));
   const indexes = needed.slice(0, Math.max(0, admitted - running));
   const untied = await tasksOf(dryRuns, job, { indexes, mine });
   const created = untied.map((task) => {
     const node = places.get(task.spec.index ?? -1);
-    return node === undefined ? task : { ...task, spec: { ...task.spec, ...tiedTo(node, task.spec) } };
+    return node === undefined ? task : { ...task, spec: { ...task.spec, ...pinnedToNode(node, task.spec) } };
   });
   return { created, ended, kept: running, queued: needed.length - indexes.length };
 }
@@ -156,8 +156,8 @@ function placesFor(
   mine: readonly Task[],
   nodes: readonly Node[],
 ): ReadonlyMap<number, string | undefined> {
-  if (job.spec.type === 'PerNode') return placesOf(job, factsOf(job, mine, 0), nodes).nodes;
-  return new Map(Array.from({ length: wantedTasks(job) }, (_, index) => [index, undefined]));
+  if (job.spec.type === 'PerNode') return assignNodes(job, factsOf(job, mine, 0), nodes).nodes;
+  return new Map(Array.from({ length: desiredTaskCount(job) }, (_, index) => [index, undefined]));
 }
 
 function indexOf({ metadata }: Pick<Task, 'metadata'>): number {

@@ -4,7 +4,7 @@
  * the current state after each.
  */
 
-import { isLeaving, placeKeyOf, whyNoStandIn } from '../../api/kinds/disruptions/stand-in.ts';
+import { isLeaving, taskSlotKey, whyCannotSurge } from '../../api/kinds/disruptions/stand-in.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -20,7 +20,7 @@ import {
   planMoves,
   type RebalanceOptions,
 } from '../../scheduler/rebalance/rebalance.ts';
-import { profileOfScheduler, readLiveCell, waitingTasks } from '../live-cell.ts';
+import { profileOfScheduler, readClusterSnapshot, waitingTasks } from '../live-cell.ts';
 import type { WarningHandler } from '../warnings.ts';
 
 export { type ObjectiveName, objectiveNames } from '../../scheduler/rebalance/rebalance.ts';
@@ -51,14 +51,14 @@ export type MoveOutcome =
 
 export interface RebalancePlan {
   moves: Move[];
-  held: HeldBack[];
+  held: SkippedJob[];
 }
 
 export interface RebalanceResult {
   moved: number;
   /** The number of moves that failed. */
   failed: number;
-  held: HeldBack[];
+  held: SkippedJob[];
 }
 
 const pauseMs = 500;
@@ -68,14 +68,14 @@ async function movesNow(
   { client, objectives, ...request }: RebalanceRequest,
   limits: Partial<RebalanceOptions> = {},
 ): Promise<Move[]> {
-  const live = await readLiveCell(client);
+  const live = await readClusterSnapshot(client);
   const profile = await profileOfScheduler(client, request, request.onWarning);
   const { atMost, allowGaps } = request;
   const options = { objectives: new Set(objectives), atMost, allowGaps, ...limits };
   return planMoves({ ...live, profile }, waitingTasks(live.tasks), options);
 }
 
-export interface HeldBack {
+export interface SkippedJob {
   job: string;
   why: string;
   /** The benefit that the job's first move would have. */
@@ -83,7 +83,7 @@ export interface HeldBack {
 }
 
 /** Lists the services whose moves would help, but are skipped because they would cause downtime. */
-async function heldBack(request: RebalanceRequest): Promise<HeldBack[]> {
+async function heldBack(request: RebalanceRequest): Promise<SkippedJob[]> {
   if (request.allowGaps) return [];
   // The caller has already received the same warnings.
   const moves = await movesNow(
@@ -95,7 +95,7 @@ async function heldBack(request: RebalanceRequest): Promise<HeldBack[]> {
   const { items: jobs } = await request.client.list(Job);
   return jobs.flatMap((job) => {
     const move = gapped.find(({ task }) => controllerOf(task)?.uid === job.metadata.uid);
-    const why = move && whyNoStandIn(job);
+    const why = move && whyCannotSurge(job);
     return move && why !== undefined ? [{ job: keyOf(job), why, gain: move.gain }] : [];
   });
 }
@@ -115,7 +115,7 @@ export async function rebalance(run: RebalanceRun): Promise<RebalanceResult> {
     if (!move) break;
     const outcome = await carryOut(run, move);
     if (outcome.moved) made++;
-    else staying.add(placeKeyOf(move.task));
+    else staying.add(taskSlotKey(move.task));
     run.onMove(outcome);
   }
   return { moved: made, failed: staying.size, held: signal.aborted ? [] : await heldBack(run) };
@@ -132,7 +132,7 @@ async function carryOut(run: RebalanceRun, move: Move): Promise<MoveOutcome> {
     if (!hasReason(error, 'TooManyRequests', 'Conflict', 'NotFound')) throw error;
     return { move, moved: false, problem: messageOf(error) };
   }
-  const node = await arrival(run, task);
+  const node = await awaitReplacement(run, task);
   if (node === undefined)
     return { move, moved: false, problem: 'its replacement did not become ready in time' };
   return { move, moved: true, node, durationMs: clock.monotonicMs() - startMs };
@@ -142,7 +142,7 @@ async function carryOut(run: RebalanceRun, move: Move): Promise<MoveOutcome> {
  * Waits until the task is terminating and its replacement is serving, and returns the replacement's node.
  * Returns undefined if the move was abandoned or timed out.
  */
-async function arrival(
+async function awaitReplacement(
   { client, clock, signal, timeoutMs }: RebalanceRun,
   { metadata: { namespace = '', uid }, spec: { job = '', index } }: Task,
 ): Promise<string | undefined> {

@@ -22,7 +22,7 @@ export interface NamedLoad {
   tasks: readonly SimTask[];
 }
 
-export const usualHours = 6;
+export const defaultHours = 6;
 
 /**
  * The machine failure model: the fraction of machines that never join, and the mean lifetime of the others.
@@ -45,11 +45,11 @@ export async function chosenLoad(choice: LoadChoice): Promise<NamedLoad> {
   if (traceFile !== undefined)
     return { name: traceFile, tasks: lastHours(parseTrace(await readTextFile(traceFile), traceFile), hours) };
   const name = byWord.get(load);
-  if (name) return madeUpLoad(name, choice);
+  if (name) return syntheticLoad(name, choice);
   const words = [...byWord.keys()].join(', ');
   throw new ApiError('BadRequest', `--load: unknown load ${JSON.stringify(load)}; use one of ${words}`);
 }
 
-export function madeUpLoad(name: Load, { hours = usualHours, cores, seed }: LoadChoice): NamedLoad {
+export function syntheticLoad(name: Load, { hours = defaultHours, cores, seed }: LoadChoice): NamedLoad {
   return { name, tasks: loads[name]({ hours, cores, seed }) };
 }

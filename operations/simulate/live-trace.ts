@@ -43,8 +43,8 @@ const writesAtOnce = 100;
 /**
  * After the last task is submitted, stop waiting for pending tasks if none has been scheduled for this long.
  */
-const patienceMs = 60_000;
-const lookMs = 250;
+const idleTimeoutMs = 60_000;
+const pollMs = 250;
 
 export async function runLiveTrace(options: LiveTraceOptions): Promise<LiveSummary> {
   const { client, nodesFile, speed } = options;
@@ -134,7 +134,7 @@ async function measured(trace: readonly SimTask[], run: Run): Promise<LiveSummar
   tasks.start();
   nodes.start();
   try {
-    while (!(tasks.hasSynced && nodes.hasSynced) && !signal.aborted) await sleep(clock, lookMs, signal);
+    while (!(tasks.hasSynced && nodes.hasSynced) && !signal.aborted) await sleep(clock, pollMs, signal);
     meter.begin();
     const over = new AbortController();
     const meanwhile = { ...run, signal: AbortSignal.any([signal, over.signal]) };
@@ -142,8 +142,8 @@ async function measured(trace: readonly SimTask[], run: Run): Promise<LiveSummar
     await Promise.all(
       [submit(trace, meanwhile, meter), ...failing].map((one) => one.finally(() => over.abort())),
     );
-    while (meter.waiting > 0 && clock.monotonicMs() - meter.changedMs < patienceMs && !signal.aborted)
-      await sleep(clock, lookMs, signal);
+    while (meter.waiting > 0 && clock.monotonicMs() - meter.changedMs < idleTimeoutMs && !signal.aborted)
+      await sleep(clock, pollMs, signal);
     return meter.summary(run.speed);
   } finally {
     await Promise.all([tasks.stop(), nodes.stop()]);

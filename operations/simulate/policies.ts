@@ -7,22 +7,22 @@ import { networkBandwidth } from '../../api/kinds/tasks/bandwidth.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { chooseProfile, type ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { type Load, loads } from '../../scheduler/sim/elastic/loads.ts';
-import { poolsOf, usualPool } from '../../scheduler/sim/elastic/machine-kinds.ts';
+import { poolsOf, defaultPoolSettings } from '../../scheduler/sim/elastic/machine-kinds.ts';
 import {
   type LoadStudy,
   type PolicyRow,
   type StudyOptions,
   studyPolicies,
 } from '../../scheduler/sim/elastic/policy-study.ts';
-import { parseNodes, refuseUnknownAmounts, type SimTask } from '../../scheduler/sim/trace.ts';
+import { parseNodes, rejectUnknownResources, type SimTask } from '../../scheduler/sim/trace.ts';
 import { readTextFile } from '../text-file.ts';
 import {
   chosenLoad,
   failures,
   type LoadChoice,
-  madeUpLoad,
+  syntheticLoad,
   type NamedLoad,
-  usualHours,
+  defaultHours,
 } from './chosen-load.ts';
 
 /**
@@ -50,12 +50,14 @@ export async function comparePolicies(options: PolicyOptions): Promise<LoadStudy
   const { profile } = await chooseProfile(options);
   const nodes = nodesFile === undefined ? undefined : parseNodes(await readTextFile(nodesFile), nodesFile);
   const chosen = (traceFile ?? load) === undefined ? undefined : await chosenLoad(options);
-  if (nodes && chosen) refuseUnknownAmounts(nodes, chosen.tasks);
-  const usual = [{ ...usualPool, name: 'machines', node: usualMachine(chosen?.tasks), cost: 1, max: 10_000 }];
+  if (nodes && chosen) rejectUnknownResources(nodes, chosen.tasks);
+  const usual = [
+    { ...defaultPoolSettings, name: 'machines', node: defaultMachine(chosen?.tasks), cost: 1, max: 10_000 },
+  ];
   const pools = nodes ? poolsOf(nodes) : usual;
   const shared = { pools, profile, arrivalSeconds, seed };
   const studies: LoadStudy[] = [];
-  for (const one of chosen ? [{ ...chosen, fails }] : allMadeUp(options)) {
+  for (const one of chosen ? [{ ...chosen, fails }] : allSyntheticLoads(options)) {
     const named = one.fails
       ? { load: `${one.name}, with machine failures`, ...failures }
       : { load: one.name };
@@ -70,17 +72,17 @@ export async function comparePolicies(options: PolicyOptions): Promise<LoadStudy
  * Returns the simulation's end time for a trace whose tasks all arrive at once: `hours` after their arrival.
  * Other traces need no explicit end.
  */
-function endOf(trace: readonly SimTask[], hours = usualHours): Pick<StudyOptions, 'untilSeconds'> {
+function endOf(trace: readonly SimTask[], hours = defaultHours): Pick<StudyOptions, 'untilSeconds'> {
   const [first = 0, last = 0] = [trace[0]?.arrival, trace.at(-1)?.arrival];
   return first === last ? { untilSeconds: last + hours * 3600 } : {};
 }
 
-function allMadeUp(choice: LoadChoice): (NamedLoad & { fails: boolean })[] {
+function allSyntheticLoads(choice: LoadChoice): (NamedLoad & { fails: boolean })[] {
   const steady = (Object.keys(loads) as Load[]).map((name) => ({
-    ...madeUpLoad(name, choice),
+    ...syntheticLoad(name, choice),
     fails: false,
   }));
-  return [...steady, { ...madeUpLoad('mixed', choice), fails: true }];
+  return [...steady, { ...syntheticLoad('mixed', choice), fails: true }];
 }
 
 /**
@@ -97,7 +99,7 @@ function batched(trace: readonly SimTask[]): SimTask[] {
  * Returns the default machine type. It has ephemeral storage and network bandwidth only if the trace requests
  * them.
  */
-function usualMachine(trace: readonly SimTask[] = []): Node {
+function defaultMachine(trace: readonly SimTask[] = []): Node {
   const asked = new Set(trace.flatMap(({ task }) => Object.keys(taskRequests(task.spec))));
   const more = Object.entries({ 'ephemeral-storage': '1Ti', [networkBandwidth]: '10G' });
   const allocatable = {

@@ -5,18 +5,18 @@ import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import type { Client } from '../../client/client.ts';
 import type { Profile } from '../../scheduler/core/profile.ts';
 import { chooseProfile, type ProfileFlags } from '../../scheduler/profile-choice.ts';
-import { type Compaction, compactCell } from '../../scheduler/sim/compaction.ts';
+import { type Compaction, compactCluster } from '../../scheduler/sim/compaction.ts';
 import { quantile } from '../../scheduler/sim/quantile.ts';
 import { type SimResult, type SimulationOptions, simulate } from '../../scheduler/sim/simulation.ts';
 import {
   checkpointTask,
   parseNodes,
   parseTrace,
-  refuseUnknownAmounts,
+  rejectUnknownResources,
   type SimTask,
 } from '../../scheduler/sim/trace.ts';
-import type { Fate } from '../../scheduler/sim/work.ts';
-import { profileOfScheduler, readLiveCell } from '../live-cell.ts';
+import type { TaskHistory } from '../../scheduler/sim/work.ts';
+import { profileOfScheduler, readClusterSnapshot } from '../live-cell.ts';
 import { readTextFile } from '../text-file.ts';
 import type { WarningHandler } from '../warnings.ts';
 
@@ -58,12 +58,12 @@ const compactionSeed = 42;
 
 export async function runSimulation(options: SimOptions): Promise<Simulation> {
   const { nodesFile, traceFile, onWarning } = options;
-  const live = nodesFile && traceFile ? undefined : await readLiveCell(await options.client());
+  const live = nodesFile && traceFile ? undefined : await readClusterSnapshot(await options.client());
   const nodes = nodesFile ? parseNodes(await readTextFile(nodesFile), nodesFile) : (live?.nodes ?? []);
   const trace = traceFile
     ? parseTrace(await readTextFile(traceFile), traceFile)
     : checkpoint(live?.tasks ?? []);
-  refuseUnknownAmounts(nodes, trace);
+  rejectUnknownResources(nodes, trace);
   const profile = live
     ? await profileOfScheduler(await options.client(), options, onWarning)
     : (await chooseProfile(options)).profile;
@@ -110,7 +110,7 @@ function summaryOf(
     waitingSeconds: { p50: quantile(waits, 0.5), p99: quantile(waits, 0.99), max: waits.at(-1) ?? 0 },
     ...(trials > 0
       ? {
-          compaction: compactCell(nodes, runningAt(fates, result.peakAt), {
+          compaction: compactCluster(nodes, runningAt(fates, result.peakAt), {
             trials,
             profile,
             seed: compactionSeed,
@@ -121,7 +121,7 @@ function summaryOf(
   };
 }
 
-function preemptionsOf(fates: readonly Fate[]): SimSummary['preemptions'] {
+function preemptionsOf(fates: readonly TaskHistory[]): SimSummary['preemptions'] {
   let [count, lostCpuHours] = [0, 0];
   for (const { displaced, asked } of fates) {
     count += displaced.length;
@@ -131,7 +131,7 @@ function preemptionsOf(fates: readonly Fate[]): SimSummary['preemptions'] {
   return { count, lostCpuHours };
 }
 
-function runningAt(fates: readonly Fate[], at: number): Task[] {
+function runningAt(fates: readonly TaskHistory[], at: number): Task[] {
   return fates
     .filter(({ placedAt = Number.POSITIVE_INFINITY, endedAt = Number.POSITIVE_INFINITY, displaced }) =>
       [...displaced, { from: placedAt, until: endedAt }].some(({ from, until }) => from <= at && at < until),

@@ -1,5 +1,5 @@
 /** Summarizes a job's rollout progress, and the reasons why its tasks are not running. Pure functions. */
-import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
@@ -49,7 +49,7 @@ export function progressOf(
 function serviceText(job: Job, nowMs: number | undefined): string {
   const { replicas = 0, updatedReplicas = 0, readyReplicas = 0 } = job.status;
   const old = replicas - updatedReplicas;
-  const count = `${updatedReplicas} of ${wantedTasks(job)} tasks`;
+  const count = `${updatedReplicas} of ${desiredTaskCount(job)} tasks`;
   const settings = nowMs === undefined ? [] : newSettings(job, nowMs);
   const has = updatedReplicas === 1 ? 'has' : 'have';
   const updated = settings.length === 0 ? `${count} up to date` : `${count} ${has} ${settings.join(' and ')}`;
@@ -61,14 +61,14 @@ function batchText(job: Job): string {
   const { succeeded = 0, running = 0, pending = 0, failed = 0 } = job.status;
   const counts = Object.entries({ running, pending, 'failed attempts': failed });
   const rest = counts.filter(([, count]) => count > 0).map(([what, count]) => `${count} ${what}`);
-  return [`${succeeded} of ${wantedTasks(job)} tasks completed`, ...rest].join(', ');
+  return [`${succeeded} of ${desiredTaskCount(job)} tasks completed`, ...rest].join(', ');
 }
 
 /**
  * Lists the distinct reasons why tasks are not running or have failed, most frequent first, each with one
  * example task.
  */
-export function holdUps(tasks: readonly Task[]): string[] {
+export function notRunningReasons(tasks: readonly Task[]): string[] {
   const byReason = new Map<string, string[]>();
   for (const { metadata, status } of tasks) {
     const reason = status.phase === 'Succeeded' ? undefined : whyNotRunning(status);

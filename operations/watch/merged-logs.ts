@@ -24,7 +24,7 @@ import {
   type LogSource,
   logLines,
   logSources,
-  wasPassedOver,
+  willNeverStart,
   whenStarted,
 } from './task-logs.ts';
 
@@ -54,7 +54,7 @@ export function mergedLogs(
 ): Observable<LogEvent> {
   return selectedTasks(context, selection).pipe(
     mergeMap((task) => logSources(task, selection.containers)),
-    filter((source) => !wasPassedOver(source)),
+    filter((source) => !willNeverStart(source)),
     mergeMap((source) => containerLog(context, source, query)),
     takeUntil(aborted(context.signal)),
   );

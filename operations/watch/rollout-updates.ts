@@ -25,7 +25,7 @@ import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
-import { holdUps, type Progress, progressOf } from './job-progress.ts';
+import { notRunningReasons, type Progress, progressOf } from './job-progress.ts';
 import { aborted, after, type WatchContext } from './streams.ts';
 
 const pollMs = 500;
@@ -148,7 +148,7 @@ function polls({ clock, signal }: WatchContext, { name, progress, timeoutMs }: R
 
 async function blockingReasons(client: Client, selection: Rollout['tasks']): Promise<string[]> {
   const listed = client.list(Task, selection).then(({ items }) => items);
-  return holdUps(await orIfUnreachable(listed, [])).slice(0, maximumReasons);
+  return notRunningReasons(await orIfUnreachable(listed, [])).slice(0, maximumReasons);
 }
 
 /**

@@ -93,7 +93,7 @@ export function hasStarted(source: LogSource): boolean {
 }
 
 /** Returns whether the task terminated before this container started, so that it will never have a log. */
-export function wasPassedOver(source: LogSource): boolean {
+export function willNeverStart(source: LogSource): boolean {
   return statusOf(source)?.state.terminated?.reason === 'ContainerNotStarted';
 }
 

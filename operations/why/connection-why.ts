@@ -2,8 +2,8 @@
 
 import {
   type ConnectionVerdict,
-  judgeConnection,
-  type Party,
+  evaluateConnection,
+  type ConnectionEndpoint,
 } from '../../api/kinds/networking/policies/connection.ts';
 import type { Protocol } from '../../api/kinds/networking/policies/network-policy.ts';
 import { ownAddresses } from '../../api/kinds/networking/policies/peer-groups.ts';
@@ -31,8 +31,8 @@ export interface ConnectionQuery {
 }
 
 export interface ConnectionExplanation {
-  from: Party;
-  to: Party;
+  from: ConnectionEndpoint;
+  to: ConnectionEndpoint;
   /** Empty if the query names no port and `to` declares none. */
   ports: (Port & ConnectionVerdict)[];
 }
@@ -48,7 +48,7 @@ export async function explainConnection(
   return {
     from,
     to,
-    ports: ports.map((each) => ({ ...each, ...judgeConnection({ from, to, ...each }, policies) })),
+    ports: ports.map((each) => ({ ...each, ...evaluateConnection({ from, to, ...each }, policies) })),
   };
 }
 
@@ -56,7 +56,7 @@ export async function explainConnection(
  * Resolves one end of the connection: a task, a job's first task, either of those in another namespace
  * (`db.shop`), or an external IP address.
  */
-async function partyNamed(word: string, scope: Scope): Promise<Party> {
+async function partyNamed(word: string, scope: Scope): Promise<ConnectionEndpoint> {
   if (familyOf(word)) return { address: canonicalAddress(word) };
   const { client, namespace } = scope;
   const find = async (name: string, place: string): Promise<Task> =>
@@ -82,21 +82,24 @@ async function partyNamed(word: string, scope: Scope): Promise<Party> {
 /**
  * Picks addresses of the same IP family for both ends. A dual-stack task uses the family of the other end.
  */
-function inOneFamily(from: Party, to: Party): [Party, Party] {
-  const like = (party: Party, other: Party): Party => {
+function inOneFamily(
+  from: ConnectionEndpoint,
+  to: ConnectionEndpoint,
+): [ConnectionEndpoint, ConnectionEndpoint] {
+  const like = (party: ConnectionEndpoint, other: ConnectionEndpoint): ConnectionEndpoint => {
     const address = party.task && taskAddress(party.task, familyOf(other.address));
     return address === undefined ? party : { ...party, address };
   };
   return from.task ? [like(from, to), to] : [from, like(to, from)];
 }
 
-function declaredPorts({ task }: Party): Port[] {
+function declaredPorts({ task }: ConnectionEndpoint): Port[] {
   const ports = (task?.spec.containers ?? []).flatMap((container) => container.ports ?? []);
   return ports.map(({ protocol, containerPort: port }) => ({ protocol, port }));
 }
 
 /** Parses a port given as a number (`80`), with a protocol (`53/UDP`), or by name (`http`). */
-function portNamed(text: string, { task }: Party): Port {
+function portNamed(text: string, { task }: ConnectionEndpoint): Port {
   const [word = '', protocol = 'TCP'] = text.split('/');
   const known = (task?.spec.containers ?? [])
     .flatMap((container) => container.ports ?? [])

@@ -2,25 +2,25 @@
  * Explains, for `gantry why`, why a task is being moved off its node and what the move is waiting for. Pure
  * functions.
  */
-import { isLeaving, isMarked, standInOf } from '../../api/kinds/disruptions/stand-in.ts';
+import { isLeaving, isMarkedLeaving, findReplacement } from '../../api/kinds/disruptions/stand-in.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { leavingCondition, whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
-import type { LiveCell } from '../live-cell.ts';
+import type { ClusterSnapshot } from '../live-cell.ts';
 
 /** Returns a phrase to follow the task's name, or undefined if the task was never marked for a move. */
-export function whyLeaving(task: Task, { jobs, tasks }: LiveCell, nowMs: number): string | undefined {
-  if (!isMarked(task)) return undefined;
+export function whyLeaving(task: Task, { jobs, tasks }: ClusterSnapshot, nowMs: number): string | undefined {
+  if (!isMarkedLeaving(task)) return undefined;
   const { message } = conditionOf(task.status.conditions, leavingCondition) ?? {};
   const because = message ? `, because ${message}` : '';
   const job = jobs.find(({ metadata }) => metadata.uid === controllerOf(task)?.uid);
   if (task.metadata.deletionTimestamp === undefined && !(job && isLeaving(job, task, nowMs)))
     return `stays on ${task.spec.nodeName}: it was being moved${because}, but no replacement became ready in time`;
-  return `is being moved off ${task.spec.nodeName}${because}; ${standInText(standInOf(task, tasks))}`;
+  return `is being moved off ${task.spec.nodeName}${because}; ${replacementText(findReplacement(task, tasks))}`;
 }
 
-function standInText(standIn: Task | undefined): string {
+function replacementText(standIn: Task | undefined): string {
   if (!standIn) return 'it has no replacement yet';
   const { name } = standIn.metadata;
   const { nodeName } = standIn.spec;

@@ -1,5 +1,5 @@
 /** Explains the size of a node pool, and what keeps it from its desired size. */
-import { wantedNodes } from '../../api/kinds/autoscaling/pool-size.ts';
+import { desiredNodeCount } from '../../api/kinds/autoscaling/pool-size.ts';
 import type { Machine, NodePool } from '../../api/kinds/resources.ts';
 
 export interface PoolExplanation {
@@ -23,7 +23,7 @@ export function explainPool(pool: NodePool): PoolExplanation {
     pool: pool.metadata.name,
     nodes,
     ready,
-    wanted: wantedNodes(pool),
+    wanted: desiredNodeCount(pool),
     reason,
     obstacles: conditions
       .filter(({ status }) => status !== 'True')

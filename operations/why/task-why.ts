@@ -12,20 +12,20 @@ import type { Clock } from '../../lib/clock.ts';
 import type { RankedNode } from '../../scheduler/core/schedule.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { leaseNameOf, movesAfterMs } from '../../scheduler/scheduler.ts';
-import { ForkedCell } from '../../scheduler/what-if/forked-cell.ts';
+import { WhatIfCluster } from '../../scheduler/what-if/forked-cell.ts';
 import { whyGangPending } from '../../scheduler/what-if/gang-why.ts';
 import {
-  gangOutlookOf,
-  longestToComeMs,
-  type Outlook,
-  outlookOf,
-  outlookText,
+  estimateGangStart,
+  longestCompetingDeadlineMs,
+  type StartEstimate,
+  estimateStart,
+  formatStartEstimate,
 } from '../../scheduler/what-if/outlook.ts';
-import { type CellCopy, type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
+import { type PlanInput, type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
 import { whyNoMachine } from '../../scheduler/what-if/pool-why.ts';
 import { whyNoUnit } from '../../scheduler/what-if/reservation-ideas.ts';
-import { type Why, whyPending } from '../../scheduler/what-if/why.ts';
-import { ifReadable, profileOfScheduler, readLiveCell, waitingTasks } from '../live-cell.ts';
+import { type PendingAnalysis, whyPending } from '../../scheduler/what-if/why.ts';
+import { ifReadable, profileOfScheduler, readClusterSnapshot, waitingTasks } from '../live-cell.ts';
 import type { WarningHandler } from '../warnings.ts';
 import { whyLeaving } from './leaving-why.ts';
 
@@ -57,7 +57,7 @@ export interface PendingTaskExplanation {
   type: 'PendingTask';
   task: Task;
   /** Whether the task fits, and if not, which changes would place it. */
-  answer: Why;
+  answer: PendingAnalysis;
   /** What the task waits for, if that is something other than a node that fits. */
   message: string | undefined;
   /** The reason why the task cannot use a reservation. */
@@ -65,7 +65,7 @@ export interface PendingTaskExplanation {
   /** A message about whether a node pool will provision a machine for the task. */
   pools: string | undefined;
   /** The estimate of when the task will start. */
-  outlook: Outlook | undefined;
+  outlook: StartEstimate | undefined;
   /** `outlook`, formatted as a sentence. */
   expectedStart: string | undefined;
   /** The decision on this task when all pending tasks are scheduled together. */
@@ -78,7 +78,7 @@ export async function explainTask(key: ObjectKey, options: ExplainOptions): Prom
   const { client, clock, onWarning } = options;
   const task = await client.get(Task, key);
   const { phase } = task.status;
-  const read = isTerminal(phase) ? undefined : await ifReadable(readLiveCell(client), onWarning);
+  const read = isTerminal(phase) ? undefined : await ifReadable(readClusterSnapshot(client), onWarning);
   if (!read) {
     const cause = whyNotRunning(task.status);
     const message = `${isTerminal(phase) ? 'has terminated:' : 'is'} ${phase}${cause === undefined ? '' : `: ${cause}`}`;
@@ -87,24 +87,27 @@ export async function explainTask(key: ObjectKey, options: ExplainOptions): Prom
   const { schedulerName } = task.spec;
   const profile = await profileOfScheduler(client, { ...options, schedulerName }, onWarning);
   const live = { ...read, profile };
-  const cell = new ForkedCell(live.nodes, live.tasks, live);
+  const cell = new WhatIfCluster(live.nodes, live.tasks, live);
   if (task.spec.nodeName !== undefined)
     return { type: 'BoundTask', task, leaving: whyLeaving(task, read, clock.now()), nodes: cell.rank(task) };
   const together = rehearse(live, task);
   const answer = task.spec.gang
     ? whyGangPending(live, task, gangOf(live.tasks, task))
     : whyPending(cell, task);
-  const toComeLastsMs = longestToComeMs(task, { waiting: waitingTasks(live.tasks), jobs: live.jobs });
+  const toComeLastsMs = longestCompetingDeadlineMs(task, {
+    waiting: waitingTasks(live.tasks),
+    jobs: live.jobs,
+  });
   const times = { nowMs: clock.now(), movesAfterMs, toComeLastsMs };
   const outlook = answer.fits
     ? undefined
     : task.spec.gang
-      ? gangOutlookOf(cell, gangOf(live.tasks, task), times)
-      : outlookOf(cell, task, times);
+      ? estimateGangStart(cell, gangOf(live.tasks, task), times)
+      : estimateStart(cell, task, times);
   const message = await nextStep(options, task, { answer, together });
   const pools = answer.fits || message !== undefined ? undefined : await machineFor(options, task, cell);
   const reservation = answer.fits ? undefined : whyNoUnit(cell, task);
-  const expectedStart = outlook && outlookText(outlook);
+  const expectedStart = outlook && formatStartEstimate(outlook);
   return { type: 'PendingTask', task, answer, message, reservation, pools, outlook, expectedStart, together };
 }
 
@@ -115,7 +118,7 @@ export async function explainTask(key: ObjectKey, options: ExplainOptions): Prom
 async function nextStep(
   options: ExplainOptions,
   { metadata, spec: { schedulerName, schedulingGates = [] }, status: { pending } }: Task,
-  { answer, together }: { answer: Why; together: PlannedTask | undefined },
+  { answer, together }: { answer: PendingAnalysis; together: PlannedTask | undefined },
 ): Promise<string | undefined> {
   if (schedulingGates.length === 1 && schedulingGates[0]?.name === queueGate)
     return `it waits for capacity in queue ${metadata.labels?.[queueLabel]}; 'gantry get queues' shows the limit and the usage`;
@@ -137,7 +140,7 @@ async function nextStep(
 async function machineFor(
   { client, clock }: ExplainOptions,
   task: Task,
-  cell: ForkedCell,
+  cell: WhatIfCluster,
 ): Promise<string | undefined> {
   const { items: pools } = await client.list(NodePool).catch((error: unknown) => {
     if (hasReason(error, 'Forbidden', 'NotFound')) return { items: [] };
@@ -172,7 +175,7 @@ function gangOf(tasks: readonly Task[], { metadata: { namespace }, spec: { job }
 /**
  * Simulates scheduling all pending tasks, with gangs and preemption, and returns the decision for this task.
  */
-function rehearse(live: CellCopy, task: Task): PlannedTask | undefined {
+function rehearse(live: PlanInput, task: Task): PlannedTask | undefined {
   const planned = planTasks(live, waitingTasks(live.tasks));
   return planned.find((one) => one.task.metadata.uid === task.metadata.uid);
 }

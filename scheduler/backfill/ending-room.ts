@@ -5,7 +5,7 @@
  *
  * Invariant: the search leaves the cluster state unchanged.
  */
-import type { MovingTools } from '../cell-trial.ts';
+import type { SimulationContext } from '../cell-trial.ts';
 import { fitsWithout } from '../cell-trial.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
@@ -19,7 +19,7 @@ const maxTries = 16;
  * The maximum number of simultaneous capacity holds for tasks outside gangs, so that a backlog of large tasks
  * cannot block the whole cluster.
  */
-const maxRooms = 16;
+const maxHolds = 16;
 /** The assumed delay between a scheduling decision and the task's start, from which its deadline counts. */
 const startMs = 30_000;
 
@@ -34,11 +34,11 @@ export interface Candidate {
  * tasks with deadlines would not free enough, or if no newer task has overtaken this task, so that it needs
  * no hold.
  */
-export function roomByEnds(tools: MovingTools, task: SchedulingTask): Preemption | undefined {
+export function holdUntilDeadlines(tools: SimulationContext, task: SchedulingTask): Preemption | undefined {
   const { rooms, snapshot } = tools.state;
   if (rooms.nowMs === undefined || !rooms.isOvertaken(task)) return undefined;
-  if (!task.gang && rooms.byEnds().length >= maxRooms) return undefined;
-  const soonest = soonestEnds(tools, task);
+  if (!task.gang && rooms.byEnds().length >= maxHolds) return undefined;
+  const soonest = soonestFreeNode(tools, task);
   if (!soonest) return undefined;
   const { slot, endsByMs } = soonest;
   return { node: snapshot.names[slot] ?? '', slot, victims: [], overridesBudgets: false, endsByMs };
@@ -48,7 +48,7 @@ export function roomByEnds(tools: MovingTools, task: SchedulingTask): Preemption
  * Returns the node on which the task would fit soonest, assuming that no other task takes the resources that
  * become free.
  */
-export function soonestEnds(tools: MovingTools, task: SchedulingTask): Candidate | undefined {
+export function soonestFreeNode(tools: SimulationContext, task: SchedulingTask): Candidate | undefined {
   const { state } = tools;
   const { snapshot } = state;
   const candidates: Candidate[] = [];
@@ -91,7 +91,7 @@ function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): C
 /**
  * Places a task on capacity held for another task, provided that it finishes before the capacity is needed.
  */
-export function backfill({ state, schedule }: MovingTools, task: SchedulingTask): Decision | undefined {
+export function backfill({ state, schedule }: SimulationContext, task: SchedulingTask): Decision | undefined {
   const { nowMs } = state.rooms;
   if (nowMs === undefined) return undefined;
   const endMs = state.rooms.endIfStarted(task, nowMs + startMs);

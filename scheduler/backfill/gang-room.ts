@@ -8,7 +8,7 @@
 
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import { clearableDomains, type Domain, withinDomain } from '../core/gang-domains.ts';
-import { type Candidate, candidateOf, compareCandidates } from '../core/preemption.ts';
+import { type PreemptionCandidate, candidateOf, compareCandidates } from '../core/preemption.ts';
 import type { Preemption } from '../core/preemption-index.ts';
 import type { GangPlaces, GangTools, WaitingGang } from '../gang-placement.ts';
 
@@ -20,15 +20,15 @@ const maxOffers = 16;
 
 interface Offer {
   domain: Domain;
-  cost: Candidate;
+  cost: PreemptionCandidate;
 }
 
 /** Holds capacity for the required number of gang members. Returns undefined if not enough can be freed. */
-export function makeRoomForGang(tools: GangTools, gang: WaitingGang): GangPlaces<Preemption> | undefined {
+export function preemptForGang(tools: GangTools, gang: WaitingGang): GangPlaces<Preemption> | undefined {
   const [first] = gang.members;
-  if (first?.gang?.topologyKey === undefined) return roomWithin(tools, gang, undefined);
+  if (first?.gang?.topologyKey === undefined) return holdWithinDomain(tools, gang, undefined);
   const domain = cheapestDomain(tools, gang, first);
-  return domain && roomWithin(tools, gang, domain);
+  return domain && holdWithinDomain(tools, gang, domain);
 }
 
 function cheapestDomain(tools: GangTools, gang: WaitingGang, first: SchedulingTask): Domain | undefined {
@@ -47,7 +47,7 @@ function cheapestDomain(tools: GangTools, gang: WaitingGang, first: SchedulingTa
   return offers.sort((left, right) => compareCandidates(left.cost, right.cost))[0]?.domain;
 }
 
-function roomWithin(
+function holdWithinDomain(
   tools: GangTools,
   gang: WaitingGang,
   domain: Domain | undefined,
@@ -68,11 +68,11 @@ function placesWithin(
 ): GangPlaces<Preemption> | undefined {
   const places = new Map<string, Preemption>();
   for (const task of members.slice(0, needed)) {
-    const asked = withinDomain(task, domain);
-    const decision = schedule(asked);
+    const constrained = withinDomain(task, domain);
+    const decision = schedule(constrained);
     const place =
       decision.node === undefined
-        ? preempt(asked)
+        ? preempt(constrained)
         : { node: decision.node, slot: decision.slot, victims: [], overridesBudgets: false };
     if (!place) return undefined;
     keepRoom(task, place);

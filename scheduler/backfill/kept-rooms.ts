@@ -9,7 +9,7 @@ import type { Footprint, SchedulingTask } from '../core/cell/scheduling-task.ts'
 import type { PlacedTask } from '../placed-task.ts';
 
 /** Capacity held on a node for a pending task while the tasks that block it terminate. */
-export interface KeptRoom {
+export interface CapacityHold {
   node: string;
   task: SchedulingTask;
   /** The UIDs of the tasks that must terminate first. */
@@ -21,14 +21,14 @@ export interface KeptRoom {
   endsByMs?: number;
 }
 
-interface Surroundings {
+interface CapacityHoldsOptions {
   table: NodeTable;
   residents: Residents;
   /** The placed tasks, by UID. */
   placed: ReadonlyMap<string, PlacedTask>;
 }
 
-export class KeptRooms {
+export class CapacityHolds {
   /** The current time in milliseconds since the epoch. Undefined if the caller supplies no time. */
   nowMs: number | undefined;
   /**
@@ -39,27 +39,27 @@ export class KeptRooms {
   readonly #residents: Residents;
   readonly #placed: ReadonlyMap<string, PlacedTask>;
   /** The holds, by the UID of the task that the capacity is held for. */
-  readonly #rooms = new Map<string, KeptRoom>();
+  readonly #holds = new Map<string, CapacityHold>();
 
   /** The creation timestamp of the newest task placed so far, for each priority. */
   readonly #newestPlaced = new Map<number, string>();
 
-  constructor({ table, residents, placed }: Surroundings) {
+  constructor({ table, residents, placed }: CapacityHoldsOptions) {
     this.#table = table;
     this.#residents = residents;
     this.#placed = placed;
   }
 
-  get(uid: string): KeptRoom | undefined {
-    return this.#rooms.get(uid);
+  get(uid: string): CapacityHold | undefined {
+    return this.#holds.get(uid);
   }
 
-  set(uid: string, room: KeptRoom): void {
-    this.#rooms.set(uid, room);
+  set(uid: string, room: CapacityHold): void {
+    this.#holds.set(uid, room);
   }
 
   delete(uid: string): void {
-    this.#rooms.delete(uid);
+    this.#holds.delete(uid);
   }
 
   /**
@@ -67,8 +67,8 @@ export class KeptRooms {
    * no free amount on the node is negative, ignoring holds for lower-priority tasks.
    */
   isReady(uid: string): boolean {
-    const room = this.#rooms.get(uid);
-    return room !== undefined && this.#isLeft(room, this.lesserThan(uid));
+    const room = this.#holds.get(uid);
+    return room !== undefined && this.#fitsWithout(room, this.lesserThan(uid));
   }
 
   /**
@@ -76,14 +76,14 @@ export class KeptRooms {
    * priority first.
    */
   lesserThan(uid: string): readonly Resident[] {
-    const room = this.#rooms.get(uid);
+    const room = this.#holds.get(uid);
     if (!room) return [];
-    const lesser = this.#lesserBeside(room);
-    const count = lesser.findIndex((_, at) => this.#isLeft(room, lesser.slice(0, at)));
+    const lesser = this.#lowerPriorityHolds(room);
+    const count = lesser.findIndex((_, at) => this.#fitsWithout(room, lesser.slice(0, at)));
     return count < 0 ? lesser : lesser.slice(0, count);
   }
 
-  #lesserBeside({ node, task }: KeptRoom): Resident[] {
+  #lowerPriorityHolds({ node, task }: CapacityHold): Resident[] {
     return this.keepersOn(this.#table.slotOf(node))
       .filter(({ priority }) => priority < task.priority)
       .sort((left, right) => left.priority - right.priority);
@@ -93,10 +93,10 @@ export class KeptRooms {
    * Reports whether the node would have enough resources for the hold (existing or proposed) once the
    * `leaving` tasks are removed.
    */
-  #isLeft({ node, task }: KeptRoom, leaving: readonly Resident[]): boolean {
+  #fitsWithout({ node, task }: CapacityHold, leaving: readonly Resident[]): boolean {
     const slot = this.#table.slotOf(node);
     if (slot === undefined) return false;
-    const isKept = this.#rooms.has(task.uid);
+    const isKept = this.#holds.has(task.uid);
     return Object.entries(task.requests).every(([resource, amount]) => {
       const free = this.#table.resource(resource)?.free[slot] ?? 0;
       const left = leaving.reduce((sum, { requests }) => sum + (requests[resource] ?? 0), free);
@@ -108,18 +108,18 @@ export class KeptRooms {
    * Reports whether the hold is still waiting for tasks to terminate, and whether they will free enough
    * resources.
    */
-  isAwaiting(room: KeptRoom): boolean {
-    const leaving = room.endsByMs === undefined ? this.#toldToEnd(room) : this.#endingBy(room);
-    return leaving.length > 0 && this.#isLeft(room, [...leaving, ...this.#lesserBeside(room)]);
+  isAwaiting(room: CapacityHold): boolean {
+    const leaving = room.endsByMs === undefined ? this.#terminatingVictims(room) : this.#endingBy(room);
+    return leaving.length > 0 && this.#fitsWithout(room, [...leaving, ...this.#lowerPriorityHolds(room)]);
   }
 
-  #toldToEnd({ node, awaited }: KeptRoom): PlacedTask[] {
+  #terminatingVictims({ node, awaited }: CapacityHold): PlacedTask[] {
     return awaited
       .flatMap((uid) => this.#placed.get(uid) ?? [])
       .filter((placed) => placed.node === node && placed.ending);
   }
 
-  #endingBy({ node, endsByMs = 0 }: KeptRoom): PlacedTask[] {
+  #endingBy({ node, endsByMs = 0 }: CapacityHold): PlacedTask[] {
     return this.#residents
       .on(this.#table.slotOf(node) ?? -1)
       .flatMap(({ uid }) => this.#placed.get(uid) ?? [])
@@ -156,14 +156,14 @@ export class KeptRooms {
   }
 
   /** Returns the holds that wait for running tasks to reach their deadlines. */
-  byEnds(): readonly KeptRoom[] {
-    if (this.#rooms.size === 0) return [];
-    return [...this.#rooms.values()].filter(({ endsByMs }) => endsByMs !== undefined);
+  byEnds(): readonly CapacityHold[] {
+    if (this.#holds.size === 0) return [];
+    return [...this.#holds.values()].filter(({ endsByMs }) => endsByMs !== undefined);
   }
 
   /** Returns the capacity holds on the node in `slot`. */
   keepersOn(slot = -1): Resident[] {
-    if (this.#rooms.size === 0) return [];
+    if (this.#holds.size === 0) return [];
     return this.#residents.on(slot).filter(({ isReservation }) => isReservation);
   }
 }

@@ -8,33 +8,33 @@
  */
 import { bandOf, victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
-import { areSamePort } from '../../api/kinds/tasks/task-request.ts';
-import { fitsWithout, type MovingTools } from '../cell-trial.ts';
+import { hostPortsConflict } from '../../api/kinds/tasks/task-request.ts';
+import { fitsWithout, type SimulationContext } from '../cell-trial.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import { BudgetUse } from '../core/budgets.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Preemption } from '../core/preemption-index.ts';
 import type { PlacedTask } from '../placed-task.ts';
 import type { QueuedTask, SchedulingQueue } from '../queue.ts';
-import { isLeftAlone } from '../rebalance/movable.ts';
-import { roomByEnds } from './ending-room.ts';
+import { forbidsEviction } from '../rebalance/movable.ts';
+import { holdUntilDeadlines } from './ending-room.ts';
 
 /** How long to wait after a failed search before searching again for the same class of tasks. */
-const restMs = 60_000;
+const cooldownMs = 60_000;
 
 /**
  * Rate-limits the search for tasks to move, which scans every node. Only tasks that have waited a long time
  * qualify, and equivalent tasks share one cooldown after a failure.
  */
-export class MovingRoom {
+export class MoveSearch {
   /** The number of cluster-wide searches so far. */
   searches = 0;
-  readonly #tools: MovingTools;
+  readonly #tools: SimulationContext;
   readonly #queue: Pick<SchedulingQueue, 'hasWaitedLong' | 'nowMs'>;
   /** The time of the last failed search, by task equivalence class. */
-  readonly #inVain = new Map<string, number>();
+  readonly #lastFailureMs = new Map<string, number>();
 
-  constructor(tools: MovingTools, queue: Pick<SchedulingQueue, 'hasWaitedLong' | 'nowMs'>) {
+  constructor(tools: SimulationContext, queue: Pick<SchedulingQueue, 'hasWaitedLong' | 'nowMs'>) {
     this.#tools = tools;
     this.#queue = queue;
   }
@@ -46,17 +46,18 @@ export class MovingRoom {
   when<T>(queued: QueuedTask, key: string, search: (find: typeof this.find) => T | undefined): T | undefined {
     const { nowMs } = this.#queue;
     if (!this.#queue.hasWaitedLong(queued)) return undefined;
-    if (nowMs - (this.#inVain.get(key) ?? Number.NEGATIVE_INFINITY) < restMs) return undefined;
+    if (nowMs - (this.#lastFailureMs.get(key) ?? Number.NEGATIVE_INFINITY) < cooldownMs) return undefined;
     const found = search(this.find);
-    this.#inVain.delete(key);
-    if (found === undefined) this.#inVain.set(key, nowMs);
-    if (this.#inVain.size > maxClasses) this.#inVain.delete(this.#inVain.keys().next().value ?? '');
+    this.#lastFailureMs.delete(key);
+    if (found === undefined) this.#lastFailureMs.set(key, nowMs);
+    if (this.#lastFailureMs.size > maxClasses)
+      this.#lastFailureMs.delete(this.#lastFailureMs.keys().next().value ?? '');
     return found;
   }
 
   readonly find = (task: SchedulingTask): Preemption | undefined => {
     this.searches++;
-    return roomByMoves(this.#tools, task) ?? roomByEnds(this.#tools, task);
+    return findMoves(this.#tools, task) ?? holdUntilDeadlines(this.#tools, task);
   };
 }
 
@@ -76,7 +77,7 @@ interface Candidate {
  * Finds a node on which the task fits after other tasks are moved away. Returns undefined if there is no such
  * node.
  */
-export function roomByMoves(tools: MovingTools, task: SchedulingTask): Preemption | undefined {
+export function findMoves(tools: SimulationContext, task: SchedulingTask): Preemption | undefined {
   const { snapshot } = tools.state;
   // Skip GPU tasks: this search only sums amounts, but it matters which GPU a moved task frees.
   if (task.requests[gpuMilli] !== undefined) return undefined;
@@ -110,7 +111,7 @@ function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): C
     if (task.requests[resource]! > free) missing[resource] = task.requests[resource]! - free;
   }
   const there = residents.on(slot);
-  if (there.some(({ ports }) => ports.some((port) => task.ports.some((own) => areSamePort(own, port)))))
+  if (there.some(({ ports }) => ports.some((port) => task.ports.some((own) => hostPortsConflict(own, port)))))
     return undefined;
   const sizeOf = ({ requests }: PlacedTask): number =>
     Object.keys(missing).reduce(
@@ -118,12 +119,12 @@ function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): C
       0,
     );
   const use = new BudgetUse(budgets);
-  const willing = there
+  const evictable = there
     .flatMap(({ uid }) => state.placedTask(uid) ?? [])
     .filter((placed) => mayLeave(placed, task) && sizeOf(placed) > 0)
     .sort((left, right) => sizeOf(left) - sizeOf(right) || (left.key < right.key ? -1 : 1))
     .filter((placed) => use.spares(placed));
-  const leaving = fewestOf(willing, missing);
+  const leaving = fewestOf(evictable, missing);
   return leaving && { slot, leaving, size: leaving.reduce((sum, placed) => sum + sizeOf(placed), 0) };
 }
 
@@ -133,16 +134,19 @@ function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): C
  */
 function mayLeave(
   { task, ending, priority, job, gang, footprint }: PlacedTask,
-  asking: SchedulingTask,
+  pendingTask: SchedulingTask,
 ): boolean {
   if (!task || ending || job === undefined || gang || footprint.claims || footprint.unitUse) return false;
-  if (isDisplaced(priority, asking)) return true;
-  if (isLeftAlone(task)) return false;
-  return footprint.livesLong && (priority <= asking.priority || bandOf(priority) === bandOf(asking.priority));
+  if (isDisplaced(priority, pendingTask)) return true;
+  if (forbidsEviction(task)) return false;
+  return (
+    footprint.livesLong &&
+    (priority <= pendingTask.priority || bandOf(priority) === bandOf(pendingTask.priority))
+  );
 }
 
-function isDisplaced(priority: number, asking: SchedulingTask): boolean {
-  return priority < victimLimit(asking.priority);
+function isDisplaced(priority: number, pendingTask: SchedulingTask): boolean {
+  return priority < victimLimit(pendingTask.priority);
 }
 
 /**

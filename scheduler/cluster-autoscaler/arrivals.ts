@@ -7,8 +7,8 @@ import type { Pool } from './pool.ts';
 /**
  * The initial backoff of a node pool whose machines failed to join. Doubles with each consecutive failure.
  */
-const firstRestMs = 5 * 60_000;
-const longestRestMs = 60 * 60_000;
+const initialBackoffMs = 5 * 60_000;
+const maxBackoffMs = 60 * 60_000;
 
 interface Expected {
   /** The time at which each pending machine was requested, oldest first. */
@@ -19,7 +19,7 @@ interface Expected {
   late?: string;
 }
 
-export class Arrivals {
+export class PendingMachines {
   readonly #pools = new Map<string, Expected>();
 
   /**
@@ -44,7 +44,7 @@ export class Arrivals {
     if (!isLate && !hasFailed) return;
     expected.late = `${sinceMs.length} did not join (${outage ?? 'timed out'}); backing off, and using this pool only for tasks that no other pool can run`;
     sinceMs.length = 0;
-    expected.restsUntilMs = nowMs + Math.min(longestRestMs, firstRestMs * 2 ** expected.failures++);
+    expected.restsUntilMs = nowMs + Math.min(maxBackoffMs, initialBackoffMs * 2 ** expected.failures++);
   }
 
   /** Records that `count` more machines were requested from the pool. */

@@ -12,7 +12,7 @@ import { observe } from '../cell-objects.ts';
 import { ClusterState } from '../cluster-state.ts';
 import { type NodeFacts, nodeFacts } from '../core/cell/node-facts.ts';
 
-export class CellFork {
+export class ClusterCopy {
   /**
    * Incremented on every relevant change. While it is unchanged, a repeated simulation gives the same result.
    */

@@ -8,7 +8,7 @@ import type { NodeFacts } from '../core/cell/node-facts.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import { feasibleSlots } from '../core/schedule.ts';
 import { type Cover, coverOf, type Demand, isBetter, type MachineKind } from './machine-cover.ts';
-import type { Trial } from './trial.ts';
+import type { PlacementSimulation } from './trial.ts';
 
 /** The machines that a node pool can still provision. */
 export interface Supply {
@@ -29,12 +29,12 @@ export interface TaskClass {
 let machineCount = 0;
 
 /** Creates a simulated node for a machine that has not been provisioned yet. */
-export function machineOf({ pool, machine }: Pick<Supply, 'pool' | 'machine'>): NodeFacts {
+export function simulatedNode({ pool, machine }: Pick<Supply, 'pool' | 'machine'>): NodeFacts {
   const name = `${pool} to come ${String(++machineCount).padStart(9, '0')}`;
   return { ...machine, name, labels: { ...machine.labels, [hostnameLabel]: name } };
 }
 
-export function classesOf({ state }: Trial, tasks: readonly SchedulingTask[]): TaskClass[] {
+export function classesOf({ state }: PlacementSimulation, tasks: readonly SchedulingTask[]): TaskClass[] {
   const classes = new Map<string, TaskClass>();
   for (const task of tasks) {
     // A gang is placed as a unit, so each gang forms its own class.
@@ -51,7 +51,7 @@ export function classesOf({ state }: Trial, tasks: readonly SchedulingTask[]): T
  * maximum number of tasks per machine for each class.
  */
 export function machinesFor(
-  trial: Trial,
+  trial: PlacementSimulation,
   classes: readonly TaskClass[],
   { supplies, limits }: { supplies: readonly Supply[]; limits: ReadonlyMap<string, number> },
 ): number[] {
@@ -60,7 +60,7 @@ export function machinesFor(
     cost,
     atMost,
   }));
-  const takers = takersOf(trial, classes, supplies);
+  const takers = feasibleSupplies(trial, classes, supplies);
   const demands = classes.flatMap((one, at) =>
     demandsOf(one, { supplies, kinds, takers: takers[at]!, perMachine: limits.get(one.key) }),
   );
@@ -71,15 +71,15 @@ export function machinesFor(
  * Returns, for each task class, the supplies whose machines pass the scheduler's filters. Topology spread
  * constraints are ignored here and checked in the later simulation.
  */
-function takersOf(
-  { state, profile }: Trial,
+function feasibleSupplies(
+  { state, profile }: PlacementSimulation,
   classes: readonly TaskClass[],
   supplies: readonly Supply[],
 ): number[][] {
   const samples = new Map<string, number>();
   for (const [at, supply] of supplies.entries()) {
     if (supply.atMost <= 0) continue;
-    const sample = machineOf(supply);
+    const sample = simulatedNode(supply);
     state.setNode(sample);
     samples.set(sample.name, at);
   }

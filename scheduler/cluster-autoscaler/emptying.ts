@@ -5,17 +5,17 @@
  */
 
 import type { Task } from '../../api/kinds/resources.ts';
-import { isWorthMachines } from '../../api/kinds/scheduling/priority-bands.ts';
+import { affectsClusterAutoscaling } from '../../api/kinds/scheduling/priority-bands.ts';
 import { BudgetUse } from '../core/budgets.ts';
 import type { NodeFacts } from '../core/cell/node-facts.ts';
 import { type SchedulingTask, schedulingTask } from '../core/cell/scheduling-task.ts';
 import { isTied } from '../core/class-index.ts';
 import { unbound } from '../placed-task.ts';
-import { isLeftAlone } from '../rebalance/movable.ts';
-import type { CellFork } from './cell-fork.ts';
-import type { Trial } from './trial.ts';
+import { forbidsEviction } from '../rebalance/movable.ts';
+import type { ClusterCopy } from './cell-fork.ts';
+import type { PlacementSimulation } from './trial.ts';
 
-export interface EmptyingRules {
+export interface DrainRules {
   /** Reports whether the task may be moved to another node for a scale-down. */
   mayMove: (task: Task) => boolean;
   /**
@@ -25,18 +25,18 @@ export interface EmptyingRules {
   maxFailures?: number;
 }
 
-const usualFailures = 10;
+const defaultMaxFailures = 10;
 
-export class Emptying {
-  readonly #fork: CellFork;
-  readonly #trial: Trial;
+export class DrainSimulation {
+  readonly #fork: ClusterCopy;
+  readonly #trial: PlacementSimulation;
   readonly #budgets: BudgetUse;
-  readonly #rules: EmptyingRules;
+  readonly #rules: DrainRules;
   readonly #closed = new Map<string, NodeFacts>();
   readonly #moved: Task[] = [];
   #failures = 0;
 
-  constructor(fork: CellFork, trial: Trial, rules: EmptyingRules = { mayMove: isMovable }) {
+  constructor(fork: ClusterCopy, trial: PlacementSimulation, rules: DrainRules = { mayMove: isMovable }) {
     this.#rules = rules;
     this.#fork = fork;
     this.#trial = trial;
@@ -64,7 +64,7 @@ export class Emptying {
    * nodes and cordons this node.
    */
   empty(node: string, tasks: readonly Task[]): boolean {
-    if (this.#failures >= (this.#rules.maxFailures ?? usualFailures) || this.#trial.isUsed(node))
+    if (this.#failures >= (this.#rules.maxFailures ?? defaultMaxFailures) || this.#trial.isUsed(node))
       return false;
     if (this.#tryEmptying(node, tasks)) return true;
     this.#failures++;
@@ -74,19 +74,19 @@ export class Emptying {
   #tryEmptying(node: string, tasks: readonly Task[]): boolean {
     if (!tasks.every(this.#rules.mayMove)) return false;
     const { state } = this.#fork;
-    const asked = tasks.map((task) => this.#trial.profile.sign(formOf(task)));
-    if (!asked.every((task) => this.#spares(task))) return false;
+    const toReschedule = tasks.map((task) => this.#trial.profile.sign(asUnboundTask(task)));
+    if (!toReschedule.every((task) => this.#spares(task))) return false;
     const facts = this.#fork.facts(node);
     if (!facts) return false;
     state.setNode({ ...facts, unschedulable: true });
-    for (const { uid } of asked) state.removeTask(uid);
-    const refused = this.#trial.place(asked);
-    if (refused.length === 0 && asked.every(({ uid }) => this.#isThere(this.#trial.nodeOf(uid)))) {
+    for (const { uid } of toReschedule) state.removeTask(uid);
+    const refused = this.#trial.place(toReschedule);
+    if (refused.length === 0 && toReschedule.every(({ uid }) => this.#isThere(this.#trial.nodeOf(uid)))) {
       this.#closed.set(node, facts);
       this.#moved.push(...tasks);
       return true;
     }
-    this.#trial.takeBack(asked.map(({ uid }) => uid));
+    this.#trial.takeBack(toReschedule.map(({ uid }) => uid));
     for (const task of tasks) state.setTask(task);
     state.setNode(facts);
     return false;
@@ -115,7 +115,7 @@ export class Emptying {
 const forms = new WeakMap<Task, SchedulingTask>();
 
 /** Returns the task as an unbound task to reschedule, cached per task object. */
-function formOf(task: Task): SchedulingTask {
+function asUnboundTask(task: Task): SchedulingTask {
   let known = forms.get(task);
   if (!known) forms.set(task, (known = schedulingTask(unbound(task))));
   return known;
@@ -126,7 +126,7 @@ function isLeftBehind(task: Task): boolean {
   if (task.metadata.deletionTimestamp !== undefined) return true;
   if (task.spec.reservation !== undefined) return false;
   const priority = task.spec.priority;
-  if (priority !== undefined && !isWorthMachines(priority)) return true;
+  if (priority !== undefined && !affectsClusterAutoscaling(priority)) return true;
   return isTied({ nodeAffinity: task.spec.affinity?.nodeAffinity ?? {} });
 }
 
@@ -137,5 +137,5 @@ function isLeftBehind(task: Task): boolean {
 function isMovable(task: Task): boolean {
   const { spec } = task;
   if (spec.restartPolicy !== 'Always' || spec.gang || spec.reservation !== undefined) return false;
-  return !isLeftAlone(task);
+  return !forbidsEviction(task);
 }

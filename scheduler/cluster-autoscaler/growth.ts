@@ -4,14 +4,14 @@
  * types, and the machines that it uses are provisioned. Tasks that remain, because of constraints that totals
  * cannot express, go through another round.
  */
-import { classesOf, machineOf, machinesFor, type Supply, type TaskClass } from './demand.ts';
-import type { Refused, Trial } from './trial.ts';
+import { classesOf, simulatedNode, machinesFor, type Supply, type TaskClass } from './demand.ts';
+import type { UnplacedTask, PlacementSimulation } from './trial.ts';
 
-export interface Growth {
+export interface ScaleUpPlan {
   /** The node pool of each machine to provision, by the name of its simulated node. */
   machines: ReadonlyMap<string, string>;
   /** The tasks that no new machine would help, each with the reason. */
-  unserved: readonly Refused[];
+  unserved: readonly UnplacedTask[];
 }
 
 /**
@@ -23,11 +23,15 @@ const maxRounds = 12;
  * Plans new machines for the unschedulable tasks. The planned machines and the tasks placed on them stay in
  * the simulation.
  */
-export function growthFor(trial: Trial, refused: readonly Refused[], supplies: readonly Supply[]): Growth {
+export function planScaleUp(
+  trial: PlacementSimulation,
+  refused: readonly UnplacedTask[],
+  supplies: readonly Supply[],
+): ScaleUpPlan {
   const planned = new PlannedMachines(trial, supplies);
   /** The maximum number of tasks per machine, by task class. */
   const limits = new Map<string, number>();
-  const refusedTwice: Refused[] = [];
+  const refusedTwice: UnplacedTask[] = [];
   let refusedOnce = new Set<string>();
   let waiting = refused;
   for (let round = 0; round < maxRounds && waiting.length > 0; round++) {
@@ -54,7 +58,7 @@ export function growthFor(trial: Trial, refused: readonly Refused[], supplies: r
   return { machines: planned.machines, unserved: [...refusedTwice, ...waiting] };
 }
 
-function mostOnOne(trial: Trial, { tasks }: TaskClass, machines: ReadonlySet<string>): number {
+function mostOnOne(trial: PlacementSimulation, { tasks }: TaskClass, machines: ReadonlySet<string>): number {
   const counts = new Map<string, number>();
   let most = 0;
   for (const { uid } of tasks) {
@@ -69,10 +73,10 @@ function mostOnOne(trial: Trial, { tasks }: TaskClass, machines: ReadonlySet<str
 
 class PlannedMachines {
   readonly machines = new Map<string, string>();
-  readonly #trial: Trial;
+  readonly #trial: PlacementSimulation;
   readonly #supplies: readonly Supply[];
 
-  constructor(trial: Trial, supplies: readonly Supply[]) {
+  constructor(trial: PlacementSimulation, supplies: readonly Supply[]) {
     this.#trial = trial;
     this.#supplies = supplies;
   }
@@ -92,7 +96,7 @@ class PlannedMachines {
     const added = new Set<string>();
     for (const [at, count] of counts.entries()) {
       for (let one = 0; one < count; one++) {
-        const facts = machineOf(this.#supplies[at]!);
+        const facts = simulatedNode(this.#supplies[at]!);
         this.#trial.state.setNode(facts);
         this.machines.set(facts.name, this.#supplies[at]!.pool);
         added.add(facts.name);

@@ -66,7 +66,7 @@ export function coverOf(kinds: readonly MachineKind[], demands: readonly Demand[
   const alone = all
     .map((kind) => fillOf(kinds[kind]!, { kind, demands: sized, left }))
     .sort((one, other) => other.yield - one.yield)
-    .slice(0, mostAlone)
+    .slice(0, maxSingleTypeTries)
     .map(({ kind }) => [kind]);
   const covers = [all, ...alone].map((choice) => cover(kinds, sized, choice));
   return covers.reduce((best, one) => (isBetter(one, best) ? one : best));
@@ -76,7 +76,7 @@ export function coverOf(kinds: readonly MachineKind[], demands: readonly Demand[
  * The number of machine types that are also tried on their own, because the greedy mix can end up with one
  * machine too many.
  */
-const mostAlone = 8;
+const maxSingleTypeTries = 8;
 
 export function isBetter(one: Cover, other: Cover): boolean {
   return one.left < other.left || (one.left === other.left && one.cost < other.cost);

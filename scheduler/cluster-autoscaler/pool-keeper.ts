@@ -20,22 +20,22 @@ import { Loop } from '../../lib/loop.ts';
 import type { Random } from '../../lib/random.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Profile } from '../core/profile.ts';
-import { CellFork } from './cell-fork.ts';
+import { ClusterCopy } from './cell-fork.ts';
 import { type PoolDecision, poolOf } from './pool.ts';
 import { PoolScaler } from './pool-scaler.ts';
 
 /** The subset of an informer that the autoscaler needs, for any resource kind. */
-export interface CellInformer {
+export interface AnyKindInformer {
   readonly resource: { kind: string };
   readonly cache: { list(): KubeObject[]; get(key: string): KubeObject | undefined };
   onChange(handler: (change: Change<KubeObject>) => void): () => void;
 }
 
-export interface PoolKeeperOptions {
+export interface AutoscalerLoopOptions {
   client: Client;
   pools: Informer<NodePool>;
   /** The informers for every kind that the scheduler watches. */
-  informers: readonly CellInformer[];
+  informers: readonly AnyKindInformer[];
   waiting: () => Iterable<SchedulingTask>;
   profile: Profile;
   events: EventRecorder;
@@ -44,14 +44,14 @@ export interface PoolKeeperOptions {
   logger: Logger;
 }
 
-const lookMs = 10_000;
+const reconcileIntervalMs = 10_000;
 /** The maximum fraction of time spent on autoscaling, which blocks scheduling while it runs. */
-const mostOfTime = 0.05;
+const maxTimeShare = 0.05;
 /**
  * The maximum number of task events per iteration, so that thousands of pending tasks do not flood the API
  * server.
  */
-const mostAnnounced = 50;
+const maxEventsPerIteration = 50;
 /** A short delay that lets tasks created together be evaluated in one iteration. */
 const soonMs = 1000;
 
@@ -60,22 +60,29 @@ interface Copy {
   leave: () => void;
 }
 
-export class PoolKeeper {
-  readonly #options: PoolKeeperOptions;
+export class AutoscalerLoop {
+  readonly #options: AutoscalerLoopOptions;
   readonly #loop: Loop;
   /** The last decision for each node pool, by name. */
-  readonly #told = new Map<string, PoolDecision>();
+  readonly #lastDecisions = new Map<string, PoolDecision>();
   /** The UIDs of the tasks that already have a MachineAwaited event. */
   readonly #announced = new Set<string>();
   #copy: Copy | undefined;
   #isDue = false;
   #leavePools: (() => void) | undefined;
 
-  constructor(options: PoolKeeperOptions) {
+  constructor(options: AutoscalerLoopOptions) {
     this.#options = options;
     const { clock, random, logger } = options;
-    const step = () => this.#look();
-    this.#loop = new Loop({ name: 'node-pools', step, intervalMs: lookMs, clock, random, logger });
+    const step = () => this.#reconcile();
+    this.#loop = new Loop({
+      name: 'node-pools',
+      step,
+      intervalMs: reconcileIntervalMs,
+      clock,
+      random,
+      logger,
+    });
   }
 
   start(): this {
@@ -111,12 +118,12 @@ export class PoolKeeper {
    * Runs one autoscaling iteration and returns the delay until the next. The delay grows when iterations are
    * slow, as in a large cluster with a large backlog.
    */
-  async #look(): Promise<number> {
+  async #reconcile(): Promise<number> {
     const { pools: informer, informers, waiting, clock } = this.#options;
     const objects = informer.cache.list().filter(({ metadata }) => !metadata.deletionTimestamp);
     if (objects.length === 0) {
       this.#dropCopy();
-      return lookMs;
+      return reconcileIntervalMs;
     }
     const { scaler } = (this.#copy ??= this.#makeCopy());
     const nowMs = clock.now();
@@ -128,14 +135,20 @@ export class PoolKeeper {
       (volumes as PersistentVolume[]).flatMap((volume) => nodeWithDataOf(volume) ?? []),
     );
     const pools = objects.map((pool) =>
-      poolOf(pool, { nodes, withData, told: this.#told.get(pool.metadata.name), nowMs, monotonicMs }),
+      poolOf(pool, {
+        nodes,
+        withData,
+        told: this.#lastDecisions.get(pool.metadata.name),
+        nowMs,
+        monotonicMs,
+      }),
     );
     const tasks = [...waiting()];
     const { decisions, served } = scaler.look({ pools, waiting: tasks, nowMs: monotonicMs });
     const tookMs = clock.monotonicMs() - monotonicMs;
-    await Promise.all(objects.map((pool) => this.#tell(pool, decisions.get(pool.metadata.name)!)));
+    await Promise.all(objects.map((pool) => this.#writeStatus(pool, decisions.get(pool.metadata.name)!)));
     this.#announce(tasks, served);
-    return Math.max(lookMs, tookMs / mostOfTime);
+    return Math.max(reconcileIntervalMs, tookMs / maxTimeShare);
   }
 
   /** Records one event on each pending task for which a machine is being provisioned. */
@@ -143,7 +156,7 @@ export class PoolKeeper {
     const { informers, events } = this.#options;
     const cache = informers.find(({ resource }) => resource.kind === Task.kind)?.cache;
     for (const uid of this.#announced) if (!served.has(uid)) this.#announced.delete(uid);
-    let left = mostAnnounced;
+    let left = maxEventsPerIteration;
     for (const { uid, key } of tasks) {
       const pool = served.get(uid);
       const task = pool === undefined || this.#announced.has(uid) ? undefined : cache?.get(key);
@@ -154,12 +167,12 @@ export class PoolKeeper {
     }
   }
 
-  async #tell(pool: NodePool, decision: PoolDecision): Promise<void> {
+  async #writeStatus(pool: NodePool, decision: PoolDecision): Promise<void> {
     const { client, events } = this.#options;
     const { name } = pool.metadata;
     const { wanted, leaving, reason } = decision;
     const { status } = pool;
-    this.#told.set(name, decision);
+    this.#lastDecisions.set(name, decision);
     const isKnown = status.wanted === wanted && areEqual(status.leaving ?? [], leaving);
     if (isKnown && (reason === undefined || reason === status.reason)) return;
     const body = { status: { wanted, leaving, ...(reason === undefined ? {} : { reason }) } };
@@ -179,17 +192,17 @@ export class PoolKeeper {
 
   #makeCopy(): Copy {
     const { informers, profile } = this.#options;
-    const fork = new CellFork();
-    const ways = informers.map((informer) =>
+    const fork = new ClusterCopy();
+    const subscriptions = informers.map((informer) =>
       informer.onChange(({ type, object }) => (type === 'deleted' ? fork.remove(object) : fork.set(object))),
     );
-    return { scaler: new PoolScaler(fork, profile), leave: () => ways.map((leave) => leave()) };
+    return { scaler: new PoolScaler(fork, profile), leave: () => subscriptions.map((leave) => leave()) };
   }
 
   #dropCopy(): void {
     this.#copy?.leave();
     this.#copy = undefined;
-    this.#told.clear();
+    this.#lastDecisions.clear();
   }
 }
 

@@ -7,19 +7,19 @@
  * Deterministic: it only remembers timestamps, so the same inputs at the same times give the same decisions.
  * Invariant: each iteration leaves the copy unchanged.
  */
-import { isWorthMachines } from '../../api/kinds/scheduling/priority-bands.ts';
+import { affectsClusterAutoscaling } from '../../api/kinds/scheduling/priority-bands.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Profile } from '../core/profile.ts';
-import { Arrivals } from './arrivals.ts';
-import type { CellFork } from './cell-fork.ts';
-import { machineOf, type Supply } from './demand.ts';
-import { Emptying } from './emptying.ts';
-import { type Growth, growthFor } from './growth.ts';
+import { PendingMachines } from './arrivals.ts';
+import type { ClusterCopy } from './cell-fork.ts';
+import { simulatedNode, type Supply } from './demand.ts';
+import { DrainSimulation } from './emptying.ts';
+import { type ScaleUpPlan, planScaleUp } from './growth.ts';
 import type { Pool, PoolDecision } from './pool.ts';
-import { Trial } from './trial.ts';
-import { Unneeded } from './unneeded.ts';
+import { PlacementSimulation } from './trial.ts';
+import { UnneededMachines } from './unneeded.ts';
 
-export interface Look {
+export interface ScalingInput {
   pools: readonly Pool[];
   /** The pending tasks, which are not bound to a node. */
   waiting: readonly SchedulingTask[];
@@ -27,7 +27,7 @@ export interface Look {
   nowMs: number;
 }
 
-export interface Outcome {
+export interface ScalingOutcome {
   /** The scaling decision for each node pool, by name. */
   decisions: ReadonlyMap<string, PoolDecision>;
   /** The node pool whose new machine each pending task waits for, by task UID. */
@@ -37,19 +37,19 @@ export interface Outcome {
 }
 
 export class PoolScaler {
-  readonly #fork: CellFork;
-  readonly #trial: Trial;
-  readonly #arrivals = new Arrivals();
-  readonly #unneeded = new Unneeded();
+  readonly #fork: ClusterCopy;
+  readonly #trial: PlacementSimulation;
+  readonly #arrivals = new PendingMachines();
+  readonly #unneeded = new UnneededMachines();
 
-  constructor(fork: CellFork, profile: Profile) {
+  constructor(fork: ClusterCopy, profile: Profile) {
     this.#fork = fork;
-    this.#trial = new Trial(fork.state, profile);
+    this.#trial = new PlacementSimulation(fork.state, profile);
   }
 
-  look({ pools, waiting, nowMs }: Look): Outcome {
+  look({ pools, waiting, nowMs }: ScalingInput): ScalingOutcome {
     this.#arrivals.forgetAllBut(new Set(pools.map(({ name }) => name)));
-    const emptying = new Emptying(this.#fork, this.#trial);
+    const emptying = new DrainSimulation(this.#fork, this.#trial);
     /** The node pool of each machine that has not joined yet, by simulated node name. */
     const coming = new Map<string, string>();
     try {
@@ -79,18 +79,21 @@ export class PoolScaler {
    * Plans the scale-up. Pools in backoff, whose last machines failed to join, are tried last and only for the
    * remaining tasks.
    */
-  #grow({ pools, waiting, nowMs }: Look, coming: Map<string, string>): Growth {
-    const rests = ({ name }: Pool): boolean => nowMs < this.#arrivals.restsUntil(name);
-    const turns = [pools.filter((pool) => !rests(pool)), ...(pools.some(rests) ? [pools.filter(rests)] : [])];
+  #grow({ pools, waiting, nowMs }: ScalingInput, coming: Map<string, string>): ScaleUpPlan {
+    const isInBackoff = ({ name }: Pool): boolean => nowMs < this.#arrivals.restsUntil(name);
+    const turns = [
+      pools.filter((pool) => !isInBackoff(pool)),
+      ...(pools.some(isInBackoff) ? [pools.filter(isInBackoff)] : []),
+    ];
     const machines = new Map<string, string>();
-    const asked: Pool[] = [];
-    let tasks = waiting.filter(({ priority }) => isWorthMachines(priority));
-    let unserved: Growth['unserved'] = [];
+    const consideredPools: Pool[] = [];
+    let tasks = waiting.filter(({ priority }) => affectsClusterAutoscaling(priority));
+    let unserved: ScaleUpPlan['unserved'] = [];
     for (const turn of turns) {
       for (const pool of turn) this.#expectMachines(pool, coming, nowMs);
-      asked.push(...turn);
-      const supplies = asked.map((pool) => this.#supplyOf(pool));
-      const growth = growthFor(this.#trial, this.#trial.place(tasks), supplies);
+      consideredPools.push(...turn);
+      const supplies = consideredPools.map((pool) => this.#supplyOf(pool));
+      const growth = planScaleUp(this.#trial, this.#trial.place(tasks), supplies);
       for (const [name, pool] of growth.machines) {
         machines.set(name, pool);
         coming.set(name, pool);
@@ -111,7 +114,7 @@ export class PoolScaler {
     );
     const count = this.#arrivals.count(pool.name) + starting.length;
     for (let one = 0; one < count; one++) {
-      const facts = machineOf(supply);
+      const facts = simulatedNode(supply);
       this.#fork.state.setNode(facts);
       coming.set(facts.name, pool.name);
     }
@@ -140,7 +143,10 @@ export class PoolScaler {
     return Object.fromEntries(real) as typeof machine.allocatable;
   }
 
-  #decide(pools: readonly Pool[], { coming, emptying, growth, nowMs }: Sight): Map<string, PoolDecision> {
+  #decide(
+    pools: readonly Pool[],
+    { coming, emptying, growth, nowMs }: DecisionContext,
+  ): Map<string, PoolDecision> {
     const going = this.#unneeded.find(pools, { fork: this.#fork, trial: this.#trial, emptying, nowMs });
     const decisions = new Map<string, PoolDecision>();
     for (const pool of pools) {
@@ -168,11 +174,11 @@ export class PoolScaler {
   }
 }
 
-interface Sight {
+interface DecisionContext {
   /** The node pool of each machine that has not joined yet, by simulated node name. */
   coming: ReadonlyMap<string, string>;
-  emptying: Emptying;
-  growth: Growth;
+  emptying: DrainSimulation;
+  growth: ScaleUpPlan;
   nowMs: number;
 }
 

@@ -60,7 +60,7 @@ export interface PoolDecision {
  */
 const leastCost = 1e-6;
 
-export interface PoolSight {
+export interface PoolObservation {
   nodes: readonly Node[];
   /** The names of the nodes that hold the only copy of a volume. */
   withData?: ReadonlySet<string>;
@@ -71,7 +71,7 @@ export interface PoolSight {
   monotonicMs: number;
 }
 
-export function poolOf(pool: NodePool, { nodes, withData, told, nowMs, monotonicMs }: PoolSight): Pool {
+export function poolOf(pool: NodePool, { nodes, withData, told, nowMs, monotonicMs }: PoolObservation): Pool {
   const { metadata, spec, status } = pool;
   // A volume may have been provisioned on a node after the node was chosen for removal.
   const leaving = (told?.leaving ?? status.leaving ?? []).filter((name) => !withData?.has(name));

@@ -3,7 +3,7 @@
  * the load returns.
  */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
-import type { CellFork } from './cell-fork.ts';
+import type { ClusterCopy } from './cell-fork.ts';
 
 const windowMs = 10 * 60_000;
 const counted = ['cpu', 'memory'] as const;
@@ -13,7 +13,7 @@ export class RecentDemand {
   readonly #peaks = new Map<string, { atMs: number; amount: number }[]>();
 
   /** Records the current requests on these nodes and returns their peak over the last ten minutes. */
-  follow(fork: CellFork, nodes: readonly string[], nowMs: number): ResourceAmounts {
+  follow(fork: ClusterCopy, nodes: readonly string[], nowMs: number): ResourceAmounts {
     const used: ResourceAmounts = {};
     for (const node of nodes) addAmounts(used, fork.used(node));
     const most: ResourceAmounts = {};
@@ -31,6 +31,6 @@ export class RecentDemand {
 }
 
 /** Reports whether the total capacity covers the demand for CPU and memory. */
-export function couldHold(room: ResourceAmounts, demand: ResourceAmounts): boolean {
-  return counted.every((resource) => (room[resource] ?? 0) >= (demand[resource] ?? 0));
+export function couldHold(totalCapacity: ResourceAmounts, demand: ResourceAmounts): boolean {
+  return counted.every((resource) => (totalCapacity[resource] ?? 0) >= (demand[resource] ?? 0));
 }

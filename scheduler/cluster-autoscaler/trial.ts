@@ -13,7 +13,7 @@ import { Profile } from '../core/profile.ts';
 import { Decider } from '../decider.ts';
 import { SchedulingQueue } from '../queue.ts';
 
-export interface Refused {
+export interface UnplacedTask {
   task: SchedulingTask;
   explanation: Explanation;
 }
@@ -21,7 +21,7 @@ export interface Refused {
 /** A frozen clock, because simulations never wait for a backoff. */
 const stillClock = { monotonicMs: () => 0 };
 
-export class Trial {
+export class PlacementSimulation {
   readonly state: ClusterState;
   readonly profile: Profile;
   readonly #queue: SchedulingQueue;
@@ -59,7 +59,7 @@ export class Trial {
   }
 
   /** Places the tasks that fit, which stay until `takeBack`. Returns the tasks that need more capacity. */
-  place(tasks: readonly SchedulingTask[]): Refused[] {
+  place(tasks: readonly SchedulingTask[]): UnplacedTask[] {
     for (const task of tasks) this.#queue.add(task);
     const { placed, refused } = this.#decider.decideBatch(tasks.length);
     for (const { queued, node } of placed) {
@@ -68,7 +68,7 @@ export class Trial {
     }
     for (const { key } of tasks) this.#queue.remove(key);
     return refused.flatMap(({ queued, explanation }) =>
-      lacksRoom(explanation) ? [{ task: queued.task, explanation }] : [],
+      needsMoreNodes(explanation) ? [{ task: queued.task, explanation }] : [],
     );
   }
 
@@ -88,7 +88,7 @@ export class Trial {
  * Reports whether more nodes could help the task. Other pending tasks wait for their gang or for a scheduling
  * gate.
  */
-function lacksRoom({ reason }: Explanation): boolean {
+function needsMoreNodes({ reason }: Explanation): boolean {
   return reason === 'Unschedulable' || reason === 'NoNodes';
 }
 

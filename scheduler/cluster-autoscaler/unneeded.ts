@@ -4,21 +4,21 @@
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
-import type { CellFork } from './cell-fork.ts';
-import type { Emptying } from './emptying.ts';
+import type { ClusterCopy } from './cell-fork.ts';
+import type { DrainSimulation } from './emptying.ts';
 import type { Pool, PoolNode } from './pool.ts';
 import { couldHold, RecentDemand } from './recent-demand.ts';
-import type { Trial } from './trial.ts';
+import type { PlacementSimulation } from './trial.ts';
 
-interface Sight {
-  fork: CellFork;
-  emptying: Emptying;
+interface ScaleDownContext {
+  fork: ClusterCopy;
+  emptying: DrainSimulation;
   /** The simulation, with the pending tasks already placed where they are expected to run. */
-  trial: Trial;
+  trial: PlacementSimulation;
   nowMs: number;
 }
 
-export interface Going {
+export interface PoolScaleDown {
   leaving: string[];
   /** The number of empty machines that remain in the pool. */
   empty: number;
@@ -29,20 +29,20 @@ interface Candidate extends PoolNode {
   tasks: readonly Task[];
 }
 
-export class Unneeded {
+export class UnneededMachines {
   readonly #sinceMs = new Map<string, number>();
   readonly #demand = new RecentDemand();
   /** The result of the last drain simulation, and a fingerprint of its inputs. */
   #last: { basis: string | undefined; names: readonly string[] } = { basis: undefined, names: [] };
 
   /** Returns the machines to remove from each node pool, by pool name. */
-  find(pools: readonly Pool[], sight: Sight): Map<string, Going> {
-    const { emptying, trial, fork, nowMs } = sight;
-    const going = new Map<string, Going>();
+  find(pools: readonly Pool[], context: ScaleDownContext): Map<string, PoolScaleDown> {
+    const { emptying, trial, fork, nowMs } = context;
+    const going = new Map<string, PoolScaleDown>();
     const unneeded = new Set<string>();
     const held: Candidate[] = [];
     for (const pool of pools) {
-      const own: Going = { leaving: [], empty: 0 };
+      const own: PoolScaleDown = { leaving: [], empty: 0 };
       going.set(pool.name, own);
       const there = pool.nodes
         .filter(({ name }) => !pool.leaving.includes(name) && fork.facts(name)?.ready)
@@ -63,7 +63,7 @@ export class Unneeded {
           ),
         );
     }
-    for (const name of this.#emptied(held, { ...sight, pools, idle: unneeded })) unneeded.add(name);
+    for (const name of this.#emptied(held, { ...context, pools, idle: unneeded })) unneeded.add(name);
     this.#remember(unneeded, nowMs);
     for (const pool of pools) {
       const own = going.get(pool.name)!;
@@ -88,7 +88,7 @@ export class Unneeded {
       nowMs,
       pools,
       idle,
-    }: Sight & { pools: readonly Pool[]; idle: ReadonlySet<string> },
+    }: ScaleDownContext & { pools: readonly Pool[]; idle: ReadonlySet<string> },
   ): readonly string[] {
     const all = pools.flatMap(({ nodes }) => nodes.map(({ name }) => name));
     const demand = this.#demand.follow(fork, all, nowMs);
@@ -99,22 +99,22 @@ export class Unneeded {
     // Update the totals incrementally: summing over all machines for each candidate would be too slow in a
     // large cluster.
     const counts = new Map<Pool, number>();
-    let room: ResourceAmounts = {};
+    let remainingCapacity: ResourceAmounts = {};
     for (const pool of pools) {
       const staying = pool.nodes.filter(({ name }) => !idle.has(name));
       counts.set(pool, staying.length - pool.leaving.length);
-      for (const { name } of staying) addAmounts(room, fork.facts(name)?.allocatable ?? {});
+      for (const { name } of staying) addAmounts(remainingCapacity, fork.facts(name)?.allocatable ?? {});
     }
     for (const { name, pool, tasks } of this.#likeliestFirst(held, fork)) {
       const count = counts.get(pool)!;
       if (count <= pool.min) continue;
-      const left = { ...room };
+      const left = { ...remainingCapacity };
       addAmounts(left, fork.facts(name)?.allocatable ?? {}, -1);
       if (!couldHold(left, demand)) break;
       if (!emptying.empty(name, tasks)) continue;
       names.push(name);
       counts.set(pool, count - 1);
-      room = left;
+      remainingCapacity = left;
     }
     this.#last = { basis, names };
     return names;
@@ -123,10 +123,10 @@ export class Unneeded {
   /**
    * Sorts the scale-down candidates: machines that were already unneeded come first, then the least utilized.
    */
-  #likeliestFirst(nodes: readonly Candidate[], fork: CellFork): Candidate[] {
+  #likeliestFirst(nodes: readonly Candidate[], fork: ClusterCopy): Candidate[] {
     const sinceOf = ({ name }: Candidate): number => this.#sinceMs.get(name) ?? Number.MAX_SAFE_INTEGER;
     const fullness = new Map(nodes.map(({ name }) => [name, fork.fullness(name)]));
-    const most = nodes.some(({ tasks }) => tasks.some(endsByItself)) ? mostAmongBatch : 1;
+    const most = nodes.some(({ tasks }) => tasks.some(isBatchTask)) ? maxUtilizationWithBatch : 1;
     return nodes
       .filter(({ name }) => fullness.get(name)! <= most)
       .sort(
@@ -147,9 +147,9 @@ export class Unneeded {
  * The highest utilization at which a machine is drained while batch tasks are running. Batch tasks cannot
  * move, and services that are moved next to them would keep those machines from becoming empty.
  */
-const mostAmongBatch = 1 / 3;
+const maxUtilizationWithBatch = 1 / 3;
 
-function endsByItself({ spec }: Task): boolean {
+function isBatchTask({ spec }: Task): boolean {
   return spec.restartPolicy !== 'Always';
 }
 
@@ -157,7 +157,7 @@ function endsByItself({ spec }: Task): boolean {
  * Sorts idle machines in removal order: oldest first, or, with `balancedBy`, from the domain with the most
  * nodes first.
  */
-function inOrder(idle: readonly Candidate[], { balancedBy, nodes }: Pool, fork: CellFork): Candidate[] {
+function inOrder(idle: readonly Candidate[], { balancedBy, nodes }: Pool, fork: ClusterCopy): Candidate[] {
   const byAge = [...idle].sort(
     (left, right) => left.sinceMs - right.sinceMs || (left.name < right.name ? -1 : 1),
   );

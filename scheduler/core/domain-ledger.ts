@@ -110,8 +110,8 @@ export class DomainLedger {
     if (known !== undefined || this.#amounts.has(identity)) return known;
     if (this.#amounts.size >= maxRemembered) this.#amounts.clear();
     const amounts = this.#dimensions.map(({ amountOf }) => amountOf(identity));
-    const said = amounts.some((amount) => amount !== 0) ? amounts : undefined;
-    this.#amounts.set(identity, said);
-    return said;
+    const relevantAmounts = amounts.some((amount) => amount !== 0) ? amounts : undefined;
+    this.#amounts.set(identity, relevantAmounts);
+    return relevantAmounts;
   }
 }

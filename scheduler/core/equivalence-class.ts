@@ -12,11 +12,17 @@ import type { Snapshot } from './cell/snapshot.ts';
 import type { Topology } from './cell/topology.ts';
 import type { DomainLedger } from './domain-ledger.ts';
 import { noBounds, widen } from './normalized-score.ts';
-import { closed, PartRanking, type PartRules } from './part-ranking.ts';
+import { closed, GroupRanking, type GroupRules } from './part-ranking.ts';
 import type { ScoreBounds } from './plugin.ts';
-import { heard, type SlotFilter, type SlotForms, type SlotScorer, tieBreakerOf } from './profile.ts';
+import {
+  withoutReplacedScorers,
+  type SlotFilter,
+  type SlotForms,
+  type SlotScorer,
+  tieBreakerOf,
+} from './profile.ts';
 import { nodeValue, type Placement, worthOfTotal } from './schedule.ts';
-import { type Handicap, infeasible, type Ranking, ScoreTree } from './score-tree.ts';
+import { type ScorePenalty, infeasible, type Ranking, ScoreTree } from './score-tree.ts';
 
 interface FilterRule {
   plugin: SlotFilter;
@@ -59,7 +65,7 @@ export class EquivalenceClass {
    * The same object as `#ranking` if any plugin reads other nodes, and otherwise undefined. `#ledgers` holds
    * the counts that determine its groups.
    */
-  readonly #parts: PartRanking | undefined;
+  readonly #parts: GroupRanking | undefined;
   readonly #ledgers: readonly DomainLedger[];
   readonly #topologyChanges: number;
   readonly #domainFilters: FilterRule[];
@@ -92,12 +98,12 @@ export class EquivalenceClass {
       const state = this.filterStates[position];
       return state === undefined ? [] : [{ plugin, state }];
     });
-    const willing = scorers.flatMap((scorer) => {
+    const applicable = scorers.flatMap((scorer) => {
       const state = isPerTask(scorer) ? undefined : scorer.plugin.preScore(task, snapshot, noVerdicts);
-      const isSilent = state === undefined && !isPerTask(scorer);
-      return isSilent ? [] : [{ ...scorer, state, bounds: noBounds() }];
+      const isSkipped = state === undefined && !isPerTask(scorer);
+      return isSkipped ? [] : [{ ...scorer, state, bounds: noBounds() }];
     });
-    this.#scorers = heard(willing);
+    this.#scorers = withoutReplacedScorers(applicable);
     const scoreRules = this.#scorers.filter(({ state }) => state !== undefined);
     this.#snapshot = snapshot;
     this.#layout = snapshot.layout;
@@ -108,8 +114,8 @@ export class EquivalenceClass {
     );
     if (this.#ledgers.length + domains.length > 0) {
       const keyOf = partKeys(this.#ledgers, domains);
-      const judge: PartRules['judge'] = (slots, raises) => this.#judge(slots, raises);
-      this.#parts = new PartRanking(capacity, { keyOf, judge });
+      const judge: GroupRules['judge'] = (slots, raises) => this.#judge(slots, raises);
+      this.#parts = new GroupRanking(capacity, { keyOf, judge });
     }
     this.#ranking = this.#parts ?? new ScoreTree(capacity);
     this.#factTotals = new Int32Array(capacity);
@@ -138,9 +144,12 @@ export class EquivalenceClass {
     this.#catchUp();
     const { rank, names } = this.#snapshot;
     const rules = this.#rulesFor(task);
-    const kin = rules.filter(({ plugin }) => plugin.exceptions);
+    const jobScorers = rules.filter(({ plugin }) => plugin.exceptions);
     this.#domainRules = rules.filter(({ plugin }) => plugin.ledgerOf || plugin.domainsFor);
-    const slot = this.#ranking.bestWith(kin.length === 0 ? undefined : this.#handicapOf(kin), rank);
+    const slot = this.#ranking.bestWith(
+      jobScorers.length === 0 ? undefined : this.#handicapOf(jobScorers),
+      rank,
+    );
     if (slot < 0) return undefined;
     let score = 0;
     const scores = rules.map(({ plugin, weight, state, bounds }) => {
@@ -193,10 +202,10 @@ export class EquivalenceClass {
     }
   }
 
-  #handicapOf(kin: readonly ScoreRule[]): Handicap {
+  #handicapOf(jobScorers: readonly ScoreRule[]): ScorePenalty {
     return (slot) => {
       let handicap = 0;
-      for (const { plugin, weight, state } of kin) {
+      for (const { plugin, weight, state } of jobScorers) {
         if (plugin.exceptions?.(state).has(slot))
           handicap += weight * (Math.floor(plugin.scoreSlot(state, this.#snapshot, slot)) - usualScore);
       }
@@ -289,7 +298,7 @@ function isPerTask({ plugin }: { plugin: SlotScorer }): boolean {
  * Returns a function that gives the same key to nodes that have equivalent domain counts and are in the same
  * domains.
  */
-function partKeys(ledgers: readonly DomainLedger[], domains: readonly Topology[]): PartRules['keyOf'] {
+function partKeys(ledgers: readonly DomainLedger[], domains: readonly Topology[]): GroupRules['keyOf'] {
   const numberOf = (slot: number): number =>
     domains.reduce((number, { domainOf, members }) => number * (members.length + 1) + domainOf[slot]! + 1, 0);
   if (ledgers.length === 0) return numberOf;

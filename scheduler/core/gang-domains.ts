@@ -12,7 +12,7 @@ import { selectsItself } from './cell/task-identity.ts';
 import { rackLabel } from './cell/topology.ts';
 import { admitsByAffinity } from './plugins/node-affinity.ts';
 import { admitsByTaints } from './plugins/taint-toleration.ts';
-import { clearable, type VictimCell } from './preemption.ts';
+import { clearable, type PreemptionState } from './preemption.ts';
 
 /** A topology domain: the nodes that have this value for the label. */
 export interface Domain {
@@ -21,10 +21,10 @@ export interface Domain {
 }
 
 /** Returns the amount of a resource that is, or could be made, available on a node. */
-type Room = (resource: string, slot: number) => number;
+type AvailableAmount = (resource: string, slot: number) => number;
 
 const freeOn =
-  (snapshot: Snapshot): Room =>
+  (snapshot: Snapshot): AvailableAmount =>
   (resource, slot) =>
     snapshot.resource(resource)?.free[slot] ?? 0;
 
@@ -56,7 +56,7 @@ export function gangDomains(snapshot: Snapshot, task: SchedulingTask, count: num
  * lower-priority tasks, sorted by most free capacity first.
  */
 export function clearableDomains(
-  cell: Pick<VictimCell, 'snapshot' | 'residents'>,
+  cell: Pick<PreemptionState, 'snapshot' | 'residents'>,
   task: SchedulingTask,
   count: number,
 ): Domain[] {
@@ -66,7 +66,7 @@ export function clearableDomains(
   const free = capacitiesIn(snapshot, task, { key, room: freeOn(snapshot) });
   const freeOf = (value: string): number => free.get(value) ?? 0;
   const limit = victimLimit(task.priority);
-  const room: Room = (resource, slot) => clearable(cell, { resource, slot, limit });
+  const room: AvailableAmount = (resource, slot) => clearable(cell, { resource, slot, limit });
   return [...capacitiesIn(snapshot, task, { key, room })]
     .filter(([, capacity]) => capacity >= count)
     .map(([value]) => ({ key, value }))
@@ -85,10 +85,10 @@ export function withinDomain(task: SchedulingTask, domain: Domain | undefined): 
 }
 
 /** Returns an upper bound on how many such tasks would fit in the cluster if it were empty. */
-export function emptyCellCapacity(snapshot: Snapshot, task: SchedulingTask): number {
+export function emptyClusterCapacity(snapshot: Snapshot, task: SchedulingTask): number {
   let sum = 0;
   const most = mostOnNode(task, snapshot);
-  const room: Room = (resource, slot) => snapshot.resource(resource)?.allocatable[slot] ?? 0;
+  const room: AvailableAmount = (resource, slot) => snapshot.resource(resource)?.allocatable[slot] ?? 0;
   for (let slot = 0; slot < snapshot.size; slot++) sum += Math.min(most, capacityOf(task, slot, room));
   return sum;
 }
@@ -100,7 +100,7 @@ export function emptyCellCapacity(snapshot: Snapshot, task: SchedulingTask): num
 function capacitiesIn(
   snapshot: Snapshot,
   task: SchedulingTask,
-  { key, room }: { key: string; room: Room },
+  { key, room }: { key: string; room: AvailableAmount },
 ): Map<string, number> {
   const capacities = new Map<string, number>();
   const isTolerated = admitsByTaints(task, snapshot);
@@ -129,7 +129,7 @@ function mostOnNode({ ports, relations, identity }: SchedulingTask, { namespaces
 }
 
 /** Returns how many such tasks one node has resources for. */
-function capacityOf({ requests }: SchedulingTask, slot: number, room: Room): number {
+function capacityOf({ requests }: SchedulingTask, slot: number, room: AvailableAmount): number {
   let capacity = Number.MAX_SAFE_INTEGER;
   for (const resource in requests)
     capacity = Math.min(capacity, Math.floor(Math.max(0, room(resource, slot)) / (requests[resource] ?? 1)));

@@ -6,12 +6,12 @@
  * The state of a gang member. `assumed` means scheduled but not yet confirmed by the API server. Terminating
  * members are not tracked.
  */
-export type Standing = 'assumed' | 'bound' | 'succeeded';
+export type MemberState = 'assumed' | 'bound' | 'succeeded';
 
-export type GangCount = Readonly<Record<Standing, number>>;
+export type GangCount = Readonly<Record<MemberState, number>>;
 
 export class Gangs {
-  readonly #standings = new Map<string, Map<string, Standing>>();
+  readonly #memberStates = new Map<string, Map<string, MemberState>>();
   /** The job of each gang member, by task UID. */
   readonly #jobs = new Map<string, string>();
   /**
@@ -21,10 +21,10 @@ export class Gangs {
   readonly #succeeded = new Map<string, number>();
 
   /** Records a member's state and returns whether the member is new. */
-  set(job: string, uid: string, standing: Standing): boolean {
-    const members = this.#standings.get(job) ?? new Map<string, Standing>();
+  set(job: string, uid: string, memberState: MemberState): boolean {
+    const members = this.#memberStates.get(job) ?? new Map<string, MemberState>();
     const isNew = !members.has(uid);
-    this.#standings.set(job, members.set(uid, standing));
+    this.#memberStates.set(job, members.set(uid, memberState));
     this.#jobs.set(uid, job);
     return isNew;
   }
@@ -33,9 +33,9 @@ export class Gangs {
     const job = this.#jobs.get(uid);
     if (job === undefined) return;
     this.#jobs.delete(uid);
-    const members = this.#standings.get(job);
+    const members = this.#memberStates.get(job);
     members?.delete(uid);
-    if (members?.size === 0) this.#standings.delete(job);
+    if (members?.size === 0) this.#memberStates.delete(job);
   }
 
   /** Records the job's number of succeeded tasks and returns whether it changed. */
@@ -48,13 +48,14 @@ export class Gangs {
 
   count(job: string): GangCount {
     const counts = { assumed: 0, bound: 0, succeeded: 0 };
-    for (const standing of this.#standings.get(job)?.values() ?? []) counts[standing]++;
+    for (const memberState of this.#memberStates.get(job)?.values() ?? []) counts[memberState]++;
     counts.succeeded = Math.max(counts.succeeded, this.#succeeded.get(job) ?? 0);
     return counts;
   }
 
   /** Yields the UIDs of the gang members that are assumed or bound to a node. */
   *placed(job: string): Iterable<string> {
-    for (const [uid, standing] of this.#standings.get(job) ?? []) if (standing !== 'succeeded') yield uid;
+    for (const [uid, memberState] of this.#memberStates.get(job) ?? [])
+      if (memberState !== 'succeeded') yield uid;
   }
 }

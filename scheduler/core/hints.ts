@@ -6,20 +6,20 @@ import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import type { SchedulingTask } from './cell/scheduling-task.ts';
 import type { Snapshot } from './cell/snapshot.ts';
 import type { ClusterEvent } from './plugin.ts';
-import { clearable, type VictimCell } from './preemption.ts';
+import { clearable, type PreemptionState } from './preemption.ts';
 import type { Profile } from './profile.ts';
 
-interface Question {
+interface HintQuery {
   event: ClusterEvent;
   task: SchedulingTask;
   /** The names of the filters that rejected nodes for the task. Empty if the cluster had no nodes. */
   refusedBy: ReadonlySet<string>;
 }
 
-export function givesHope(
+export function mayBecomeSchedulable(
   { filters }: Profile,
   snapshot: Snapshot,
-  { event, task, refusedBy }: Question,
+  { event, task, refusedBy }: HintQuery,
 ): boolean {
   if (event.type === 'ClaimChanged')
     return task.claims?.some((key) => event.claim === undefined || key === event.claim) ?? false;
@@ -35,10 +35,10 @@ export function givesHope(
  * Reports whether the event may newly allow the task to fit on the node by preempting lower-priority tasks.
  * Considers resources only.
  */
-export function givesVictims(
+export function mayEnablePreemption(
   { filters }: Profile,
-  cell: Pick<VictimCell, 'snapshot' | 'residents'>,
-  { event, task: { priority, requests }, refusedBy }: Question,
+  cell: Pick<PreemptionState, 'snapshot' | 'residents'>,
+  { event, task: { priority, requests }, refusedBy }: HintQuery,
 ): boolean {
   if (event.type === 'ClaimChanged' || event.type === 'TaskPlaced' || event.type === 'NodeRemoved')
     return false;

@@ -3,7 +3,11 @@
  * scheduler treats these as ordinary resources with different names, so all filters, scores and caches work
  * for both forms.
  */
-import { asLent, lentNames, mayBorrow } from '../../api/kinds/scheduling/reclaimed-resources.ts';
+import {
+  asReclaimedRequests,
+  reclaimedResourceNames,
+  mayBorrow,
+} from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import type { SchedulingTask } from './cell/scheduling-task.ts';
 import type { Snapshot } from './cell/snapshot.ts';
 
@@ -12,12 +16,12 @@ import type { Snapshot } from './cell/snapshot.ts';
  * the task may not use them, requests neither resource, or no node offers any. Gang members and tasks with a
  * reservation never qualify.
  */
-export function lentForm(task: SchedulingTask, snapshot: Snapshot): SchedulingTask | undefined {
+export function onReclaimedResources(task: SchedulingTask, snapshot: Snapshot): SchedulingTask | undefined {
   const { requests, gang, reservation, signature } = task;
   const { cpu = 0, memory = 0 } = requests;
   const isLent =
-    (cpu > 0 && snapshot.resource(lentNames.cpu) !== undefined) ||
-    (memory > 0 && snapshot.resource(lentNames.memory) !== undefined);
+    (cpu > 0 && snapshot.resource(reclaimedResourceNames.cpu) !== undefined) ||
+    (memory > 0 && snapshot.resource(reclaimedResourceNames.memory) !== undefined);
   if (!isLent || gang || reservation !== undefined || !mayBorrow(task)) return undefined;
-  return { ...task, requests: asLent(requests), signature: `${signature}\nlent` };
+  return { ...task, requests: asReclaimedRequests(requests), signature: `${signature}\nlent` };
 }

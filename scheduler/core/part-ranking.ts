@@ -7,9 +7,9 @@
  * Invariant: all nodes in a group have the same key, and between calls each group knows its best feasible
  * node. Ranks may be renumbered between calls as long as the order of the nodes is preserved.
  */
-import { type Handicap, infeasible, type Ranking } from './score-tree.ts';
+import { type ScorePenalty, infeasible, type Ranking } from './score-tree.ts';
 
-export interface PartRules {
+export interface GroupRules {
   /** Returns the node's grouping key. `judge` must treat nodes with the same key identically. */
   keyOf(slot: number): string | number;
   /**
@@ -27,16 +27,16 @@ interface Group {
 
 export const closed = Number.NEGATIVE_INFINITY;
 
-const nobody = -1;
+const unset = -1;
 /**
  * The maximum number of nodes per group. Larger groups make it more expensive to find a new best node, and
  * smaller groups mean more groups to evaluate.
  */
 const groupSize = 32;
 
-export class PartRanking implements Ranking {
+export class GroupRanking implements Ranking {
   readonly values: Float64Array;
-  readonly #rules: PartRules;
+  readonly #rules: GroupRules;
   /** The group number of each node slot, or -1 if the node has never been feasible. */
   readonly #groupOf: Int32Array;
   /** The numbers of the groups that are not full, by grouping key. */
@@ -51,9 +51,9 @@ export class PartRanking implements Ranking {
   readonly #tops: number[] = [];
   readonly #raises: number[] = [];
 
-  constructor(capacity: number, rules: PartRules) {
+  constructor(capacity: number, rules: GroupRules) {
     this.values = new Float64Array(capacity).fill(infeasible);
-    this.#groupOf = new Int32Array(capacity).fill(nobody);
+    this.#groupOf = new Int32Array(capacity).fill(unset);
     this.#rules = rules;
   }
 
@@ -63,7 +63,7 @@ export class PartRanking implements Ranking {
     if (value === infeasible && this.values[slot] === infeasible) return;
     this.values[slot] = value;
     const group = this.#groupOf[slot]!;
-    if (group === nobody) this.#enter(slot, rank);
+    if (group === unset) this.#enter(slot, rank);
     else if (this.#firsts[group] === slot && value <= this.#tops[group]!) this.#chooseAgain(group, rank);
     else this.#compare(group, slot, rank);
   }
@@ -76,19 +76,19 @@ export class PartRanking implements Ranking {
   /** Moves the node to another group if its grouping key has changed. */
   move(slot: number, rank: Int32Array): void {
     const group = this.#groupOf[slot]!;
-    if (group === nobody || this.#groups[group]!.key === this.#rules.keyOf(slot)) return;
+    if (group === unset || this.#groups[group]!.key === this.#rules.keyOf(slot)) return;
     this.#leave(slot, group, rank);
     this.#enter(slot, rank);
   }
 
-  bestWith(handicap: Handicap | undefined, rank: Int32Array): number {
+  bestWith(handicap: ScorePenalty | undefined, rank: Int32Array): number {
     const firsts = this.#firsts;
     const tops = this.#tops;
     const raises = this.#raises;
-    for (let at = 0; at < firsts.length; at++) raises[at] = firsts[at] === nobody ? closed : 0;
+    for (let at = 0; at < firsts.length; at++) raises[at] = firsts[at] === unset ? closed : 0;
     this.#rules.judge(firsts, raises);
     const start = this.#mostPromising();
-    let best = nobody;
+    let best = unset;
     let bestValue = closed;
     const beatsBest = (slot: number, value: number): boolean =>
       value > bestValue || (value === bestValue && rank[slot]! < rank[best]!);
@@ -153,13 +153,13 @@ export class PartRanking implements Ranking {
   #newGroup(key: string | number): number {
     const group = this.#empty.pop() ?? this.#groups.length;
     this.#groups[group] = { key, slots: [] };
-    this.#firsts[group] = nobody;
+    this.#firsts[group] = unset;
     this.#tops[group] = infeasible;
     return group;
   }
 
   #chooseAgain(group: number, rank: Int32Array): void {
-    this.#firsts[group] = nobody;
+    this.#firsts[group] = unset;
     this.#tops[group] = infeasible;
     for (const slot of this.#groups[group]!.slots) this.#compare(group, slot, rank);
   }

@@ -28,7 +28,7 @@ export const absent = 255;
  * The filter results of all nodes. A filter rejects a node by writing its mark, which is its index among the
  * filters plus 1.
  */
-export interface Verdicts {
+export interface FilterResults {
   /**
    * The result for each node slot: `feasible`, `absent`, or the mark of the first filter that rejected the
    * node.
@@ -121,7 +121,7 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
 
   preFilter?(task: SchedulingTask, snapshot: Snapshot): FilterState | undefined;
   /** Marks the nodes that the task cannot run on. Receives the state returned by `preFilter`. */
-  filter?(state: FilterState, snapshot: Snapshot, verdicts: Verdicts): void;
+  filter?(state: FilterState, snapshot: Snapshot, verdicts: FilterResults): void;
   /** The single-node form of `filter`. Returns true if the node passes. */
   admits?(state: FilterState, snapshot: Snapshot, slot: number): boolean;
   /**

@@ -12,7 +12,13 @@ import type { Resident } from './cell/residents.ts';
 import type { SchedulingTask } from './cell/scheduling-task.ts';
 import type { Snapshot } from './cell/snapshot.ts';
 import { DomainFilter } from './domain-filter.ts';
-import { type Candidate, candidateOn, compareCandidates, hourOf, type VictimCell } from './preemption.ts';
+import {
+  type PreemptionCandidate,
+  candidateOn,
+  compareCandidates,
+  hourOf,
+  type PreemptionState,
+} from './preemption.ts';
 import type { Profile, SlotFilter } from './profile.ts';
 
 export interface Preemption {
@@ -42,7 +48,7 @@ interface PreemptorClass {
   lasting: { plugin: SlotFilter; state: unknown }[];
   /** The topology filters whose results may change if tasks on the node are evicted. */
   domainFilters: readonly DomainFilter[];
-  candidates: (Candidate | undefined)[];
+  candidates: (PreemptionCandidate | undefined)[];
   /**
    * The slot of the best candidate in each group of adjacent node slots: -1 if there is none, and undefined
    * if it must be recomputed.
@@ -58,13 +64,13 @@ export class PreemptionIndex {
   /** The number of full scans so far. These dominate the cost in large clusters. */
   searches = 0;
   readonly #profile: Profile;
-  readonly #cell: VictimCell;
+  readonly #state: PreemptionState;
   readonly #classes = new Map<string, PreemptorClass>();
-  readonly #wholeGangs = new Map<string, Candidate>();
+  readonly #wholeGangs = new Map<string, PreemptionCandidate>();
 
-  constructor(profile: Profile, cell: VictimCell) {
+  constructor(profile: Profile, cell: PreemptionState) {
     this.#profile = profile;
-    this.#cell = cell;
+    this.#state = cell;
   }
 
   /**
@@ -73,7 +79,7 @@ export class PreemptionIndex {
    */
   find(task: SchedulingTask): Preemption | undefined {
     if (!this.#profile.slotForms) return undefined;
-    const { rank, names, size } = this.#cell.snapshot;
+    const { rank, names, size } = this.#state.snapshot;
     const { candidates, leaders } = this.#caughtUp(task);
     const compared = { candidates, rank };
     let best = -1;
@@ -95,13 +101,13 @@ export class PreemptionIndex {
 
   /** Reports whether evictions could still make the task fit on the node. */
   canMakeRoom(task: SchedulingTask, node: string): boolean {
-    const { snapshot } = this.#cell;
+    const { snapshot } = this.#state;
     return isOpen(this.#lastingFor(task), snapshot, snapshot.names.indexOf(node));
   }
 
   #caughtUp(task: SchedulingTask): PreemptorClass {
-    const { snapshot, budgets } = this.#cell;
-    this.#cell.settleJobs?.();
+    const { snapshot, budgets } = this.#state;
+    this.#state.settleJobs?.();
     this.#wholeGangs.clear();
     const key = `${hourOf(task.created)}\n${classKeyOf(task, snapshot)}`;
     let found = this.#classes.get(key);
@@ -125,11 +131,11 @@ export class PreemptionIndex {
   }
 
   #classFor(task: SchedulingTask): PreemptorClass {
-    const { snapshot } = this.#cell;
+    const { snapshot } = this.#state;
     const filters = this.#profile.slotForms?.filters ?? [];
     const lasting = this.#lastingFor(task);
     const domainFilters = DomainFilter.of(filters, task, snapshot);
-    const budgetChanges = this.#cell.budgets.changes;
+    const budgetChanges = this.#state.budgets.changes;
     return {
       layout: snapshot.layout,
       budgetChanges,
@@ -142,17 +148,18 @@ export class PreemptionIndex {
   }
 
   #lastingFor(task: SchedulingTask): PreemptorClass['lasting'] {
-    const { snapshot } = this.#cell;
+    const { snapshot } = this.#state;
     return (this.#profile.slotForms?.filters ?? []).flatMap((plugin) => {
-      const asked = plugin.ledgerOf ? undefined : plugin.preFilter(task, snapshot);
-      const state = asked === undefined || !plugin.cleared ? asked : plugin.cleared(asked);
+      const initialState = plugin.ledgerOf ? undefined : plugin.preFilter(task, snapshot);
+      const state =
+        initialState === undefined || !plugin.cleared ? initialState : plugin.cleared(initialState);
       return state === undefined ? [] : [{ plugin, state }];
     });
   }
 
   #read(known: PreemptorClass, task: SchedulingTask, slot: number): void {
     const { candidates, leaders, lasting, domainFilters } = known;
-    const { snapshot, residents, gangs, budgets } = this.#cell;
+    const { snapshot, residents, gangs, budgets } = this.#state;
     const wholeGangs = this.#wholeGangs;
     leaders[Math.floor(slot / groupSize)] = undefined;
     candidates[slot] = isOpen(lasting, snapshot, slot)

@@ -12,17 +12,17 @@
 
 import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { chooseDevices, type DeviceShares, gpuMilli } from '../../api/kinds/tasks/devices.ts';
-import { areSamePort } from '../../api/kinds/tasks/task-request.ts';
+import { hostPortsConflict } from '../../api/kinds/tasks/task-request.ts';
 import { type Budgets, BudgetUse } from './budgets.ts';
 import type { Resident, Residents } from './cell/residents.ts';
 import type { SchedulingTask } from './cell/scheduling-task.ts';
 import type { Snapshot } from './cell/snapshot.ts';
 import type { DomainFilter } from './domain-filter.ts';
 import type { Gangs } from './gangs.ts';
-import { bytesToMake, diskResource } from './plugins/volume-binding.ts';
+import { bytesToProvision, diskResource } from './plugins/volume-binding.ts';
 
 /** A set of preemption victims for one node, and their cost (see `compareCandidates`). */
-export interface Candidate {
+export interface PreemptionCandidate {
   /**
    * The tasks to evict, most important first. Includes members on other nodes of any gang that would be
    * broken up.
@@ -54,7 +54,7 @@ export interface Candidate {
 const lowestPriority = -(2 ** 31);
 
 /** The parts of the cluster state that victim selection reads. */
-export interface VictimCell {
+export interface PreemptionState {
   /** Writes pending gang and disruption budget changes to the change log. */
   settleJobs?(): void;
   snapshot: Snapshot;
@@ -67,7 +67,7 @@ export interface VictimCell {
    * Caches the cost of evicting a whole gang, by job and minimum size. Valid for one preemptor while the
    * cluster state is unchanged.
    */
-  wholeGangs?: Map<string, Candidate>;
+  wholeGangs?: Map<string, PreemptionCandidate>;
 }
 
 /**
@@ -75,7 +75,7 @@ export interface VictimCell {
  * priority below `limit`.
  */
 export function clearable(
-  { snapshot, residents }: Pick<VictimCell, 'snapshot' | 'residents'>,
+  { snapshot, residents }: Pick<PreemptionState, 'snapshot' | 'residents'>,
   { resource, slot, limit }: { resource: string; slot: number; limit: number },
 ): number {
   let sum = snapshot.resource(resource)?.free[slot] ?? 0;
@@ -85,8 +85,12 @@ export function clearable(
 }
 
 /** Selects the victims on one node. Returns undefined if no permitted eviction makes the task fit there. */
-export function candidateOn(task: SchedulingTask, slot: number, cell: VictimCell): Candidate | undefined {
-  const room = new Room(task, slot, cell);
+export function candidateOn(
+  task: SchedulingTask,
+  slot: number,
+  cell: PreemptionState,
+): PreemptionCandidate | undefined {
+  const room = new PreemptorFit(task, slot, cell);
   const victims = victimsOn(slot, { room, limit: victimLimit(task.priority) }, cell);
   room.restore();
   return victims && withGangs(task, victims, cell);
@@ -96,28 +100,28 @@ export function candidateOn(task: SchedulingTask, slot: number, cell: VictimCell
 export function candidateOf(
   { created }: SchedulingTask,
   victims: readonly Resident[],
-  cell: VictimCell,
-): Candidate {
+  cell: PreemptionState,
+): PreemptionCandidate {
   return costOf([...victims].sort(byImportance), cell, hourOf(created) * 3_600_000);
 }
 
 function victimsOn(
   slot: number,
-  { room, limit }: { room: Room; limit: number },
-  cell: VictimCell,
+  { room, limit }: { room: PreemptorFit; limit: number },
+  cell: PreemptionState,
 ): Resident[] | undefined {
   const { residents } = cell;
-  const mayGo: Resident[] = [];
+  const possibleVictims: Resident[] = [];
   for (const resident of residents.on(slot)) {
     if (!resident.ending && resident.priority >= limit) {
       if (room.conflictsWith(resident)) return undefined;
       continue;
     }
     room.release(resident);
-    if (!resident.ending) mayGo.push(resident);
+    if (!resident.ending) possibleVictims.push(resident);
   }
   if (!room.fits) return undefined;
-  const { protectedOnes, others } = byProtection(mayGo.sort(byImportance), cell);
+  const { protectedOnes, others } = byProtection(possibleVictims.sort(byImportance), cell);
   return [...protectedOnes, ...others].filter((resident) => !room.takeBack(resident));
 }
 
@@ -127,7 +131,7 @@ function victimsOn(
  */
 function byProtection(
   residents: readonly Resident[],
-  { budgets }: VictimCell,
+  { budgets }: PreemptionState,
 ): { protectedOnes: Resident[]; others: Resident[] } {
   const use = new BudgetUse(budgets);
   const protectedOnes: Resident[] = [];
@@ -140,7 +144,11 @@ function byProtection(
  * Adds the remaining members of every gang that would drop below its minimum size, and computes the cost.
  * Evicting a gang costs the same on each of its nodes, so that result is cached.
  */
-function withGangs(task: SchedulingTask, victims: readonly Resident[], cell: VictimCell): Candidate {
+function withGangs(
+  task: SchedulingTask,
+  victims: readonly Resident[],
+  cell: PreemptionState,
+): PreemptionCandidate {
   const { residents, gangs, wholeGangs } = cell;
   const [first, second] = victims;
   const key = first?.gang && !second ? `${first.job} ${first.gang.minMember}` : '';
@@ -158,7 +166,7 @@ function withGangs(task: SchedulingTask, victims: readonly Resident[], cell: Vic
   return candidate;
 }
 
-function violationsOf(victims: readonly Resident[], { budgets }: VictimCell): number {
+function violationsOf(victims: readonly Resident[], { budgets }: PreemptionState): number {
   const use = new BudgetUse(budgets);
   return victims.filter((victim) => !use.spares(victim)).length;
 }
@@ -168,7 +176,7 @@ function violationsOf(victims: readonly Resident[], { budgets }: VictimCell): nu
  * same disk.
  */
 function withVolumes(task: SchedulingTask, snapshot: Snapshot): Pick<SchedulingTask, 'requests' | 'ports'> {
-  const bytes = bytesToMake(task, snapshot);
+  const bytes = bytesToProvision(task, snapshot);
   if (bytes === 0) return task;
   const { requests, ports } = task;
   return { requests: { ...requests, [diskResource]: (requests[diskResource] ?? 0) + bytes }, ports };
@@ -178,7 +186,7 @@ function withVolumes(task: SchedulingTask, snapshot: Snapshot): Pick<SchedulingT
  * Tracks whether the preemptor fits on a node while victims are removed and reprieved. Checks resources,
  * GPUs, host ports and topology constraints.
  */
-class Room {
+class PreemptorFit {
   readonly #left: Record<string, number> = {};
   readonly #ports: readonly string[];
   readonly #slot: number;
@@ -190,7 +198,7 @@ class Room {
   readonly #refusing: readonly DomainFilter[];
   readonly #takenOff = new Set<Resident>();
 
-  constructor(task: SchedulingTask, slot: number, { snapshot, domainFilters = [] }: VictimCell) {
+  constructor(task: SchedulingTask, slot: number, { snapshot, domainFilters = [] }: PreemptionState) {
     const { requests, ports } = withVolumes(task, snapshot);
     this.#ports = ports;
     this.#slot = slot;
@@ -207,7 +215,7 @@ class Room {
   }
 
   conflictsWith({ ports }: Resident): boolean {
-    return ports.some((port) => this.#ports.some((own) => areSamePort(own, port)));
+    return ports.some((port) => this.#ports.some((own) => hostPortsConflict(own, port)));
   }
 
   release(resident: Resident): void {
@@ -274,7 +282,7 @@ function byImportance(left: Resident, right: Resident): number {
 }
 
 /** Computes the cost of evicting `victims`, which must be sorted most important first. */
-function costOf(victims: readonly Resident[], cell: VictimCell, nowMs: number): Candidate {
+function costOf(victims: readonly Resident[], cell: PreemptionState, nowMs: number): PreemptionCandidate {
   const [first] = victims;
   if (!first)
     return { victims, violations: 0, highest: Number.NEGATIVE_INFINITY, sum: 0, lost: 0, count: 0, start: 0 };
@@ -315,7 +323,7 @@ function wholeHours(seconds: number): number {
  * Compares two preemption candidates. A negative result means that the left is cheaper, and zero leaves the
  * choice to the node order.
  */
-export function compareCandidates(left: Candidate, right: Candidate): number {
+export function compareCandidates(left: PreemptionCandidate, right: PreemptionCandidate): number {
   if (left.violations !== right.violations) return left.violations - right.violations;
   if (left.highest !== right.highest) return left.highest < right.highest ? -1 : 1;
   return (

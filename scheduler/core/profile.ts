@@ -25,7 +25,7 @@ import { nodeReady } from './plugins/node-ready.ts';
 import { nodeResourcesFit } from './plugins/node-resources-fit.ts';
 import { nodeUnschedulable } from './plugins/node-unschedulable.ts';
 import { prioritySort } from './plugins/priority-sort.ts';
-import { reservedRoom } from './plugins/reserved-room.ts';
+import { reservedCapacity } from './plugins/reserved-room.ts';
 import { schedulingGates } from './plugins/scheduling-gates.ts';
 import { stranding } from './plugins/stranding.ts';
 import { taintToleration } from './plugins/taint-toleration.ts';
@@ -78,7 +78,7 @@ export const defaultPlugins: readonly PluginEntry[] = [
   { plugin: nodeAffinity, weight: 2 },
   { plugin: nodePorts },
   { plugin: nodeResourcesFit },
-  { plugin: reservedRoom, weight: 20 },
+  { plugin: reservedCapacity, weight: 20 },
   { plugin: nodeDevices },
   { plugin: volumeBinding },
   { plugin: topologySpread, weight: 2 },
@@ -215,11 +215,13 @@ export class Profile {
  * Removes the scorers that another applicable scorer replaces through `insteadOf`, keeping the profile's
  * order.
  */
-export function heard<T extends Pick<WeightedScorer, 'insteadOf'> & { plugin: Plugin }>(
-  willing: readonly T[],
+export function withoutReplacedScorers<T extends Pick<WeightedScorer, 'insteadOf'> & { plugin: Plugin }>(
+  applicable: readonly T[],
 ): readonly T[] {
-  const replaced = willing.flatMap(({ insteadOf = [] }) => insteadOf);
-  return replaced.length === 0 ? willing : willing.filter(({ plugin }) => !replaced.includes(plugin.name));
+  const replaced = applicable.flatMap(({ insteadOf = [] }) => insteadOf);
+  return replaced.length === 0
+    ? applicable
+    : applicable.filter(({ plugin }) => !replaced.includes(plugin.name));
 }
 
 /** Returns the active scorer whose unrounded score breaks ties between nodes with the same total. */

@@ -12,9 +12,15 @@ import type { SchedulingTask } from './cell/scheduling-task.ts';
 import type { Snapshot } from './cell/snapshot.ts';
 import { type Explanation, explainRejections } from './explain.ts';
 import { absent, feasible } from './plugin.ts';
-import { type FilterStates, heard, type Profile, tieBreakerOf, type WeightedScorer } from './profile.ts';
+import {
+  type FilterStates,
+  withoutReplacedScorers,
+  type Profile,
+  tieBreakerOf,
+  type WeightedScorer,
+} from './profile.ts';
 
-export type Decision = Placement | Refusal;
+export type Decision = Placement | NoPlacement;
 
 export interface Placement {
   node: string;
@@ -24,7 +30,7 @@ export interface Placement {
   scores: { plugin: string; score: number }[];
 }
 
-export interface Refusal {
+export interface NoPlacement {
   node: undefined;
   explanation: Explanation;
 }
@@ -135,11 +141,11 @@ function scoreNodes(
 ): readonly (WeightedScorer & { state: unknown })[] {
   const { verdicts, totals } = profile;
   totals.fill(0, 0, snapshot.size);
-  const willing = profile.scorers.flatMap((scorer) => {
+  const applicable = profile.scorers.flatMap((scorer) => {
     const state = scorer.plugin.preScore(task, snapshot, verdicts);
     return state === undefined ? [] : [{ ...scorer, state }];
   });
-  const scorers = heard(willing);
+  const scorers = withoutReplacedScorers(applicable);
   for (const { plugin, weight, column, state } of scorers) {
     plugin.score(state, snapshot, column);
     addRounded(totals, column, weight, snapshot.size);

@@ -10,14 +10,14 @@
 
 /** The value of a node slot that cannot be chosen. All other values are at least 0. */
 export const infeasible = -1;
-const nobody = -1;
+const noSlot = -1;
 const groupBits = 4;
 
 /**
  * Returns a penalty that is added to a node slot's value for one search. It is 0 for most slots and never
  * positive.
  */
-export type Handicap = (slot: number) => number;
+export type ScorePenalty = (slot: number) => number;
 
 /** A structure that finds the node slot with the highest value. */
 export interface Ranking {
@@ -26,7 +26,7 @@ export interface Ranking {
   set(slot: number, value: number, rank: Int32Array): void;
   build(rank: Int32Array): void;
   /** Returns the best node slot after applying the penalties, or -1 if no node is feasible. */
-  bestWith(handicap: Handicap | undefined, rank: Int32Array): number;
+  bestWith(handicap: ScorePenalty | undefined, rank: Int32Array): number;
 }
 
 export class ScoreTree implements Ranking {
@@ -43,7 +43,7 @@ export class ScoreTree implements Ranking {
     while (groups << groupBits < capacity) groups *= 2;
     this.#groups = groups;
     this.values = new Float64Array(groups << groupBits).fill(infeasible);
-    this.#winners = new Int32Array(2 * groups).fill(nobody);
+    this.#winners = new Int32Array(2 * groups).fill(noSlot);
   }
 
   set(slot: number, value: number, rank: Int32Array): void {
@@ -73,25 +73,25 @@ export class ScoreTree implements Ranking {
   }
 
   /** Returns the best slot after applying the penalties, by a branch-and-bound search from the root. */
-  bestWith(handicap: Handicap | undefined, rank: Int32Array): number {
+  bestWith(handicap: ScorePenalty | undefined, rank: Int32Array): number {
     const { values } = this;
     const winners = this.#winners;
     if (!handicap) return winners[1]!;
     const groups = this.#groups;
-    let best = nobody;
+    let best = noSlot;
     let bestValue = infeasible;
     const beatsBest = (slot: number, value: number): boolean =>
       value > bestValue || (value === bestValue && rank[slot]! < rank[best]!);
     const consider = (slot: number): void => {
       if (values[slot] === infeasible) return;
       const value = values[slot]! + handicap(slot);
-      if (best !== nobody && !beatsBest(slot, value)) return;
+      if (best !== noSlot && !beatsBest(slot, value)) return;
       best = slot;
       bestValue = value;
     };
     const search = (at: number): void => {
       const winner = winners[at]!;
-      if (winner === nobody || (best !== nobody && !beatsBest(winner, values[winner]!))) return;
+      if (winner === noSlot || (best !== noSlot && !beatsBest(winner, values[winner]!))) return;
       if (handicap(winner) === 0) {
         consider(winner);
       } else if (at < groups) {
@@ -112,7 +112,7 @@ export class ScoreTree implements Ranking {
   #bestOfGroup(group: number, rank: Int32Array): number {
     const { values } = this;
     const first = group << groupBits;
-    let best = nobody;
+    let best = noSlot;
     let bestValue = infeasible;
     for (let slot = first; slot < first + (1 << groupBits); slot++) {
       const value = values[slot]!;
@@ -125,8 +125,8 @@ export class ScoreTree implements Ranking {
   }
 
   #better(left: number, right: number, rank: Int32Array): number {
-    if (left === nobody) return right;
-    if (right === nobody) return left;
+    if (left === noSlot) return right;
+    if (right === noSlot) return left;
     const difference = this.values[left]! - this.values[right]!;
     if (difference !== 0) return difference > 0 ? left : right;
     return rank[left]! < rank[right]! ? left : right;

@@ -2,7 +2,7 @@
 import type { SchedulerPlugin } from '../../client/scheduler-plugin.ts';
 import type { Snapshot } from '../core/cell/snapshot.ts';
 import type { Plugin } from '../core/plugin.ts';
-import { bestFit, type Packed } from '../core/plugins/best-fit.ts';
+import { bestFit, type ScoredResource } from '../core/plugins/best-fit.ts';
 import { interTaskAffinity } from '../core/plugins/inter-task-affinity.ts';
 import { leastAllocated } from '../core/plugins/least-allocated.ts';
 import { nodeAffinity } from '../core/plugins/node-affinity.ts';
@@ -44,14 +44,14 @@ const offered: Plugin<object> = {
   explain: () => [{ reason: 'without a resource offer' }],
 };
 
-function fitnessPlugin(fitness: Fitness): Plugin<never, Packed[]> {
+function fitnessPlugin(fitness: Fitness): Plugin<never, ScoredResource[]> {
   const isPacking = 'pack' in fitness;
   const resources = isPacking ? fitness.pack : fitness.spread;
   return {
     ...(isPacking ? bestFit : leastAllocated),
     name: 'Fitness',
     preScore({ requests }, snapshot: Snapshot) {
-      const counted = resources.flatMap((resource): Packed[] => {
+      const counted = resources.flatMap((resource): ScoredResource[] => {
         const columns = snapshot.resource(resource);
         return columns ? [{ resource, amount: requests[resource] ?? 0, columns }] : [];
       });

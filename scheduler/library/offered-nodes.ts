@@ -18,7 +18,7 @@ export const portCount = 'ports';
 type NodeLabels = Readonly<Record<string, string>>;
 
 /** An offer with its resources parsed into numeric amounts. */
-export interface Valued {
+export interface ParsedOffer {
   offer: Offer;
   amounts: ResourceAmounts;
 }
@@ -26,7 +26,7 @@ export interface Valued {
 export interface OfferedNode {
   readonly name: string;
   labels: NodeLabels;
-  readonly offers: Map<string, Valued & { sinceMs: number }>;
+  readonly offers: Map<string, ParsedOffer & { sinceMs: number }>;
   /** The tasks running on the node, by task ID. */
   readonly running: Map<string, SchedulingTask>;
   /** The time of the node's last offer. Undefined if it was never offered or the offer was withdrawn. */
@@ -68,7 +68,7 @@ export class OfferedNodes {
     return this.#nodeOfTask.get(id);
   }
 
-  add({ offer, amounts }: Valued, nowMs: number): void {
+  add({ offer, amounts }: ParsedOffer, nowMs: number): void {
     this.withdraw(offer.id);
     const node = this.get(offer.node);
     node.labels = { [hostnameLabel]: node.name, ...offer.labels };
@@ -182,7 +182,7 @@ export function factsOfMachine(name: string, labels: NodeLabels, allocatable: Re
 const noImages: NodeFacts['images'] = new Map();
 
 /** Parses an offer's resources. Throws ApiError BadRequest for an invalid quantity. */
-export function valued(offer: Offer): Valued {
+export function parseOffer(offer: Offer): ParsedOffer {
   const { resources, ports = [] } = offer;
   const count = ports.reduce((sum, { begin, end }) => sum + end - begin + 1, 0);
   const amounts = { pods: Number.POSITIVE_INFINITY, ...resourceAmounts(resources), [portCount]: count };

@@ -4,8 +4,8 @@
  */
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Offer } from '../../client/framework/offer.ts';
-import { growthFor } from '../cluster-autoscaler/growth.ts';
-import { Trial } from '../cluster-autoscaler/trial.ts';
+import { planScaleUp } from '../cluster-autoscaler/growth.ts';
+import { PlacementSimulation } from '../cluster-autoscaler/trial.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Profile } from '../core/profile.ts';
@@ -28,7 +28,7 @@ export class Scaling {
    * again.
    */
   readonly #providedMs = new Map<string, number>();
-  #trial: Trial | undefined;
+  #trial: PlacementSimulation | undefined;
 
   constructor(options: ScalingOptions) {
     this.#options = options;
@@ -84,8 +84,8 @@ export class Scaling {
     const offered = { [portCount]: Number.POSITIVE_INFINITY, ...resourceAmounts(resources) };
     const facts = factsOfMachine('', labels, offered);
     const supply = { pool: name, machine: facts, cost: 1, atMost: Math.min(waiting.length, maxSize - size) };
-    this.#trial ??= new Trial(state, profile);
-    const growth = growthFor(this.#trial, this.#trial.place(waiting), [supply]);
+    this.#trial ??= new PlacementSimulation(state, profile);
+    const growth = planScaleUp(this.#trial, this.#trial.place(waiting), [supply]);
     for (const [uid, node] of this.#trial.places)
       if (growth.machines.has(node)) this.#providedMs.set(uid, nowMs + cooldownMs(group));
     this.#trial.takeBack();

@@ -43,15 +43,15 @@ export type Constraint =
   | { exclusive: true };
 
 /** Caches converted tasks, because requests often differ only in their ID and order. */
-const alike = new JsonMemo<SchedulingTask>(1000);
+const convertedTasks = new JsonMemo<SchedulingTask>(1000);
 
 /**
  * Converts a request to the scheduler's internal form. `order` is its position among tasks of equal priority.
  */
-export function asked(request: TaskRequest, order: number): SchedulingTask {
+export function toSchedulingTask(request: TaskRequest, order: number): SchedulingTask {
   const { id, requests, ports, labels, priority, constraints, softConstraints } = request;
-  const asksFor = [requests, ports, labels, priority, constraints, softConstraints];
-  const common = alike.get(asksFor, () => schedulingTask(taskOf(request)));
+  const cacheKey = [requests, ports, labels, priority, constraints, softConstraints];
+  const common = convertedTasks.get(cacheKey, () => schedulingTask(taskOf(request)));
   return { ...common, uid: id, key: id, created: String(order).padStart(16, '0') };
 }
 

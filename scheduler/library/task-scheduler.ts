@@ -19,10 +19,10 @@ import { Decider } from '../decider.ts';
 import { type QueuedTask, SchedulingQueue } from '../queue.ts';
 import { type Fitness, profileFor } from './fitness.ts';
 import { cooldownMs, type NodeGroup, type ScalingDecision } from './node-groups.ts';
-import { OfferedNodes, valued } from './offered-nodes.ts';
+import { OfferedNodes, parseOffer } from './offered-nodes.ts';
 import { type Assignment, assignmentsOf } from './port-choice.ts';
 import { Scaling } from './scaling.ts';
-import { asked, type TaskRequest } from './task-request.ts';
+import { toSchedulingTask, type TaskRequest } from './task-request.ts';
 
 export interface TaskSchedulerOptions {
   /** How to choose among feasible nodes. Defaults to packing by cpu and memory. */
@@ -110,7 +110,7 @@ class OfferScheduler implements TaskScheduler {
     tasks: readonly Task[],
     offers: readonly Offer[] = [],
   ): SchedulingResult<Task> {
-    const given = offers.map(valued);
+    const given = offers.map(parseOffer);
     const nowMs = this.#clock.monotonicMs();
     const expired = this.#offersUntil(nowMs - this.#holdMs);
     for (const offer of given) this.#nodes.add(offer, nowMs);
@@ -148,7 +148,7 @@ class OfferScheduler implements TaskScheduler {
       try {
         if (node !== undefined)
           throw new ApiError('AlreadyExists', `the task is already running on node ${node}`);
-        waiting.set(task.id, { task, asked: this.#profile.sign(asked(task, this.#count++)) });
+        waiting.set(task.id, { task, asked: this.#profile.sign(toSchedulingTask(task, this.#count++)) });
       } catch (error) {
         unplaced.push({ task, message: messageOf(error), reasons: [] });
       }
@@ -175,7 +175,7 @@ class OfferScheduler implements TaskScheduler {
 
   started(task: TaskRequest, node: string): void {
     this.ended(task.id);
-    const running = asked(task, this.#count++);
+    const running = toSchedulingTask(task, this.#count++);
     this.#state.assume(running, node);
     this.#nodes.setRunning(running, node);
   }

@@ -2,7 +2,7 @@
  * The `even` rebalancing objective: evens out node utilization by moving a task from one of the fullest nodes
  * to an emptier node.
  */
-import type { MovingCell, Relocation } from './moving-cell.ts';
+import type { MoveSimulation, Relocation } from './moving-cell.ts';
 import type { Objective } from './objective.ts';
 import { moveApart } from './spread.ts';
 
@@ -28,7 +28,7 @@ export const even: Objective = {
   },
 };
 
-function bestFrom(cell: MovingCell, from: string): ReturnType<Objective['next']> {
+function bestFrom(cell: MoveSimulation, from: string): ReturnType<Objective['next']> {
   let best: { relocation: Relocation; gain: number; text: string } | undefined;
   const candidates = cell.movables.filter((one) => cell.mayMove(one) && cell.placeOf(one.task) === from);
   const before = cell.fullness(from);

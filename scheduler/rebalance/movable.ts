@@ -3,8 +3,8 @@
  * functions.
  */
 
-import { isMarked, whyNoStandIn } from '../../api/kinds/disruptions/stand-in.ts';
-import { wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { isMarkedLeaving, whyCannotSurge } from '../../api/kinds/disruptions/stand-in.ts';
+import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
@@ -22,7 +22,7 @@ const keepAnnotations = [
 ] as const;
 
 /** Reports whether the task has a Cluster Autoscaler or Karpenter annotation that forbids eviction. */
-export function isLeftAlone({ metadata: { annotations = {} } }: Task): boolean {
+export function forbidsEviction({ metadata: { annotations = {} } }: Task): boolean {
   return keepAnnotations.some(([name, value]) => annotations[name] === value);
 }
 
@@ -34,19 +34,20 @@ export function movablesOf(
   { tasks, jobs }: { tasks: readonly Task[]; jobs: readonly Job[] },
   { allowGaps = false }: { allowGaps?: boolean } = {},
 ): Movable[] {
-  const services = new Map(jobs.filter(isAtRest).map((job) => [job.metadata.uid, job]));
+  const services = new Map(jobs.filter(isStableService).map((job) => [job.metadata.uid, job]));
   return tasks.flatMap((task) => {
     const job = services.get(controllerOf(task)?.uid);
-    if (!job || !isServing(task) || isMarked(task) || task.spec.gang || isLeftAlone(task)) return [];
-    const standIn = whyNoStandIn(job) === undefined;
+    if (!job || !isServing(task) || isMarkedLeaving(task) || task.spec.gang || forbidsEviction(task))
+      return [];
+    const standIn = whyCannotSurge(job) === undefined;
     return standIn || allowGaps ? [{ task, job, standIn }] : [];
   });
 }
 
 /** Reports whether the job is a service with all replicas ready and no change in progress. */
-function isAtRest(job: Job): boolean {
+function isStableService(job: Job): boolean {
   const { spec, status, metadata } = job;
-  const wanted = wantedTasks(job);
+  const wanted = desiredTaskCount(job);
   return (
     spec.type === 'Service' &&
     metadata.deletionTimestamp === undefined &&

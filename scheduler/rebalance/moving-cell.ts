@@ -5,13 +5,13 @@
  *
  * Invariant: undoing the moves in reverse order restores the original state.
  */
-import { awayFrom } from '../../api/kinds/disruptions/detour.ts';
+import { withNodeExclusion } from '../../api/kinds/disruptions/detour.ts';
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
 import { unbound } from '../placed-task.ts';
-import type { ForkedCell } from '../what-if/forked-cell.ts';
+import type { WhatIfCluster } from '../what-if/forked-cell.ts';
 import type { Movable } from './movable.ts';
 
 /** A simulated move of one task between two nodes. */
@@ -24,18 +24,18 @@ export interface Relocation {
 /** The resources that determine a node's utilization. */
 const measured = ['cpu', 'memory'] as const;
 
-export class MovingCell {
+export class MoveSimulation {
   readonly movables: readonly Movable[];
   /** The current simulated node of each movable task, by task UID. */
   readonly #places = new Map<string, string>();
   readonly #nodes: ReadonlyMap<string, { node: Node; room: ResourceAmounts; used: ResourceAmounts }>;
   readonly #moved: Set<Task>;
-  readonly #cell: ForkedCell;
+  readonly #cell: WhatIfCluster;
   /** The movable tasks of each job, by the job's `namespace/name`. */
   readonly jobs = new Map<string, Movable[]>();
 
   /** `staying` lists the tasks that must not be moved. */
-  constructor(cell: ForkedCell, movables: readonly Movable[], staying: Iterable<Task>) {
+  constructor(cell: WhatIfCluster, movables: readonly Movable[], staying: Iterable<Task>) {
     this.#cell = cell;
     this.#moved = new Set(staying);
     this.movables = [...movables].sort((left, right) => (keyOf(left.task) < keyOf(right.task) ? -1 : 1));
@@ -100,7 +100,7 @@ export class MovingCell {
       ? this.#cell.decide({
           ...fresh,
           metadata: { ...fresh.metadata, uid: `stand-in/${task.metadata.uid}` },
-          spec: awayFrom(from, fresh.spec),
+          spec: withNodeExclusion(from, fresh.spec),
         }).node
       : this.#cell.decide(fresh, [{ ended: [task] }]).node;
     if (to === undefined || to === from) return undefined;

@@ -2,9 +2,9 @@
  * The interface for rebalancing objectives. Each objective finds the next moves that improve the cluster
  * toward its goal.
  */
-import type { MovingCell, Relocation } from './moving-cell.ts';
+import type { MoveSimulation, Relocation } from './moving-cell.ts';
 
-export interface Step {
+export interface RebalanceStep {
   /** The moves, in the order in which they have already been applied to the simulation. */
   relocations: Relocation[];
   /** A human-readable description of what the moves achieve. */
@@ -16,5 +16,5 @@ export interface Objective {
    * Finds and applies the next step, of at most `atMost` moves. Returns undefined, and changes nothing, if no
    * step would help.
    */
-  next(cell: MovingCell, atMost: number): Step | undefined;
+  next(cell: MoveSimulation, atMost: number): RebalanceStep | undefined;
 }

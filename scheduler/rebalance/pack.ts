@@ -4,8 +4,8 @@
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Movable } from './movable.ts';
-import type { MovingCell, Relocation } from './moving-cell.ts';
-import type { Objective, Step } from './objective.ts';
+import type { MoveSimulation, Relocation } from './moving-cell.ts';
+import type { Objective, RebalanceStep } from './objective.ts';
 import { moveApart } from './spread.ts';
 
 /** Creates the objective. `tasks` must contain all bound tasks except those of PerNode jobs. */
@@ -33,9 +33,9 @@ export function pack(tasks: readonly Task[]): Objective {
 }
 
 function emptied(
-  cell: MovingCell,
+  cell: MoveSimulation,
   { name, tasks, used }: { name: string; tasks: readonly Movable[]; used: ReadonlyMap<string, unknown> },
-): Step | undefined {
+): RebalanceStep | undefined {
   const relocations: Relocation[] = [];
   for (const movable of tasks) {
     const relocation = moveApart(cell, movable);

@@ -5,17 +5,17 @@
  * Invariants: a step for one objective never undoes progress on an earlier objective, so planning terminates
  * and nothing remains to do once all moves are made. No task moves twice.
  */
-import { placeKeyOf } from '../../api/kinds/disruptions/stand-in.ts';
+import { taskSlotKey } from '../../api/kinds/disruptions/stand-in.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
-import { ForkedCell } from '../what-if/forked-cell.ts';
-import type { CellCopy } from '../what-if/plan-tasks.ts';
+import { WhatIfCluster } from '../what-if/forked-cell.ts';
+import type { PlanInput } from '../what-if/plan-tasks.ts';
 import { even } from './even.ts';
 import { movablesOf } from './movable.ts';
-import { MovingCell } from './moving-cell.ts';
-import type { Objective, Step } from './objective.ts';
+import { MoveSimulation } from './moving-cell.ts';
+import type { Objective, RebalanceStep } from './objective.ts';
 import { pack } from './pack.ts';
-import { roomFor } from './room.ts';
+import { freeCapacityFor } from './room.ts';
 import { spread } from './spread.ts';
 
 /** The rebalancing objectives, most important first. `pack` and `even` work against each other. */
@@ -36,25 +36,25 @@ export interface RebalanceOptions {
   objectives: ReadonlySet<ObjectiveName>;
   atMost: number;
   allowGaps?: boolean;
-  /** The tasks that must not be moved, identified by `placeKeyOf`. */
+  /** The tasks that must not be moved, identified by `taskSlotKey`. */
   staying?: ReadonlySet<string>;
 }
 
 export function planMoves(
-  cell: CellCopy & { jobs: readonly Job[] },
+  cell: PlanInput & { jobs: readonly Job[] },
   waiting: readonly Task[],
   { objectives, atMost, allowGaps = false, staying = new Set() }: RebalanceOptions,
 ): Move[] {
-  const fork = new ForkedCell(cell.nodes ?? [], cell.tasks, cell);
+  const fork = new WhatIfCluster(cell.nodes ?? [], cell.tasks, cell);
   const movables = movablesOf({ tasks: fork.tasks, jobs: cell.jobs }, { allowGaps });
-  const moving = new MovingCell(
+  const moving = new MoveSimulation(
     fork,
     movables,
-    fork.tasks.filter((task) => staying.has(placeKeyOf(task))),
+    fork.tasks.filter((task) => staying.has(taskSlotKey(task))),
   );
   const ofNodes = new Set(cell.jobs.filter(({ spec }) => spec.type === 'PerNode').map(keyOf));
   const packable = fork.tasks.filter((task) => !ofNodes.has(`${task.metadata.namespace}/${task.spec.job}`));
-  const room = roomFor(waiting);
+  const room = freeCapacityFor(waiting);
   const all: Record<ObjectiveName, Objective> = { room, spread, pack: pack(packable), even };
   const chosen = objectiveNames.filter((name) => objectives.has(name));
   const moves: Move[] = [];
@@ -75,9 +75,9 @@ interface Choice {
 }
 
 function nextStep(
-  cell: MovingCell,
+  cell: MoveSimulation,
   { chosen, all, atMost }: Choice,
-): { objective: ObjectiveName; step: Step } | undefined {
+): { objective: ObjectiveName; step: RebalanceStep } | undefined {
   for (const objective of chosen) {
     const step = all[objective].next(cell, atMost);
     if (step) return { objective, step };

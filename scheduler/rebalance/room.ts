@@ -7,7 +7,7 @@ import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { formatAmount } from '../../api/meta/quantity.ts';
 import type { Movable } from './movable.ts';
-import type { MovingCell, Relocation } from './moving-cell.ts';
+import type { MoveSimulation, Relocation } from './moving-cell.ts';
 import type { Objective } from './objective.ts';
 
 /**
@@ -25,9 +25,9 @@ const maxSingles = 500;
  * Creates the objective. Each task in `waiting` is placed in the simulation as soon as it fits, and needs no
  * further moves.
  */
-export function roomFor(waiting: readonly Task[]): Objective {
+export function freeCapacityFor(waiting: readonly Task[]): Objective {
   const left = new Set(waiting);
-  const placeIfFits = (cell: MovingCell, task: Task): string | undefined => {
+  const placeIfFits = (cell: MoveSimulation, task: Task): string | undefined => {
     const node = cell.nodeFor(task);
     if (node === undefined) return undefined;
     cell.place(task, node);
@@ -53,7 +53,7 @@ export function roomFor(waiting: readonly Task[]): Objective {
 }
 
 /** Groups the movable tasks by node, emptiest node first. */
-function byNode(cell: MovingCell): Movable[][] {
+function byNode(cell: MoveSimulation): Movable[][] {
   const nodes = new Map<string, Movable[]>();
   for (const movable of cell.movables) {
     if (!cell.mayMove(movable)) continue;
@@ -81,7 +81,7 @@ function groupsOf(nodes: readonly Movable[][], most: number): Movable[][] {
  * Moves tasks one at a time until the pending task fits. If it never fits, undoes the moves and returns
  * undefined.
  */
-function clear(cell: MovingCell, movables: readonly Movable[], task: Task): Relocation[] | undefined {
+function clear(cell: MoveSimulation, movables: readonly Movable[], task: Task): Relocation[] | undefined {
   const relocations: Relocation[] = [];
   for (const movable of movables) {
     const relocation = cell.move(movable);

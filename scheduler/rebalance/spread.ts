@@ -6,8 +6,8 @@ import { hostnameLabel } from '../../api/kinds/names.ts';
 import { zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Movable } from './movable.ts';
-import type { MovingCell, Relocation } from './moving-cell.ts';
-import type { Objective, Step } from './objective.ts';
+import type { MoveSimulation, Relocation } from './moving-cell.ts';
+import type { Objective, RebalanceStep } from './objective.ts';
 
 /** The topology levels to spread over. Zones take precedence over nodes. */
 const domains = [
@@ -25,7 +25,7 @@ export const spread: Objective = {
   },
 };
 
-function spreadOut(cell: MovingCell, members: readonly Movable[]): Step | undefined {
+function spreadOut(cell: MoveSimulation, members: readonly Movable[]): RebalanceStep | undefined {
   for (const { key, where } of domains) {
     const counts = countsIn(cell, members, key);
     const values = new Set(cell.nodes.map(({ metadata }) => domainOf(cell, metadata.name, key)));
@@ -43,7 +43,7 @@ function spreadOut(cell: MovingCell, members: readonly Movable[]): Step | undefi
 }
 
 function moveOneOut(
-  cell: MovingCell,
+  cell: MoveSimulation,
   members: readonly Movable[],
   { key, value }: { key: string; value: string },
 ): Relocation | undefined {
@@ -67,7 +67,7 @@ function moveOneOut(
  * Moves a task on behalf of another objective. Returns undefined if the task cannot move, or if the move
  * would worsen its job's spread.
  */
-export function moveApart(cell: MovingCell, movable: Movable): Relocation | undefined {
+export function moveApart(cell: MoveSimulation, movable: Movable): Relocation | undefined {
   const members = cell.jobs.get(keyOf(movable.job)) ?? [];
   const before = crowding(cell, members);
   const relocation = cell.move(movable);
@@ -80,7 +80,7 @@ export function moveApart(cell: MovingCell, movable: Movable): Relocation | unde
  * Measures how concentrated the tasks are, as the sum of squared counts per zone and then per node. Lower
  * values mean a better spread.
  */
-function crowding(cell: MovingCell, members: readonly Movable[]): number[] {
+function crowding(cell: MoveSimulation, members: readonly Movable[]): number[] {
   return domains.map(({ key }) =>
     [...countsIn(cell, members, key).values()].reduce((sum, count) => sum + count * count, 0),
   );
@@ -91,7 +91,7 @@ function isLess(left: readonly number[], right: readonly number[]): boolean {
   return at >= 0 && left[at]! < right[at]!;
 }
 
-function countsIn(cell: MovingCell, members: readonly Movable[], key: string): Map<string, number> {
+function countsIn(cell: MoveSimulation, members: readonly Movable[], key: string): Map<string, number> {
   const counts = new Map<string, number>();
   for (const { task } of members) {
     const value = domainOf(cell, cell.placeOf(task), key);
@@ -100,6 +100,6 @@ function countsIn(cell: MovingCell, members: readonly Movable[], key: string): M
   return counts;
 }
 
-function domainOf(cell: MovingCell, node: string, key: string): string | undefined {
+function domainOf(cell: MoveSimulation, node: string, key: string): string | undefined {
   return key === hostnameLabel ? node : cell.labelsOf(node)[key];
 }

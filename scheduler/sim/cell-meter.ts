@@ -36,7 +36,7 @@ interface Counts {
 /** The number of most frequent request shapes that are used to measure fragmentation. */
 const frequentRequests = 20;
 
-export class CellMeter {
+export class ClusterMeter {
   readonly samples: Sample[] = [];
   running = 0;
   peakAt: number;

@@ -29,7 +29,7 @@ export interface CompactionOptions {
   profile?: Profile;
 }
 
-export function compactCell(
+export function compactCluster(
   nodes: readonly Node[],
   tasks: readonly Task[],
   options: CompactionOptions,

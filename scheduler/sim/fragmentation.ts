@@ -3,7 +3,7 @@
  * tasks can require specific GPU models.
  */
 import { ExpectedFragmentation, typicalShares } from '../core/cell/expected-fragmentation.ts';
-import { type GpuCell, type GpuShape, maxGpus } from './gpu-cell.ts';
+import { type GpuCluster, type GpuShape, maxGpus } from './gpu-cell.ts';
 
 export class Fragmentation {
   readonly #shares: readonly (readonly [GpuShape, number])[];
@@ -13,7 +13,7 @@ export class Fragmentation {
     this.#shares = typicalShares(countedShapes(workload)).map(([{ shape }, share]) => [shape, share]);
   }
 
-  of(cell: GpuCell, node: number): number {
+  of(cell: GpuCluster, node: number): number {
     return this.#expectedOn(cell, node).of(cell.cpuFree[node]!, devicesOf(cell, node));
   }
 
@@ -21,13 +21,17 @@ export class Fragmentation {
    * Returns the node's expected fragmentation after placing the task. `device` is the GPU that a single-GPU
    * task uses.
    */
-  afterPlacing(cell: GpuCell, node: number, { shape, device }: { shape: GpuShape; device: number }): number {
+  afterPlacing(
+    cell: GpuCluster,
+    node: number,
+    { shape, device }: { shape: GpuShape; device: number },
+  ): number {
     const left = devicesOf(cell, node).slice();
     takeDevices(left, { shape, device });
     return this.#expectedOn(cell, node).of(cell.cpuFree[node]! - shape.cpuMilli, left);
   }
 
-  #expectedOn({ models }: GpuCell, node: number): ExpectedFragmentation {
+  #expectedOn({ models }: GpuCluster, node: number): ExpectedFragmentation {
     const model = models[node]!;
     let expected = this.#byModel.get(model);
     if (!expected) this.#byModel.set(model, (expected = new ExpectedFragmentation(this.#usableOn(model))));
@@ -41,7 +45,7 @@ export class Fragmentation {
   }
 }
 
-function devicesOf({ deviceFree, gpuCount }: GpuCell, node: number): Int16Array {
+function devicesOf({ deviceFree, gpuCount }: GpuCluster, node: number): Int16Array {
   const first = node * maxGpus;
   return deviceFree.subarray(first, first + gpuCount[node]!);
 }

@@ -32,7 +32,7 @@ export interface GpuShape {
 export const wholeGpu = 1000;
 export const maxGpus = 8;
 
-export class GpuCell {
+export class GpuCluster {
   readonly size: number;
   readonly models: readonly string[];
   readonly gpuCount: Int32Array;

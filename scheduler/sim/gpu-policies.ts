@@ -5,7 +5,7 @@
  */
 import type { Random } from '../../lib/random.ts';
 import { Fragmentation } from './fragmentation.ts';
-import { type GpuCell, type GpuShape, isShared, kindOf, maxGpus, wholeGpu } from './gpu-cell.ts';
+import { type GpuCluster, type GpuShape, isShared, kindOf, maxGpus, wholeGpu } from './gpu-cell.ts';
 
 export interface GpuPolicy {
   readonly name: string;
@@ -13,9 +13,9 @@ export interface GpuPolicy {
    * Scores a feasible node, below 2^15. The score must depend only on the node and the shape, because it is
    * cached until the node changes.
    */
-  score(cell: GpuCell, node: number, shape: GpuShape): number;
+  score(cell: GpuCluster, node: number, shape: GpuShape): number;
   /** Picks the GPU for a fractional request. Called only after the node is chosen. */
-  device(cell: GpuCell, node: number, shape: GpuShape): number;
+  device(cell: GpuCluster, node: number, shape: GpuShape): number;
   /** Picks one of the feasible nodes directly. If implemented, it is used instead of `score`. */
   pick?(feasible: readonly number[]): number;
 }
@@ -59,14 +59,14 @@ function randomPolicy(random: Random): GpuPolicy {
  * Scores by the inverse of Tetris's alignment: a smaller dot product of the task's requests and the node's
  * free resources scores higher.
  */
-function dotProduct(cell: GpuCell, node: number, { cpuMilli, gpus, gpuMilli }: GpuShape): number {
+function dotProduct(cell: GpuCluster, node: number, { cpuMilli, gpus, gpuMilli }: GpuShape): number {
   const cpu = (cell.cpuFree[node]! / largest.cpuMilli) * (cpuMilli / largest.cpuMilli);
   const gpu = (cell.gpuFree[node]! / largest.gpuMilli) * ((gpus * gpuMilli) / largest.gpuMilli);
   return Math.trunc(100 * (1 - (cpu + gpu) / 2));
 }
 
 /** Scores like Gandiva's packing: prefers nodes that run tasks with the same GPU count, then fuller nodes. */
-function clustering(cell: GpuCell, node: number, shape: GpuShape): number {
+function clustering(cell: GpuCluster, node: number, shape: GpuShape): number {
   if (shape.gpus === 0) return 0;
   const fullness = Math.trunc((25 * (largest.gpuMilli - cell.gpuFree[node]!)) / largest.gpuMilli);
   const kinds = cell.kinds[node]!;
@@ -75,7 +75,7 @@ function clustering(cell: GpuCell, node: number, shape: GpuShape): number {
 }
 
 /** Prefers GPUs that are already shared, then free GPUs on nodes in use, then empty nodes with few GPUs. */
-function packing(cell: GpuCell, node: number, shape: GpuShape): number {
+function packing(cell: GpuCluster, node: number, shape: GpuShape): number {
   if (shape.gpus === 0) return 0;
   const untouched = cell.devicesWith(node, wholeGpu);
   if (untouched === cell.gpuCount[node]) return Math.max(33 - untouched, untouched);
@@ -87,7 +87,7 @@ function packing(cell: GpuCell, node: number, shape: GpuShape): number {
 }
 
 /** Prefers the node with the least CPU and GPU capacity left after placement. */
-function bestFit(cell: GpuCell, node: number, { cpuMilli, gpus, gpuMilli }: GpuShape): number {
+function bestFit(cell: GpuCluster, node: number, { cpuMilli, gpus, gpuMilli }: GpuShape): number {
   const cpu = (cell.cpuFree[node]! - cpuMilli) / largest.cpuMilli;
   const gpu = (cell.gpuFree[node]! - gpus * gpuMilli) / largest.gpuMilli;
   return Math.trunc((1 - 0.5 * cpu - 0.5 * gpu) * 100);
@@ -98,11 +98,11 @@ function bestFit(cell: GpuCell, node: number, { cpuMilli, gpus, gpuMilli }: GpuS
  * fragmentation least.
  */
 function fragmentationGradient(fragmentation: Fragmentation): GpuPolicy {
-  const scoreOn = (cell: GpuCell, node: number, to: { shape: GpuShape; device: number }): number => {
+  const scoreOn = (cell: GpuCluster, node: number, to: { shape: GpuShape; device: number }): number => {
     const grown = fragmentation.afterPlacing(cell, node, to) - fragmentation.of(cell, node);
     return Math.trunc(100 / (1 + Math.exp(grown / wholeGpu)));
   };
-  const best = (cell: GpuCell, node: number, shape: GpuShape): { score: number; device: number } => {
+  const best = (cell: GpuCluster, node: number, shape: GpuShape): { score: number; device: number } => {
     if (!isShared(shape)) {
       const device = shape.gpus === 1 ? devicesFor(cell, node, shape)[0]! : 0;
       return { score: scoreOn(cell, node, { shape, device }), device };
@@ -121,7 +121,7 @@ function fragmentationGradient(fragmentation: Fragmentation): GpuPolicy {
   };
 }
 
-function devicesFor({ deviceFree, gpuCount }: GpuCell, node: number, { gpuMilli }: GpuShape): number[] {
+function devicesFor({ deviceFree, gpuCount }: GpuCluster, node: number, { gpuMilli }: GpuShape): number[] {
   const devices: number[] = [];
   for (let device = 0; device < gpuCount[node]!; device++)
     if (deviceFree[node * maxGpus + device]! >= gpuMilli) devices.push(device);
@@ -132,14 +132,14 @@ function devicesFor({ deviceFree, gpuCount }: GpuCell, node: number, { gpuMilli 
  * Returns the feasible GPUs, keeping only the first of those with the same free amount, because they would
  * score the same.
  */
-function distinctDevices(cell: GpuCell, node: number, shape: GpuShape): number[] {
+function distinctDevices(cell: GpuCluster, node: number, shape: GpuShape): number[] {
   const free = (device: number): number => cell.deviceFree[node * maxGpus + device]!;
   return devicesFor(cell, node, shape).filter(
     (device, at, all) => all.findIndex((other) => free(other) === free(device)) === at,
   );
 }
 
-function tightestDevice(cell: GpuCell, node: number, shape: GpuShape): number {
+function tightestDevice(cell: GpuCluster, node: number, shape: GpuShape): number {
   const free = (device: number): number => cell.deviceFree[node * maxGpus + device]!;
   return devicesFor(cell, node, shape).reduce((best, device) => (free(device) < free(best) ? device : best));
 }

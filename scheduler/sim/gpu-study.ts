@@ -8,7 +8,7 @@
  */
 import { type Random, shuffled } from '../../lib/random.ts';
 import { DecisionHash } from '../core/cell/decision-hash.ts';
-import { GpuCell, type GpuNode, type GpuShape, isShared } from './gpu-cell.ts';
+import { GpuCluster, type GpuNode, type GpuShape, isShared } from './gpu-cell.ts';
 import type { GpuPolicy } from './gpu-policies.ts';
 
 export interface GpuStudyResult {
@@ -100,12 +100,12 @@ export function renamed(nodes: readonly GpuNode[], random: Random): GpuNode[] {
 }
 
 export class PolicyScheduler implements GpuScheduler {
-  readonly #cell: GpuCell;
+  readonly #cell: GpuCluster;
   readonly #policy: GpuPolicy;
   readonly #known = new Map<GpuShape, ShapeScores>();
 
   constructor(nodes: readonly GpuNode[], policy: GpuPolicy) {
-    this.#cell = new GpuCell(nodes);
+    this.#cell = new GpuCluster(nodes);
     this.#policy = policy;
   }
 

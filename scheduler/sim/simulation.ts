@@ -2,14 +2,14 @@
  * Replays a trace through the real scheduler (cluster state, queue and decider) on a simulated clock.
  * Deterministic: the same nodes and tasks give the same result and decision hash.
  */
-import { type CellObjects, objectsOf } from '../cell-objects.ts';
+import { type ClusterObjects, objectsOf } from '../cell-objects.ts';
 import { Profile } from '../core/profile.ts';
-import { CellMeter, type Sample } from './cell-meter.ts';
+import { ClusterMeter, type Sample } from './cell-meter.ts';
 import type { SimTask } from './trace.ts';
-import { type Fate, Work } from './work.ts';
+import { type TaskHistory, TraceRunner } from './work.ts';
 
 export interface SimResult {
-  fates: Fate[];
+  fates: TaskHistory[];
   samples: Sample[];
   /** The time-averaged and peak requested fraction of each resource's allocatable total. */
   utilisation: Record<string, { mean: number; peak: number }>;
@@ -20,19 +20,19 @@ export interface SimResult {
 
 const wantedSamples = 200;
 
-export interface SimulationOptions extends Omit<CellObjects, 'nodes'> {
+export interface SimulationOptions extends Omit<ClusterObjects, 'nodes'> {
   profile?: Profile;
   /** Whether tasks may preempt lower-priority tasks. Defaults to true. */
   preempts?: boolean;
 }
 
 export function simulate(
-  nodes: CellObjects['nodes'],
+  nodes: ClusterObjects['nodes'],
   trace: readonly SimTask[],
   { profile = new Profile(), preempts = true, ...objects }: SimulationOptions = {},
 ): SimResult {
-  let meter: CellMeter;
-  const work = new Work(
+  let meter: ClusterMeter;
+  const work = new TraceRunner(
     trace,
     { profile, preempts },
     {
@@ -45,7 +45,7 @@ export function simulate(
   for (const object of objectsOf({ ...objects, nodes })) core.set(object);
   const from = work.seconds;
   const until = trace.reduce((last, { arrival, duration = 0 }) => Math.max(last, arrival + duration), from);
-  meter = new CellMeter(core.state.snapshot, { startsAt: from, interval: (until - from) / wantedSamples });
+  meter = new ClusterMeter(core.state.snapshot, { startsAt: from, interval: (until - from) / wantedSamples });
   const counts = () => ({ running: meter.running, waiting: core.queue.size });
   for (let at = from; Number.isFinite(at); at = work.nextMoment()) {
     meter.pass(at, counts());

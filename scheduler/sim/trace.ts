@@ -43,7 +43,7 @@ export function parseNodes(text: string, name: string): Node[] {
       const place = `${name}:${index + 2}`;
       return 'sn' in record ? openbNode(record, place) : csvNode(record, place);
     });
-  refuseTwins(nodes, name);
+  rejectDuplicateNames(nodes, name);
   return nodes;
 }
 
@@ -60,14 +60,14 @@ export function parseTrace(text: string, name: string): SimTask[] {
     if ('networkMbps' in record) return fenzoTask(record, place);
     return 'num_gpu' in record ? openbTask(record, place) : csvTasks(record, { place, index });
   });
-  refuseTwins(
+  rejectDuplicateNames(
     tasks.map(({ task }) => task),
     name,
   );
   return tasks.sort((left, right) => left.arrival - right.arrival);
 }
 
-function refuseTwins(objects: readonly (Node | Task)[], file: string): void {
+function rejectDuplicateNames(objects: readonly (Node | Task)[], file: string): void {
   const seen = new Set<string>();
   for (const object of objects) {
     const key = keyOf(object);
@@ -243,7 +243,7 @@ function quantityOf(record: CsvRecord, column: string, place: string): string {
  * Throws ApiError BadRequest if tasks request a resource that no node has and that is not an extended
  * resource, which indicates a misspelled column.
  */
-export function refuseUnknownAmounts(nodes: readonly Node[], trace: readonly SimTask[]): void {
+export function rejectUnknownResources(nodes: readonly Node[], trace: readonly SimTask[]): void {
   const offered = new Set(nodes.flatMap(({ status }) => Object.keys(status.allocatable ?? {})));
   const asked = new Set(
     trace.flatMap(({ task }) =>

@@ -15,7 +15,7 @@ import { SchedulerCore, type SchedulerCoreOptions } from '../scheduler-core.ts';
 import type { SimTask } from './trace.ts';
 
 /** The history of one simulated task. Times are in seconds of trace time. */
-export interface Fate {
+export interface TaskHistory {
   arrival: number;
   /**
    * The time of the task's last placement. Undefined if it was never placed, or was evicted and not placed
@@ -29,14 +29,14 @@ export interface Fate {
 }
 
 interface Running {
-  fate: Fate;
+  fate: TaskHistory;
   task: SchedulingTask;
   node: string;
   endsAt: number;
 }
 
 /** Callbacks for the lifecycle events of simulated tasks. */
-export interface WorkListener {
+export interface TraceListener {
   onArrival?(task: SchedulingTask): void;
   /** Called when a task starts. `bound` is the Task as the API server would store it after binding. */
   onStart?(task: SchedulingTask, bound: Task): void;
@@ -63,12 +63,12 @@ class TraceClock implements Clock {
   }
 }
 
-export class Work {
+export class TraceRunner {
   readonly core: SchedulerCore;
-  readonly fates = new Map<string, Fate>();
+  readonly fates = new Map<string, TaskHistory>();
   readonly #clock = new TraceClock();
   readonly #trace: readonly SimTask[];
-  readonly #listener: WorkListener;
+  readonly #listener: TraceListener;
   /** The running tasks, by UID. */
   readonly #running = new Map<string, Running>();
   readonly #ends = new Heap<Running>((left, right) => left.endsAt - right.endsAt);
@@ -77,7 +77,7 @@ export class Work {
   constructor(
     trace: readonly SimTask[],
     options: Omit<SchedulerCoreOptions, 'clock'>,
-    listener: WorkListener = {},
+    listener: TraceListener = {},
   ) {
     this.#trace = trace;
     this.#listener = listener;
@@ -129,7 +129,7 @@ export class Work {
     ) {
       if (isTerminal(one.task.status.phase)) continue;
       const task = schedulingTask(one.task);
-      const fate: Fate = {
+      const fate: TaskHistory = {
         arrival: one.arrival,
         placedAt: undefined,
         endedAt: undefined,
@@ -180,7 +180,7 @@ export class Work {
     this.core.set(unbound(fate.asked.task));
   }
 
-  #begin(task: SchedulingTask, fate: Fate, bound: Task): void {
+  #begin(task: SchedulingTask, fate: TaskHistory, bound: Task): void {
     fate.placedAt = this.seconds;
     this.#listener.onStart?.(task, bound);
     const { duration = Number.POSITIVE_INFINITY } = fate.asked;

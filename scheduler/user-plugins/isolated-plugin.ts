@@ -7,7 +7,7 @@ import type { PluginAmounts, PluginNode } from '../../client/scheduler-plugin.ts
 import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Snapshot } from '../core/cell/snapshot.ts';
 import { feasible, type Plugin } from '../core/plugin.ts';
-import { type PluginDescription, type PluginSandbox, textOf } from './plugin-sandbox.ts';
+import { type PluginDescription, type PluginSandbox, sandboxErrorMessage } from './plugin-sandbox.ts';
 
 export interface PluginFailure {
   plugin: string;
@@ -27,7 +27,7 @@ export interface IsolatedPluginOptions {
 type Point = 'filter' | 'score';
 
 /** The plugin's cached results by node slot. Each is valid for the node generation in `asOf`. */
-interface Answers<T> {
+interface PluginResults<T> {
   task: SchedulingTask;
   values: (T | undefined)[];
   asOf: number[];
@@ -42,54 +42,63 @@ export function isolatedPlugin({ sandbox, description, onFailure }: IsolatedPlug
     return (readsFree ? generation : factsGeneration)[slot]!;
   }
 
-  function ask<T>(point: Point, answers: Answers<T>, snapshot: Snapshot, slots: readonly number[]): void {
+  function callPlugin<T>(
+    point: Point,
+    results: PluginResults<T>,
+    snapshot: Snapshot,
+    slots: readonly number[],
+  ): void {
     if (isOff) return;
     try {
       const nodes = slots.map((slot) => nodeAt(snapshot, slot, readsFree));
-      const said = sandbox.call({ plugin: name, point, task: pluginTask(answers.task), nodes });
+      const returned = sandbox.call({ plugin: name, point, task: pluginTask(results.task), nodes });
       for (const [at, slot] of slots.entries()) {
-        answers.values[slot] = checked(point, said[at]) as T | undefined;
-        answers.asOf[slot] = changeOf(snapshot, slot);
+        results.values[slot] = checked(point, returned[at]) as T | undefined;
+        results.asOf[slot] = changeOf(snapshot, slot);
       }
     } catch (error) {
       if (!onFailure) throw error;
       isOff = true;
-      onFailure({ plugin: name, message: textOf(error) });
+      onFailure({ plugin: name, message: sandboxErrorMessage(error) });
     }
   }
 
-  function answersFor<T>(point: Point, task: SchedulingTask, snapshot: Snapshot): Answers<T> | undefined {
-    const answers: Answers<T> = { task, values: [], asOf: [] };
+  function resultsFor<T>(
+    point: Point,
+    task: SchedulingTask,
+    snapshot: Snapshot,
+  ): PluginResults<T> | undefined {
+    const results: PluginResults<T> = { task, values: [], asOf: [] };
     const slots: number[] = [];
     for (let slot = 0; slot < snapshot.size; slot++) if (snapshot.present[slot] === 1) slots.push(slot);
-    ask(point, answers, snapshot, slots);
-    return isOff ? undefined : answers;
+    callPlugin(point, results, snapshot, slots);
+    return isOff ? undefined : results;
   }
 
-  function at<T>(point: Point, answers: Answers<T>, snapshot: Snapshot, slot: number): T | undefined {
-    if (answers.asOf[slot] !== changeOf(snapshot, slot)) ask(point, answers, snapshot, [slot]);
-    return isOff ? undefined : answers.values[slot];
+  function at<T>(point: Point, results: PluginResults<T>, snapshot: Snapshot, slot: number): T | undefined {
+    if (results.asOf[slot] !== changeOf(snapshot, slot)) callPlugin(point, results, snapshot, [slot]);
+    return isOff ? undefined : results.values[slot];
   }
 
-  const filtering: Plugin<Answers<string>, never> = {
+  const filtering: Plugin<PluginResults<string>, never> = {
     name,
-    preFilter: (task, snapshot) => answersFor('filter', task, snapshot),
-    filter(answers, snapshot, { column, mark }) {
+    preFilter: (task, snapshot) => resultsFor('filter', task, snapshot),
+    filter(results, snapshot, { column, mark }) {
       for (let slot = 0; slot < snapshot.size; slot++)
-        if (column[slot] === feasible && at('filter', answers, snapshot, slot) !== undefined)
+        if (column[slot] === feasible && at('filter', results, snapshot, slot) !== undefined)
           column[slot] = mark;
     },
-    admits: (answers, snapshot, slot) => at('filter', answers, snapshot, slot) === undefined,
-    explain: (answers, snapshot, slot) => [{ reason: at('filter', answers, snapshot, slot) ?? '' }],
+    admits: (results, snapshot, slot) => at('filter', results, snapshot, slot) === undefined,
+    explain: (results, snapshot, slot) => [{ reason: at('filter', results, snapshot, slot) ?? '' }],
   };
-  const scoring: Plugin<never, Answers<number>> = {
+  const scoring: Plugin<never, PluginResults<number>> = {
     name,
-    preScore: (task, snapshot) => answersFor('score', task, snapshot),
-    score(answers, snapshot, column) {
+    preScore: (task, snapshot) => resultsFor('score', task, snapshot),
+    score(results, snapshot, column) {
       for (let slot = 0; slot < snapshot.size; slot++)
-        if (snapshot.present[slot] === 1) column[slot] = at('score', answers, snapshot, slot) ?? 0;
+        if (snapshot.present[slot] === 1) column[slot] = at('score', results, snapshot, slot) ?? 0;
     },
-    scoreSlot: (answers, snapshot, slot) => at('score', answers, snapshot, slot) ?? 0,
+    scoreSlot: (results, snapshot, slot) => at('score', results, snapshot, slot) ?? 0,
   };
   return {
     readsNodeFactsOnly: !readsFree,
@@ -100,15 +109,15 @@ export function isolatedPlugin({ sandbox, description, onFailure }: IsolatedPlug
   } as Plugin;
 }
 
-function checked(point: Point, said: unknown): unknown {
+function checked(point: Point, returned: unknown): unknown {
   if (point === 'filter') {
-    if (said === null || (typeof said === 'string' && said !== '')) return said ?? undefined;
+    if (returned === null || (typeof returned === 'string' && returned !== '')) return returned ?? undefined;
     throw new TypeError(
-      `filter() returned ${JSON.stringify(said)}; it must return a non-empty reason or undefined`,
+      `filter() returned ${JSON.stringify(returned)}; it must return a non-empty reason or undefined`,
     );
   }
-  if (typeof said === 'number' && said >= 0 && said <= 100) return said;
-  throw new TypeError(`score() returned ${JSON.stringify(said)}; it must return a number from 0 to 100`);
+  if (typeof returned === 'number' && returned >= 0 && returned <= 100) return returned;
+  throw new TypeError(`score() returned ${JSON.stringify(returned)}; it must return a number from 0 to 100`);
 }
 
 function pluginTask({ identity, requests, priority, nodeSelector }: SchedulingTask) {

@@ -7,7 +7,7 @@ import { extname } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { PluginEntry } from '../core/profile.ts';
 import { isolatedPlugin, type PluginFailure } from './isolated-plugin.ts';
-import { PluginSandbox, textOf } from './plugin-sandbox.ts';
+import { PluginSandbox, sandboxErrorMessage } from './plugin-sandbox.ts';
 
 export class UserPlugins {
   readonly entries: readonly PluginEntry[];
@@ -44,7 +44,10 @@ async function codeOf(file: string): Promise<string> {
   try {
     return extname(file) === '.cjs' ? await readFile(file, 'utf8') : await bundled(file);
   } catch (error) {
-    throw new ApiError('Invalid', `cannot load scheduler plugins from ${file}: ${textOf(error)}`);
+    throw new ApiError(
+      'Invalid',
+      `cannot load scheduler plugins from ${file}: ${sandboxErrorMessage(error)}`,
+    );
   }
 }
 

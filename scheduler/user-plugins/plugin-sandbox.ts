@@ -62,7 +62,7 @@ export class PluginSandbox {
       });
       this.plugins = JSON.parse(String(this.#run(describe))) as PluginDescription[];
     } catch (error) {
-      throw new ApiError('Invalid', `${file}: ${textOf(error)}`);
+      throw new ApiError('Invalid', `${file}: ${sandboxErrorMessage(error)}`);
     }
     for (const { name, weight, filters, scores } of this.plugins) {
       if (typeof name !== 'string' || name === '' || !(filters || scores))
@@ -93,7 +93,7 @@ export class PluginSandbox {
  * Returns an error's message. It avoids `instanceof Error`, which is false for errors from another VM
  * context.
  */
-export function textOf(error: unknown): string {
+export function sandboxErrorMessage(error: unknown): string {
   const { message } = (error ?? {}) as { message?: unknown };
   return typeof message === 'string' ? message : String(error);
 }

@@ -5,7 +5,7 @@
 const namedAtMost = 5;
 
 /** Formats a list of names without duplicates, such as "a, b, c, d, e and 95 more". */
-export function fewNames(names: readonly string[]): string {
+export function formatNameList(names: readonly string[]): string {
   const all = [...new Set(names)];
   const more = all.length > namedAtMost ? ` and ${all.length - namedAtMost} more` : '';
   return `${all.slice(0, namedAtMost).join(', ')}${more}`;

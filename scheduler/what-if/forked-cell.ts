@@ -8,12 +8,12 @@
  */
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
-import { type CellObjects, objectsOf, observe } from '../cell-objects.ts';
-import type { MovingTools } from '../cell-trial.ts';
+import { type ClusterObjects, objectsOf, observe } from '../cell-objects.ts';
+import type { SimulationContext } from '../cell-trial.ts';
 import { ClusterState } from '../cluster-state.ts';
 import { schedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Snapshot } from '../core/cell/snapshot.ts';
-import { lentForm } from '../core/lent-form.ts';
+import { onReclaimedResources } from '../core/lent-form.ts';
 import type { Relaxation } from '../core/plugin.ts';
 import { Profile } from '../core/profile.ts';
 import { type Decision, type RankedNode, rankNodes, scheduleTask } from '../core/schedule.ts';
@@ -31,7 +31,7 @@ export interface Assumption {
   lent?: true;
 }
 
-export class ForkedCell {
+export class WhatIfCluster {
   readonly nodes: readonly Node[];
   /** The tasks that are bound to a node and have not terminated. */
   readonly tasks: readonly Task[];
@@ -44,7 +44,7 @@ export class ForkedCell {
   constructor(
     nodes: readonly Node[],
     tasks: readonly Task[],
-    { profile = new Profile(), ...objects }: Omit<CellObjects, 'nodes'> & { profile?: Profile } = {},
+    { profile = new Profile(), ...objects }: Omit<ClusterObjects, 'nodes'> & { profile?: Profile } = {},
   ) {
     this.nodes = nodes;
     this.tasks = tasks.filter(({ spec, status }) => spec.nodeName !== undefined && !isTerminal(status.phase));
@@ -59,7 +59,7 @@ export class ForkedCell {
    * Returns the state and scheduling function needed to run the scheduler's own searches, which leave the
    * copy unchanged.
    */
-  get tools(): MovingTools {
+  get tools(): SimulationContext {
     return {
       state: this.#state,
       schedule: (task) => scheduleTask(this.#profile, this.#state.snapshot, task),
@@ -90,8 +90,10 @@ export class ForkedCell {
     try {
       const { snapshot } = this.#state;
       const own = schedulingTask(asked);
-      const guest = assumptions.some(({ lent }) => lent) ? lentForm(own, snapshot) : undefined;
-      return scheduleTask(this.#profile, snapshot, guest ?? own);
+      const reclaimedTask = assumptions.some(({ lent }) => lent)
+        ? onReclaimedResources(own, snapshot)
+        : undefined;
+      return scheduleTask(this.#profile, snapshot, reclaimedTask ?? own);
     } finally {
       for (const one of ended) this.#state.setTask(one);
       for (const { metadata } of nodes) this.#restore(metadata.name);

@@ -5,21 +5,21 @@
  */
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import type { Counterfactual, Idea } from './counterfactual.ts';
-import { ForkedCell } from './forked-cell.ts';
+import { WhatIfCluster } from './forked-cell.ts';
 import { nodeIdeas, oneMoreLike } from './node-ideas.ts';
-import { type CellCopy, planTasks } from './plan-tasks.ts';
+import { type PlanInput, planTasks } from './plan-tasks.ts';
 import { demandIdeas } from './task-ideas.ts';
-import type { Why } from './why.ts';
+import type { PendingAnalysis } from './why.ts';
 
 /** The maximum number of changes to simulate. Each requires scheduling the whole gang. */
 const maxTries = 100;
 const maxFound = 6;
 
 /** Explains why a gang is pending. `members` are its pending tasks, which include `task`. */
-export function whyGangPending(cell: CellCopy, task: Task, members: readonly Task[]): Why {
+export function whyGangPending(cell: PlanInput, task: Task, members: readonly Task[]): PendingAnalysis {
   const [first] = placesOf(cell, task, members);
   if (first.node !== undefined) return { fits: true, node: first.node };
-  const fork = new ForkedCell(cell.nodes, cell.tasks, cell);
+  const fork = new WhatIfCluster(cell.nodes, cell.tasks, cell);
   const ideas = [
     ...fewerMembers(task),
     ...demandIdeas(fork, task),
@@ -31,7 +31,7 @@ export function whyGangPending(cell: CellCopy, task: Task, members: readonly Tas
    * The kinds of change already suggested. Only the smallest change of each kind is reported, except that
    * each finishing job is reported separately.
    */
-  const told = new Set<string>();
+  const suggestedKinds = new Set<string>();
   for (const { kind, text, assumption } of ideas) {
     const { nodes = [], ended = [], task: change = (one) => one } = assumption;
     const replaced = new Set(nodes.map(({ metadata }) => metadata.name));
@@ -42,15 +42,15 @@ export function whyGangPending(cell: CellCopy, task: Task, members: readonly Tas
       tasks: cell.tasks.filter(({ metadata }) => !over.has(metadata.uid)),
     };
     const [{ node }] = placesOf(assumed, task, members.map(change));
-    if (node === undefined || (kind !== 'jobEnds' && told.has(kind))) continue;
-    told.add(kind);
+    if (node === undefined || (kind !== 'jobEnds' && suggestedKinds.has(kind))) continue;
+    suggestedKinds.add(kind);
     counterfactuals.push({ kinds: [kind], text, node, assumptions: [assumption] });
     if (counterfactuals.length === maxFound) break;
   }
   return { fits: false, explanation: first.explanation, counterfactuals };
 }
 
-function placesOf(cell: CellCopy, task: Task, members: readonly Task[]) {
+function placesOf(cell: PlanInput, task: Task, members: readonly Task[]) {
   const planned = planTasks({ ...cell, preempts: false }, members);
   const mine = planned.filter((one) => one.task.metadata.uid === task.metadata.uid);
   return [mine[0] ?? planned[0]!] as const;

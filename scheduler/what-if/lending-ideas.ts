@@ -4,7 +4,7 @@
  */
 
 import type { Node, Task } from '../../api/kinds/resources.ts';
-import { mayBorrow, ownsItsRoom } from '../../api/kinds/scheduling/reclaimed-resources.ts';
+import { mayBorrow, hasDedicatedCapacity } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import {
@@ -15,10 +15,10 @@ import {
   resourceList,
 } from '../../api/meta/quantity.ts';
 import type { Idea } from './counterfactual.ts';
-import type { ForkedCell } from './forked-cell.ts';
+import type { WhatIfCluster } from './forked-cell.ts';
 
-export function lendingIdeas(cell: ForkedCell, { spec }: Task): Idea[] {
-  if (ownsItsRoom(spec)) return [];
+export function overcommitIdeas(cell: WhatIfCluster, { spec }: Task): Idea[] {
+  if (hasDedicatedCapacity(spec)) return [];
   if (!mayBorrow(spec)) return cell.nodes.some(({ status }) => status.reclaimable) ? [borrowing] : [];
   const reserved = reservedByOwners(cell);
   const { cpu = 0, memory = 0 } = taskRequests(spec);
@@ -37,10 +37,10 @@ const borrowing: Idea = {
 };
 
 /** Returns the total requests, by node, of the tasks whose unused resources can be reclaimed. */
-function reservedByOwners({ tasks }: ForkedCell): Map<string, ResourceAmounts> {
+function reservedByOwners({ tasks }: WhatIfCluster): Map<string, ResourceAmounts> {
   const reserved = new Map<string, ResourceAmounts>();
   for (const { spec } of tasks) {
-    if (spec.nodeName === undefined || !ownsItsRoom(spec)) continue;
+    if (spec.nodeName === undefined || !hasDedicatedCapacity(spec)) continue;
     const sum = reserved.get(spec.nodeName) ?? {};
     addAmounts(sum, taskRequests(spec));
     reserved.set(spec.nodeName, sum);

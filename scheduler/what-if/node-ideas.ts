@@ -8,10 +8,10 @@ import type { Node, Task } from '../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { stateTaintPrefix } from '../core/plugins/taint-toleration.ts';
 import type { Idea } from './counterfactual.ts';
-import type { ForkedCell } from './forked-cell.ts';
+import type { WhatIfCluster } from './forked-cell.ts';
 import { reservationIdeas } from './reservation-ideas.ts';
 
-export function nodeIdeas(cell: ForkedCell, task: Task): Idea[] {
+export function nodeIdeas(cell: WhatIfCluster, task: Task): Idea[] {
   return [
     ...cell.nodes.filter(({ spec }) => spec.unschedulable).map(uncordoned),
     ...cell.nodes.filter(({ status }) => !isConditionTrue(status.conditions, 'Ready')).map(ready),
@@ -34,13 +34,15 @@ function ready(node: Node): Idea {
     kind: 'nodeReady',
     text: `if node ${node.metadata.name} were Ready`,
     assumption: {
-      nodes: [{ ...well(node), spec: { ...well(node).spec, unschedulable: node.spec.unschedulable } }],
+      nodes: [
+        { ...healthyCopy(node), spec: { ...healthyCopy(node).spec, unschedulable: node.spec.unschedulable } },
+      ],
     },
   };
 }
 
 /** Returns a healthy copy of the node: Ready, uncordoned and without node condition taints. */
-function well({ spec, status, ...node }: Node): Node {
+function healthyCopy({ spec, status, ...node }: Node): Node {
   return {
     ...node,
     spec: {
@@ -67,7 +69,7 @@ function added(node: Node): Idea {
 export function oneMoreLike(node: Node, number = 1): Node {
   const name = `${node.metadata.name}-more${number === 1 ? '' : `-${number}`}`;
   const labels = { ...node.metadata.labels, [hostnameLabel]: name };
-  return { ...well(node), metadata: { name, labels } };
+  return { ...healthyCopy(node), metadata: { name, labels } };
 }
 
 /** Returns one node, the first by name, for each distinct combination of capacity, labels and taints. */
@@ -75,7 +77,7 @@ function oneOfEachShape(nodes: readonly Node[]): Node[] {
   const shapes = new Map<string, Node>();
   for (const node of [...nodes].sort((left, right) => (left.metadata.name < right.metadata.name ? -1 : 1))) {
     const { [hostnameLabel]: _name, ...labels } = node.metadata.labels ?? {};
-    const key = JSON.stringify([node.status.allocatable, labels, well(node).spec.taints]);
+    const key = JSON.stringify([node.status.allocatable, labels, healthyCopy(node).spec.taints]);
     if (!shapes.has(key)) shapes.set(key, node);
   }
   return [...shapes.values()];
@@ -84,7 +86,7 @@ function oneOfEachShape(nodes: readonly Node[]): Node[] {
 /**
  * Suggests waiting for each other job with running tasks, starting with the job that has the fewest tasks.
  */
-function jobEndings({ tasks }: ForkedCell, { metadata, spec }: Task): Idea[] {
+function jobEndings({ tasks }: WhatIfCluster, { metadata, spec }: Task): Idea[] {
   const jobs = new Map<string, Task[]>();
   for (const task of tasks) {
     const name = task.spec.job ?? task.metadata.labels?.[jobNameLabel];

@@ -2,18 +2,18 @@
  * Estimates when a pending task will start, from how the scheduler treats long-pending tasks: it moves other
  * tasks away, or holds capacity on the node whose tasks finish first. Has no side effects.
  */
-import { isFinished, wantedTasks } from '../../api/kinds/jobs/job-state.ts';
+import { isFinished, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
-import { soonestEnds } from '../backfill/ending-room.ts';
-import { roomByMoves } from '../backfill/moving-room.ts';
+import { soonestFreeNode } from '../backfill/ending-room.ts';
+import { findMoves } from '../backfill/moving-room.ts';
 import { type SchedulingTask, schedulingTask } from '../core/cell/scheduling-task.ts';
 import { clearableDomains, type Domain, withinDomain } from '../core/gang-domains.ts';
 import type { PlacedTask } from '../placed-task.ts';
-import { fewNames } from './few-names.ts';
-import type { ForkedCell } from './forked-cell.ts';
+import { formatNameList } from './few-names.ts';
+import type { WhatIfCluster } from './forked-cell.ts';
 
-export interface Outlook {
+export interface StartEstimate {
   /**
    * The earliest start, in milliseconds from now. `toMs` is the latest start, assuming that nothing else
    * changes.
@@ -25,19 +25,19 @@ export interface Outlook {
   event: string;
 }
 
-export interface OutlookTimes {
+export interface StartEstimateTimes {
   nowMs: number;
   /** How long a task must be pending before other tasks may be moved for it. */
   movesAfterMs: number;
   /**
-   * The longest deadline of any task that could be placed before capacity is held (see longestToComeMs).
+   * The longest deadline of any task that could be placed before capacity is held (see longestCompetingDeadlineMs).
    * Unset if no such task is expected.
    */
   toComeLastsMs?: number | undefined;
 }
 
 /** A start estimate for one task, with the tasks that must leave its node. */
-interface Prospect extends Omit<Outlook, 'event'> {
+interface Prospect extends Omit<StartEstimate, 'event'> {
   leaving: readonly PlacedTask[];
   how: 'move' | 'end';
 }
@@ -46,7 +46,7 @@ interface Prospect extends Omit<Outlook, 'event'> {
  * Returns the longest deadline among other pending tasks and the tasks that batch jobs have yet to create, or
  * undefined if none has a deadline.
  */
-export function longestToComeMs(
+export function longestCompetingDeadlineMs(
   asked: Task,
   { waiting, jobs }: { waiting: readonly Task[]; jobs: readonly Job[] },
 ): number | undefined {
@@ -66,23 +66,27 @@ export function longestToComeMs(
 
 function makesMore(job: Job): boolean {
   const { succeeded = 0, replicas = 0 } = job.status;
-  return job.spec.type === 'Batch' && !isFinished(job) && succeeded + replicas < wantedTasks(job);
+  return job.spec.type === 'Batch' && !isFinished(job) && succeeded + replicas < desiredTaskCount(job);
 }
 
 /** Estimates when the task will start. Returns undefined if no known event would free capacity for it. */
-export function outlookOf(cell: ForkedCell, task: Task, times: OutlookTimes): Outlook | undefined {
+export function estimateStart(
+  cell: WhatIfCluster,
+  task: Task,
+  times: StartEstimateTimes,
+): StartEstimate | undefined {
   const prospect = prospectOf(cell, schedulingTask(task), times);
-  return prospect && toldOf([prospect]);
+  return prospect && combinedEstimate([prospect]);
 }
 
 /** Combines the estimates for several tasks into the time at which all of them can start. */
-function toldOf(prospects: readonly Prospect[]): Outlook {
-  const who = (how: Prospect['how']): readonly PlacedTask[] =>
+function combinedEstimate(prospects: readonly Prospect[]): StartEstimate {
+  const tasksLeavingBy = (how: Prospect['how']): readonly PlacedTask[] =>
     prospects.filter((one) => one.how === how).flatMap(({ leaving }) => leaving);
-  const ending = who('end').map(({ job, key }) =>
+  const ending = tasksLeavingBy('end').map(({ job, key }) =>
     job === undefined ? `task/${nameOf(key)}` : `job/${nameOf(job)}`,
   );
-  const moving = who('move').map(({ key }) => `task/${nameOf(key)}`);
+  const moving = tasksLeavingBy('move').map(({ key }) => `task/${nameOf(key)}`);
   const events = [
     ...clauseOf(ending, { one: 'finishes', many: 'finish' }),
     ...clauseOf(moving, { one: 'has moved to another node', many: 'have moved to other nodes' }),
@@ -90,24 +94,24 @@ function toldOf(prospects: readonly Prospect[]): Outlook {
   return {
     fromMs: Math.max(...prospects.map(({ fromMs }) => fromMs)),
     toMs: Math.max(...prospects.map(({ toMs }) => toMs)),
-    node: fewNames(prospects.map(({ node }) => node)),
+    node: formatNameList(prospects.map(({ node }) => node)),
     event: events.join(' and '),
   };
 }
 
 function clauseOf(names: readonly string[], { one, many }: { one: string; many: string }): string[] {
-  return names.length === 0 ? [] : [`${fewNames(names)} ${new Set(names).size === 1 ? one : many}`];
+  return names.length === 0 ? [] : [`${formatNameList(names)} ${new Set(names).size === 1 ? one : many}`];
 }
 
 /**
  * Estimates when a gang will start, which is when enough members fit at the same time. `members` are its
  * pending tasks.
  */
-export function gangOutlookOf(
-  cell: ForkedCell,
+export function estimateGangStart(
+  cell: WhatIfCluster,
   members: readonly Task[],
-  times: OutlookTimes,
-): Outlook | undefined {
+  times: StartEstimateTimes,
+): StartEstimate | undefined {
   const asked = members.map(schedulingTask);
   const [first] = asked;
   const needed = neededOf(cell, first);
@@ -125,7 +129,7 @@ const maxDomains = 16;
 /**
  * Returns the number of additional members that the gang needs, after counting running and succeeded members.
  */
-function neededOf({ tasks, finished }: ForkedCell, asked: SchedulingTask | undefined): number {
+function neededOf({ tasks, finished }: WhatIfCluster, asked: SchedulingTask | undefined): number {
   const there = [...tasks, ...finished.filter(({ status }) => status.phase === 'Succeeded')];
   return (asked?.gang?.minMember ?? 0) - there.filter((task) => jobOf(task) === asked?.job).length;
 }
@@ -135,13 +139,13 @@ function neededOf({ tasks, finished }: ForkedCell, asked: SchedulingTask | undef
  * scheduler holds capacity.
  */
 function togetherIn(
-  cell: ForkedCell,
+  cell: WhatIfCluster,
   {
     asked,
     domain,
     times,
-  }: { asked: readonly SchedulingTask[]; domain: Domain | undefined; times: OutlookTimes },
-): Outlook | undefined {
+  }: { asked: readonly SchedulingTask[]; domain: Domain | undefined; times: StartEstimateTimes },
+): StartEstimate | undefined {
   const { state, schedule } = cell.tools;
   const prospects: Prospect[] = [];
   let isWhole = false;
@@ -159,19 +163,23 @@ function togetherIn(
     });
     return false;
   });
-  return isWhole && prospects.length > 0 ? toldOf(prospects) : undefined;
+  return isWhole && prospects.length > 0 ? combinedEstimate(prospects) : undefined;
 }
 
-function prospectOf(cell: ForkedCell, task: SchedulingTask, times: OutlookTimes): Prospect | undefined {
+function prospectOf(
+  cell: WhatIfCluster,
+  task: SchedulingTask,
+  times: StartEstimateTimes,
+): Prospect | undefined {
   return byMoves(cell, task, times) ?? byEnds(cell, task, times);
 }
 
 function byMoves(
-  cell: ForkedCell,
+  cell: WhatIfCluster,
   task: SchedulingTask,
-  { nowMs, movesAfterMs }: OutlookTimes,
+  { nowMs, movesAfterMs }: StartEstimateTimes,
 ): Prospect | undefined {
-  const room = roomByMoves(cell.tools, task);
+  const room = findMoves(cell.tools, task);
   if (!room) return undefined;
   const createdMs = Date.parse(task.created) || nowMs;
   const fromMs = Math.max(0, createdMs + movesAfterMs - nowMs);
@@ -185,8 +193,8 @@ function byMoves(
   return { fromMs, toMs, node: room.node, how: 'move', leaving };
 }
 
-function byEnds(cell: ForkedCell, task: SchedulingTask, times: OutlookTimes): Prospect | undefined {
-  const soonest = soonestEnds(cell.tools, task);
+function byEnds(cell: WhatIfCluster, task: SchedulingTask, times: StartEstimateTimes): Prospect | undefined {
+  const soonest = soonestFreeNode(cell.tools, task);
   if (!soonest) return undefined;
   const { leaving, endsByMs, slot } = soonest;
   const fromMs = Math.max(0, ...leaving.map((placed) => shortestLeft(cell, placed, times.nowMs)));
@@ -200,7 +208,7 @@ function byEnds(cell: ForkedCell, task: SchedulingTask, times: OutlookTimes): Pr
  */
 function overtakenForMs(
   { created }: SchedulingTask,
-  { nowMs, movesAfterMs, toComeLastsMs }: OutlookTimes,
+  { nowMs, movesAfterMs, toComeLastsMs }: StartEstimateTimes,
 ): number {
   const keptInMs = (Date.parse(created) || nowMs) + 2 * movesAfterMs - nowMs;
   return toComeLastsMs === undefined || keptInMs <= 0 ? 0 : keptInMs + toComeLastsMs;
@@ -214,7 +222,7 @@ function nameOf(key: string): string {
  * Estimates the task's minimum remaining runtime from the shortest successful run in its job. Returns 0 if no
  * task of the job has succeeded.
  */
-function shortestLeft({ finished }: ForkedCell, { job, startedMs }: PlacedTask, nowMs: number): number {
+function shortestLeft({ finished }: WhatIfCluster, { job, startedMs }: PlacedTask, nowMs: number): number {
   const runs = finished
     .filter((task) => job !== undefined && task.status.phase === 'Succeeded' && jobOf(task) === job)
     .map(({ status }) => Date.parse(status.finishTime ?? '') - Date.parse(status.startTime ?? ''))
@@ -230,7 +238,7 @@ function jobOf(task: Task): string | undefined {
 }
 
 /** Formats a start estimate, such as "in 10 to 60 minutes, when job/a finishes, on n1". */
-export function outlookText({ fromMs, toMs, event, node }: Outlook): string {
+export function formatStartEstimate({ fromMs, toMs, event, node }: StartEstimate): string {
   const [from, to] = [Math.floor(fromMs / 60_000), Math.max(1, Math.ceil(toMs / 60_000))];
   const minutes = `${to} ${to === 1 ? 'minute' : 'minutes'}`;
   return `${from > 0 && from < to ? `in ${from} to ${minutes}` : `within ${minutes}`}, when ${event}, on ${node}`;

@@ -6,13 +6,13 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import { splitKey } from '../../api/meta/object-meta.ts';
 import type { Batch } from '../batch.ts';
-import { type CellObjects, objectsOf } from '../cell-objects.ts';
+import { type ClusterObjects, objectsOf } from '../cell-objects.ts';
 import type { Explanation } from '../core/explain.ts';
 import { Profile } from '../core/profile.ts';
 import { SchedulerCore } from '../scheduler-core.ts';
 
 /** The cluster objects and scheduler settings on which a plan is simulated. */
-export interface CellCopy extends CellObjects {
+export interface PlanInput extends ClusterObjects {
   /** The existing tasks. Unbound and terminated tasks use no capacity and are ignored. */
   tasks: readonly Task[];
   /** The profile of the scheduler to simulate. If unset, the default profile is used. */
@@ -33,15 +33,15 @@ const roundMs = 20_000;
  * Simulates scheduling the tasks, each of which must have a unique UID. Returns the placed tasks in decision
  * order, followed by the unplaced tasks.
  */
-export function planTasks(cell: CellCopy, tasks: readonly Task[]): PlannedTask[] {
-  const rehearsal = new Rehearsal(cell, tasks);
+export function planTasks(cell: PlanInput, tasks: readonly Task[]): PlannedTask[] {
+  const rehearsal = new PlanSimulation(cell, tasks);
   // The loop is bounded: every round but the last places a task, preempts a task or defers some tasks to the
   // next round.
   for (let round = 0; rehearsal.playRound() && round < 2 * (tasks.length + cell.tasks.length); round++);
   return rehearsal.outcome();
 }
 
-class Rehearsal {
+class PlanSimulation {
   readonly #tasks: ReadonlyMap<string, Task>;
   /** All placed tasks, which are the possible preemption victims, by UID. */
   readonly #placed = new Map<string, Task>();
@@ -53,7 +53,7 @@ class Rehearsal {
   #nowMs = 0;
 
   constructor(
-    { tasks: there, preempts = true, profile = new Profile(), ...objects }: CellCopy,
+    { tasks: there, preempts = true, profile = new Profile(), ...objects }: PlanInput,
     tasks: readonly Task[],
   ) {
     this.#tasks = new Map(tasks.map((task) => [task.metadata.uid ?? '', task]));

@@ -3,23 +3,23 @@
  * could be provisioned, or would not help.
  */
 
-import { wantedNodes } from '../../api/kinds/autoscaling/pool-size.ts';
+import { desiredNodeCount } from '../../api/kinds/autoscaling/pool-size.ts';
 import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
 import type { NodePool, Task } from '../../api/kinds/resources.ts';
-import { isWorthMachines } from '../../api/kinds/scheduling/priority-bands.ts';
+import { affectsClusterAutoscaling } from '../../api/kinds/scheduling/priority-bands.ts';
 import { outageOf } from '../cluster-autoscaler/pool.ts';
-import { fewNames } from './few-names.ts';
-import { ForkedCell } from './forked-cell.ts';
+import { formatNameList } from './few-names.ts';
+import { WhatIfCluster } from './forked-cell.ts';
 
 /** Returns a one-sentence autoscaling status for the task, or undefined if the cluster has no node pools. */
 export function whyNoMachine(
-  cell: ForkedCell,
+  cell: WhatIfCluster,
   task: Task,
   { pools, nowMs }: { pools: readonly NodePool[]; nowMs: number },
 ): string | undefined {
   const all = pools.filter(({ metadata }) => !metadata.deletionTimestamp);
   if (all.length === 0) return undefined;
-  if (task.spec.priority !== undefined && !isWorthMachines(task.spec.priority))
+  if (task.spec.priority !== undefined && !affectsClusterAutoscaling(task.spec.priority))
     return 'best-effort tasks use only spare capacity and do not trigger a node pool scale-up';
   const helpful = all.filter((pool) => wouldHelp(cell, task, pool));
   if (helpful.length === 0) return `no node pool can run this task: ${lacksOf(task, all)}`;
@@ -36,7 +36,7 @@ function lacksOf(task: Task, pools: readonly NodePool[]): string {
     const lack = lackOf(task, pool);
     byLack.set(lack, [...(byLack.get(lack) ?? []), pool.metadata.name]);
   }
-  return [...byLack].map(([lack, names]) => `${fewNames(names)} (${lack})`).join('; ');
+  return [...byLack].map(([lack, names]) => `${formatNameList(names)} (${lack})`).join('; ');
 }
 
 const statesAtMost = 3;
@@ -56,20 +56,20 @@ function statesOf(pools: readonly NodePool[], nowMs: number): string {
 }
 
 function isFull(pool: NodePool): boolean {
-  return wantedNodes(pool) >= pool.spec.max;
+  return desiredNodeCount(pool) >= pool.spec.max;
 }
 
 function sampleOf(pool: NodePool) {
   return templateNode(pool, `machine of pool ${pool.metadata.name}`);
 }
 
-function wouldHelp(cell: ForkedCell, task: Task, pool: NodePool): boolean {
+function wouldHelp(cell: WhatIfCluster, task: Task, pool: NodePool): boolean {
   return cell.decide(task, [{ nodes: [sampleOf(pool)] }]).node !== undefined;
 }
 
 /** Returns the reason why the task cannot run on a new, empty machine of the pool. */
 function lackOf(task: Task, pool: NodePool): string {
-  const decision = new ForkedCell([sampleOf(pool)], []).decide(task);
+  const decision = new WhatIfCluster([sampleOf(pool)], []).decide(task);
   if (decision.node !== undefined) return 'ruled out by affinity or spread constraints with other tasks';
   return decision.explanation.rejected.map(({ reason }) => reason).join(', ');
 }

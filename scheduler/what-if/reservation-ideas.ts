@@ -4,18 +4,18 @@
  */
 import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
 import {
-  hasRoomFor,
+  fitsInUnit,
   reservationFor,
   reservationOf,
-  unitRooms,
+  unitCapacities,
 } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { formatAmount } from '../../api/meta/quantity.ts';
 import type { Idea } from './counterfactual.ts';
-import type { ForkedCell } from './forked-cell.ts';
+import type { WhatIfCluster } from './forked-cell.ts';
 
-export function reservationIdeas({ tasks }: ForkedCell, task: Task): Idea[] {
+export function reservationIdeas({ tasks }: WhatIfCluster, task: Task): Idea[] {
   const reservations = new Map<string, Task[]>();
   for (const unit of tasks) {
     const key = reservationOf(unit);
@@ -49,16 +49,16 @@ function usesOf(reservation: string, { metadata, spec }: Task): Idea[] {
  * Explains why the task does not fit in its reservation. Returns undefined if it names no reservation or fits
  * in one of its units.
  */
-export function whyNoUnit({ tasks }: ForkedCell, task: Task): string | undefined {
+export function whyNoUnit({ tasks }: WhatIfCluster, task: Task): string | undefined {
   const reservation = reservationFor(task);
   if (reservation === undefined) return undefined;
   const own = tasks.filter((one) => (reservationOf(one) ?? reservationFor(one)) === reservation);
-  const units = [...unitRooms(own).values()];
+  const units = [...unitCapacities(own).values()];
   const [first] = units;
   if (!first)
     return `the task's label refers to reservation ${reservation}, which does not exist or holds no capacity`;
   const requests = taskRequests(task.spec);
-  if (units.some((unit) => hasRoomFor(unit, requests))) return undefined;
+  if (units.some((unit) => fitsInUnit(unit, requests))) return undefined;
   const beyond = Object.entries(requests)
     .filter(([name, amount]) => name !== 'pods' && amount > (first.size[name] ?? 0))
     .map(

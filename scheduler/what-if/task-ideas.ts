@@ -5,12 +5,12 @@ import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { formatAmount, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Idea } from './counterfactual.ts';
-import type { Assumption, ForkedCell } from './forked-cell.ts';
+import type { Assumption, WhatIfCluster } from './forked-cell.ts';
 
 type Spec = Task['spec'];
 
 /** Returns one suggestion for each constraint that a plugin proposes to remove. */
-export function demandIdeas(cell: ForkedCell, task: Task): Idea[] {
+export function demandIdeas(cell: WhatIfCluster, task: Task): Idea[] {
   return cell
     .relaxationsOf(task)
     .map(({ kind, text, change }) => ({ kind, text, assumption: withSpec(change) }));
@@ -20,7 +20,7 @@ export function demandIdeas(cell: ForkedCell, task: Task): Idea[] {
  * Suggests the largest requests with which the task would fit, under the `others` assumptions. Lowers a
  * single resource if that is enough, and otherwise every resource that the closest node lacks.
  */
-export function requestIdeas(cell: ForkedCell, task: Task, others: readonly Assumption[] = []): Idea[] {
+export function requestIdeas(cell: WhatIfCluster, task: Task, others: readonly Assumption[] = []): Idea[] {
   const requests = taskRequests(task.spec);
   const single = Object.keys(requests)
     .filter((resource) => resource !== 'pods')
@@ -41,7 +41,7 @@ export function requestIdeas(cell: ForkedCell, task: Task, others: readonly Assu
  * smaller amount.
  */
 function largestRequest(
-  cell: ForkedCell,
+  cell: WhatIfCluster,
   task: Task,
   { resource, others }: { resource: string; others: readonly Assumption[] },
 ): Idea | undefined {
@@ -64,7 +64,7 @@ function largestRequest(
  * Returns each node's free amount of the resource. For GPUs it adds each device's free amount, because a
  * fractional request cannot span devices.
  */
-function freeAmounts({ snapshot }: ForkedCell, resource: string): number[] {
+function freeAmounts({ snapshot }: WhatIfCluster, resource: string): number[] {
   const free = [...(snapshot.resource(resource)?.free ?? [])].slice(0, snapshot.size);
   if (resource !== gpuMilli) return free;
   for (let slot = 0; slot < snapshot.size; slot++) free.push(...snapshot.deviceFree(slot));

@@ -6,12 +6,12 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Explanation } from '../core/explain.ts';
 import type { Counterfactual, Idea, IdeaKind } from './counterfactual.ts';
-import type { ForkedCell } from './forked-cell.ts';
-import { lendingIdeas } from './lending-ideas.ts';
+import type { WhatIfCluster } from './forked-cell.ts';
+import { overcommitIdeas } from './lending-ideas.ts';
 import { nodeIdeas } from './node-ideas.ts';
 import { demandIdeas, requestIdeas } from './task-ideas.ts';
 
-export type Why =
+export type PendingAnalysis =
   /** The task fits on this node now, so its scheduler has not processed it yet or is not running. */
   { fits: true; node: string } | { fits: false; explanation: Explanation; counterfactuals: Counterfactual[] };
 
@@ -23,11 +23,15 @@ const maxPerKind = 3;
  */
 const maxTries = 200;
 
-export function whyPending(cell: ForkedCell, task: Task): Why {
+export function whyPending(cell: WhatIfCluster, task: Task): PendingAnalysis {
   const decision = cell.decide(task);
   if (decision.node !== undefined) return { fits: true, node: decision.node };
   const { explanation } = decision;
-  const ideas = capped([...demandIdeas(cell, task), ...lendingIdeas(cell, task), ...nodeIdeas(cell, task)]);
+  const ideas = capped([
+    ...demandIdeas(cell, task),
+    ...overcommitIdeas(cell, task),
+    ...nodeIdeas(cell, task),
+  ]);
   const alone = working(cell, task, [
     ...requestIdeas(cell, task).map((idea) => [idea]),
     ...ideas.map((idea) => [idea]),
@@ -37,7 +41,7 @@ export function whyPending(cell: ForkedCell, task: Task): Why {
 }
 
 /** Yields combinations of two changes: first each change with a lower request, then each pair of changes. */
-function* pairs(cell: ForkedCell, task: Task, ideas: readonly Idea[]): Iterable<Idea[]> {
+function* pairs(cell: WhatIfCluster, task: Task, ideas: readonly Idea[]): Iterable<Idea[]> {
   const few = ideas.slice(0, maxTries / 4);
   for (const idea of few) {
     for (const request of requestIdeas(cell, task, [idea.assumption])) yield [idea, request];
@@ -55,7 +59,7 @@ function areIndependent(first: Idea, second: Idea): boolean {
   return !(first.assumption.nodes && second.assumption.nodes);
 }
 
-function working(cell: ForkedCell, task: Task, candidates: Iterable<readonly Idea[]>): Counterfactual[] {
+function working(cell: WhatIfCluster, task: Task, candidates: Iterable<readonly Idea[]>): Counterfactual[] {
   const found: Counterfactual[] = [];
   const perKind = new Map<string, number>();
   for (const ideas of candidates) {

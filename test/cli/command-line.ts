@@ -13,7 +13,7 @@ import {
 import { processTerminal } from '../../lib/terminal/terminal.ts';
 import { Discovery } from '../../operations/objects/discovery.ts';
 
-export interface Ran {
+export interface CommandResult {
   code: number;
   out: string;
   err: string;
@@ -38,7 +38,7 @@ export interface CommandLine {
   cluster: TestCluster;
   logs: Logs;
   /** Runs a command, such as `gantry('get jobs')`, and advances virtual time until it exits. */
-  gantry(words: string | readonly string[], options?: RunOptions): Promise<Ran>;
+  gantry(words: string | readonly string[], options?: RunOptions): Promise<CommandResult>;
   stop(): Promise<void>;
 }
 
@@ -46,8 +46,8 @@ export async function commandLine(options: TestClusterOptions = {}): Promise<Com
   await loadEverything();
   const cluster = await testCluster(options);
   const logs: Logs = new Map();
-  const run = async (words: readonly string[], options: RunOptions): Promise<Ran> => {
-    const ran: Ran = { code: -1, out: '', err: '' };
+  const run = async (words: readonly string[], options: RunOptions): Promise<CommandResult> => {
+    const ran: CommandResult = { code: -1, out: '', err: '' };
     ran.code = await runProgram(commandTable, words, {
       io: {
         isTerminal: false,

@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { Job, Node, Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import { type CommandLine, commandLine, type Ran } from './command-line.ts';
+import { type CommandLine, commandLine, type CommandResult } from './command-line.ts';
 
 let line: CommandLine;
 beforeAll(async () => {
@@ -16,7 +16,7 @@ afterEach(async () => {
 const container = { name: 'main', command: ['sleep', '1'] };
 
 /** Creates a job with one running task on n1. No controller runs, so the task is never recreated. */
-async function runs(
+async function createRunningJob(
   name: string,
   priorityClassName: string,
   maxUnavailable = 1,
@@ -56,7 +56,7 @@ async function addNode(name = 'n1'): Promise<void> {
 /**
  * Runs `gantry drain` with a fake node that terminates evicted tasks immediately, except those in `stuck`.
  */
-function drain(flags: string, stuck: readonly string[] = []): Promise<Ran> {
+function drain(flags: string, stuck: readonly string[] = []): Promise<CommandResult> {
   const gone = new Set(stuck);
   return line.gantry(`drain n1 ${flags}`.trim(), {
     onOut: (soFar) => {
@@ -71,16 +71,16 @@ function drain(flags: string, stuck: readonly string[] = []): Promise<Ran> {
   });
 }
 
-const gapOf = (job: string): string =>
+const downtimeWarning = (job: string): string =>
   `job default/${job} runs on no other node, and will be unavailable while it moves: spec.update.maxSurge is 0\n`;
 
 describe('drain', () => {
   it('cordons the node and evicts tasks by priority band, lowest first', async () => {
     await addNode();
     await addNode('n2');
-    await runs('web', 'production');
-    await runs('spare', 'best-effort');
-    await runs('sums', 'batch');
+    await createRunningJob('web', 'production');
+    await createRunningJob('spare', 'best-effort');
+    await createRunningJob('sums', 'batch');
     expect(await drain('')).toEqual({
       code: 0,
       out:
@@ -89,15 +89,15 @@ describe('drain', () => {
         'default/sums-0-0 evicted (batch)\n' +
         'default/web-0-0 evicted (production)\n' +
         'node/n1 drained\n',
-      err: gapOf('spare') + gapOf('sums') + gapOf('web'),
+      err: downtimeWarning('spare') + downtimeWarning('sums') + downtimeWarning('web'),
     });
     expect((await line.gantry('get node n1')).out).toContain('SchedulingDisabled');
   });
 
   it('leaves the tasks of PerNode jobs and reports them', async () => {
     await addNode();
-    await runs('eyes', 'best-effort', 1, { type: 'PerNode' });
-    await runs('web', 'production');
+    await createRunningJob('eyes', 'best-effort', 1, { type: 'PerNode' });
+    await createRunningJob('web', 'production');
     expect((await drain('')).out).toBe(
       'node/n1 cordoned\ndefault/web-0-0 evicted (production)\nnode/n1 drained; tasks of PerNode jobs remain: default/eyes-0-0\n',
     );
@@ -106,8 +106,8 @@ describe('drain', () => {
   it('retries while a disruption budget blocks eviction, and reports the reason on timeout', async () => {
     await addNode();
     await addNode('n2');
-    await runs('web', 'production', 0);
-    await runs('sums', 'batch');
+    await createRunningJob('web', 'production', 0);
+    await createRunningJob('sums', 'batch');
     const { code, out, err } = await drain('--timeout 20s');
     expect(code).toBe(1);
     expect(out).toBe('node/n1 cordoned\ndefault/sums-0-0 evicted (batch)\n');
@@ -118,8 +118,8 @@ describe('drain', () => {
 
   it('deletes the remaining tasks of a band when its share of the deadline ends, ignoring budgets', async () => {
     await addNode();
-    await runs('web', 'production', 0);
-    await runs('sums', 'batch', 0);
+    await createRunningJob('web', 'production', 0);
+    await createRunningJob('sums', 'batch', 0);
     const startMs = line.cluster.clock.monotonicMs();
     const { code, out } = await drain('--deadline 30s', ['sums-0-0']);
     expect(out).toMatch(
@@ -133,8 +133,12 @@ describe('drain', () => {
   it('plan lists reservation units and the services that would become unavailable', async () => {
     await addNode();
     await addNode('n2');
-    await runs('web', 'production');
-    await runs('surges', 'production', 1, { type: 'Service', replicas: 1, update: { maxSurge: 1 } });
+    await createRunningJob('web', 'production');
+    await createRunningJob('surges', 'production', 1, {
+      type: 'Service',
+      replicas: 1,
+      update: { maxSurge: 1 },
+    });
     const owner = {
       apiVersion: 'gantry.dev/v1',
       kind: 'Reservation',
@@ -146,20 +150,20 @@ describe('drain', () => {
     const { out } = await line.gantry('plan drain n1');
     expect(out).toMatch(/^reservation\/night +1 +n2$/m);
     expect(out.slice(out.indexOf('without node'))).toBe(
-      `without node n1: 3 of 3 tasks would be rescheduled\n${gapOf('web')}`,
+      `without node n1: 3 of 3 tasks would be rescheduled\n${downtimeWarning('web')}`,
     );
   });
 
   it('warns first about tasks that fit on no other node', async () => {
     await addNode();
-    await runs('web', 'production');
+    await createRunningJob('web', 'production');
     expect((await drain('')).err).toBe('default/web-0-0 fits on no other node: the cluster has no nodes\n');
   });
 
   it('waits for the replacement task of a service with maxSurge, and reports why it is not ready', async () => {
     await addNode();
     await addNode('n2');
-    await runs('web', 'production', 0, { type: 'Service', replicas: 1, update: { maxSurge: 1 } });
+    await createRunningJob('web', 'production', 0, { type: 'Service', replicas: 1, update: { maxSurge: 1 } });
     const { client } = line.cluster;
     const spec = { job: 'web', index: 0, attempt: 1, containers: [container] };
     const standIn = await client.create(Task, { metadata: { name: 'web-0-1', namespace: 'default' }, spec });
@@ -194,7 +198,7 @@ describe('drain', () => {
   it('stops waiting for replacements at the deadline', async () => {
     await addNode();
     await addNode('n2');
-    await runs('web', 'production', 0, { type: 'Service', replicas: 1, update: { maxSurge: 1 } });
+    await createRunningJob('web', 'production', 0, { type: 'Service', replicas: 1, update: { maxSurge: 1 } });
     expect((await drain('--deadline 30s')).out).toBe(
       'node/n1 cordoned\ndefault/web-0-0 will terminate when its replacement is ready (production)\ndefault/web-0-0 deleted to meet the deadline (production)\nnode/n1 drained\n',
     );

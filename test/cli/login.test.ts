@@ -96,7 +96,7 @@ async function gantry(words: string[], follow?: (address: string, text: string) 
   return ran;
 }
 
-async function whoHas(identity: Partial<ClusterConfig>): Promise<unknown> {
+async function authenticatedUser(identity: Partial<ClusterConfig>): Promise<unknown> {
   const client = connect({ ...cluster, ...identity });
   const path = '/apis/authentication.k8s.io/v1/selfsubjectreviews';
   const review = (await client.raw(path, { method: 'POST', body: {} })) as {
@@ -115,7 +115,7 @@ it('login works through a browser, and credential gives clients the cached token
   const words = login?.args.slice(login.args.indexOf('credential')) ?? [];
   const first = await gantry([...words]);
   expect(first.code).toBe(0);
-  expect(await whoHas({ token: tokenOf(first.out) })).toEqual({
+  expect(await authenticatedUser({ token: tokenOf(first.out) })).toEqual({
     username: 'anna',
     groups: ['team-a', 'system:authenticated'],
   });
@@ -151,7 +151,7 @@ it('kubeconfig issues a certificate for a user in the given groups', async () =>
   expect(made).toMatchObject({ code: 0, err: '' });
   const own = join(directory, 'carla');
   await writeFile(own, made.out);
-  expect(await whoHas(await loadConfigFile(own))).toMatchObject({
+  expect(await authenticatedUser(await loadConfigFile(own))).toMatchObject({
     username: 'carla@example.com',
     groups: ['team-a', 'system:authenticated'],
   });

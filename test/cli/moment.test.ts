@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { parseMoment } from '../../cli/history/moment.ts';
+import { parsePastTime } from '../../cli/history/moment.ts';
 
 /** A Thursday, in the local time zone. */
 const now = new Date(2026, 11, 24, 15, 30, 0).getTime();
@@ -17,11 +17,11 @@ it.each([
   ['2026-12-01', [2026, 11, 1, 0, 0, 0]],
   ['2026-12-01 07:30', [2026, 11, 1, 7, 30, 0]],
 ] as const)('%s', (text, [year, month, day, ...time]) => {
-  expect(parseMoment(text, '--from', now)).toBe(new Date(year, month, day, ...time).getTime());
+  expect(parsePastTime(text, '--from', now)).toBe(new Date(year, month, day, ...time).getTime());
 });
 
 it('accepts RFC 3339 and rejects invalid times', () => {
-  expect(parseMoment('2026-12-24T02:00:00Z', '--from', now)).toBe(Date.UTC(2026, 11, 24, 2));
+  expect(parsePastTime('2026-12-24T02:00:00Z', '--from', now)).toBe(Date.UTC(2026, 11, 24, 2));
   for (const text of ['', '25:00', 'someday', 'yesterday 1', '12'])
-    expect(() => parseMoment(text, '--from', now)).toThrow('--from: ');
+    expect(() => parsePastTime(text, '--from', now)).toThrow('--from: ');
 });

@@ -220,7 +220,7 @@ describe('an informer', () => {
     const client: Client = {
       ...cluster.client,
       watch: (resource, parameters) =>
-        ++watches === 1 ? silence(parameters.signal!) : cluster.client.watch(resource, parameters),
+        ++watches === 1 ? idleWatch(parameters.signal!) : cluster.client.watch(resource, parameters),
     };
     const informer = informerOver(client, clock);
     informer.start();
@@ -397,7 +397,7 @@ function informerOver(client: Client, clock: VirtualClock): Informer<ConfigMap> 
 }
 
 /** Returns a watch that stays open and yields no events until it is aborted. */
-async function* silence(signal: AbortSignal): AsyncGenerator<never> {
+async function* idleWatch(signal: AbortSignal): AsyncGenerator<never> {
   await new Promise((resolve) => signal.addEventListener('abort', resolve));
 }
 

@@ -6,7 +6,7 @@ import { VirtualClock } from '../../lib/clock.ts';
  * Runs a space-separated script of events and returns it with each combined event replaced by `many`. `a1` is
  * message 1 of group a, and `+90` advances the clock by 90 seconds.
  */
-async function told(story: string): Promise<string> {
+async function runScript(story: string): Promise<string> {
   const clock = new VirtualClock(0);
   const similar = new SimilarEvents({ clock, most: 3, windowMs: 60_000 });
   const answers: string[] = [];
@@ -30,6 +30,6 @@ describe('similar events', () => {
     ],
     ['stay combined while they keep arriving', 'a1 a2 a3 +59 a4 +59 a5', 'a1 a2 many many many'],
   ])('%s', async (_what, story, expected) => {
-    expect(await told(story)).toBe(expected);
+    expect(await runScript(story)).toBe(expected);
   });
 });

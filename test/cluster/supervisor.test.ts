@@ -5,8 +5,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { writeJson } from '../../cluster/host/json-file.ts';
 import { identify, isAlive, signal, terminate } from '../../cluster/host/process-identity.ts';
 import { type ClusterHome, clusterHome, createHome } from '../../cluster/local/cluster-home.ts';
-import type { Part } from '../../cluster/part.ts';
-import { type RunningPart, readParts, Supervisor } from '../../cluster/supervisor.ts';
+import type { Component } from '../../cluster/part.ts';
+import { type RunningComponent, readComponents, Supervisor } from '../../cluster/supervisor.ts';
 import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { patience } from '../kit/eventually.ts';
@@ -24,11 +24,12 @@ beforeEach(async () => {
 
 afterEach(async () => {
   for (const supervisor of supervisors.splice(0)) await supervisor.stop();
-  for (const part of Object.values((await readParts(home)).parts)) await terminate(part, 1000, systemClock);
+  for (const part of Object.values((await readComponents(home)).parts))
+    await terminate(part, 1000, systemClock);
   rmSync(scratch, { recursive: true, force: true });
 });
 
-function part(name: string, script: string): Part {
+function part(name: string, script: string): Component {
   return { name, command: 'sh', args: ['-c', `exec ${script}`], logFile: join(home.logs, `${name}.log`) };
 }
 
@@ -36,7 +37,7 @@ function part(name: string, script: string): Part {
 let skippedMs = 0;
 const clock: Clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + skippedMs };
 
-async function supervise(...parts: Part[]): Promise<Supervisor> {
+async function supervise(...parts: Component[]): Promise<Supervisor> {
   const self = identify(process.pid);
   if (!self) throw new Error('this process is not known to /proc');
   const supervisor = new Supervisor(home, { clock, logger: silentLogger, self });
@@ -47,10 +48,10 @@ async function supervise(...parts: Part[]): Promise<Supervisor> {
 
 async function running(
   name: string,
-  isWanted: (part: RunningPart) => boolean = () => true,
-): Promise<RunningPart> {
+  isWanted: (part: RunningComponent) => boolean = () => true,
+): Promise<RunningComponent> {
   for (let tries = 0; tries < 400; tries++) {
-    const found = (await readParts(home)).parts[name];
+    const found = (await readComponents(home)).parts[name];
     if (found && isAlive(found) && isWanted(found)) return found;
     await sleep(systemClock, 20);
   }
@@ -90,10 +91,10 @@ describe('the supervisor', () => {
     const before = await supervise(part('a', 'sleep 1000'));
     await running('a');
     await before.stop();
-    const { parts } = await readParts(home);
+    const { parts } = await readComponents(home);
     await writeJson(home.partsFile, { parts });
     await supervise(part('a', 'sleep 1000'));
-    expect((await readParts(home)).supervisor?.pid).toBe(process.pid);
+    expect((await readComponents(home)).supervisor?.pid).toBe(process.pid);
   });
 
   it('restarts an adopted component when it dies', async () => {
@@ -136,7 +137,9 @@ describe('the supervisor', () => {
     const before = await supervise(part('a', 'sleep 1000'), part('b', 'sleep 1000'), part('c', 'sleep 1000'));
     const [a, b] = [await running('a'), await running('b')];
     before.setParts([part('a', 'sleep 1000'), part('c', 'sleep 1000')]);
-    await expect.poll(async () => Object.keys((await readParts(home)).parts), patience).toEqual(['a', 'c']);
+    await expect
+      .poll(async () => Object.keys((await readComponents(home)).parts), patience)
+      .toEqual(['a', 'c']);
     expect([isAlive(a), isAlive(b)]).toEqual([true, false]);
     await before.stop();
     await supervise(part('c', 'sleep 1000'));
@@ -146,6 +149,6 @@ describe('the supervisor', () => {
   it('runs the other components when one fails to start', async () => {
     await supervise({ ...part('broken', ''), command: '/nowhere/binary' }, part('a', 'sleep 1000'));
     await running('a');
-    expect((await readParts(home)).parts['broken']).toBeUndefined();
+    expect((await readComponents(home)).parts['broken']).toBeUndefined();
   });
 });

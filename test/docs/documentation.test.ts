@@ -19,7 +19,7 @@ describe.each(documents)('%s', (document) => {
 
   it('has no broken links', () => {
     const targets = [...text.matchAll(/\]\(([^)\s]+)\)/g)].map(([, target = '']) => target);
-    expect(targets.filter((target) => !leadsSomewhere(target, document))).toEqual([]);
+    expect(targets.filter((target) => !isValidLink(target, document))).toEqual([]);
   });
 
   it('mentions only commands and flags that exist', () => {
@@ -46,7 +46,7 @@ it('no two example manifests define the same object', () => {
   expect(objects.filter((name, at) => objects.indexOf(name) !== at)).toEqual([]);
 });
 
-function leadsSomewhere(target: string, document: string): boolean {
+function isValidLink(target: string, document: string): boolean {
   if (/^https?:/.test(target)) return true;
   const [path = '', anchor] = target.split('#');
   const file = path === '' ? document : join(dirname(document), path);

@@ -11,7 +11,7 @@ import { parseAllDocuments } from 'yaml';
 import { builtinKinds } from '../../api/kinds/registry.ts';
 import { ApiDocuments } from '../../api/server/discovery/api-documents.ts';
 import { KindTable } from '../../api/server/objects/kind-table.ts';
-import { promisedKubectls, supportedKubectl } from '../kit/kubectl.ts';
+import { supportedKubectlBinaries, supportedKubectl } from '../kit/kubectl.ts';
 import { needs } from '../kit/prerequisites.ts';
 
 const manifests = `
@@ -63,7 +63,7 @@ test('kustomize treats jobs as it treats Deployments', needs(supportedKubectl())
     await writeFile(join(directory, 'kustomization.yaml'), kustomization);
     const documents = new ApiDocuments(new KindTable(builtinKinds));
     await writeFile(join(directory, 'openapi.json'), documents.at('/openapi/v2', undefined)!.body);
-    const { stdout } = await execa(promisedKubectls().at(-1)!, ['kustomize', directory]);
+    const { stdout } = await execa(supportedKubectlBinaries().at(-1)!, ['kustomize', directory]);
     const objects = parseAllDocuments(stdout).map((document) => document.toJS());
     const specOf = (kind: string) => objects.find((object) => object.kind === kind).spec;
     const settings = { envFrom: [{ configMapRef: { name: 'x-settings' } }], image: 'web:2' };

@@ -22,7 +22,7 @@ const running: ResultPromise[] = [];
 let client: HttpClient;
 
 /** Rewrites a command from the guide to run locally, on free ports and without root. */
-function here(command: string, [apiPort, agentPort]: readonly number[]): string {
+function localizeCommand(command: string, [apiPort, agentPort]: readonly number[]): string {
   const isAgent = command.includes('nodeagent');
   const flags = isAgent ? '--driver unconfined --dns-port 0 --service-proxy none' : '';
   return `${command} ${command.includes('api/server') ? `--port ${apiPort}` : flags}`
@@ -38,7 +38,7 @@ function here(command: string, [apiPort, agentPort]: readonly number[]): string 
 
 beforeAll(async () => {
   const ports = await freePorts(2);
-  const make = here(certificates, ports).replace('docs/examples', join(root, 'docs/examples'));
+  const make = localizeCommand(certificates, ports).replace('docs/examples', join(root, 'docs/examples'));
   await execa('sh', ['-c', make], { cwd: directory });
   for (const file of readdirSync(directory, { recursive: true, encoding: 'utf8' })) {
     if (!file.endsWith('.kubeconfig')) continue;
@@ -46,7 +46,7 @@ beforeAll(async () => {
     writeFileSync(path, readFileSync(path, 'utf8').replace(':6443', `:${ports[0]}`));
   }
   for (const command of processes) {
-    const [program = '', ...args] = here(command, ports).trim().split(/\s+/);
+    const [program = '', ...args] = localizeCommand(command, ports).trim().split(/\s+/);
     running.push(execa(program, args, { reject: false, cwd: directory }));
   }
   client = connect(await loadClusterConfig([join(directory, 'admin/admin.kubeconfig')]));

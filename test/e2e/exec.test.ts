@@ -9,7 +9,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { eventually } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
-import { PersonAtTerminal } from './person-at-terminal.ts';
+import { TerminalSession } from './person-at-terminal.ts';
 
 const gantryCommand = resolve(import.meta.dirname, '../../gantry');
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-exec-'));
@@ -127,7 +127,7 @@ describe('access to a running task', () => {
   });
 
   it('exec -it passes the terminal size and Ctrl-C to the command', async () => {
-    const person = new PersonAtTerminal(`${gantryCommand} exec -it job/hello -- sh`, cluster.environment);
+    const person = new TerminalSession(`${gantryCommand} exec -it job/hello -- sh`, cluster.environment);
     await person.sees('/ # ');
     await person.sees('41 133', 'stty size\n');
     person.type('sleep 98768\n');
@@ -181,7 +181,7 @@ describe('access to a running task', () => {
     });
     await attached('two');
 
-    const person = new PersonAtTerminal(`${gantryCommand} attach -it job/shell`, cluster.environment);
+    const person = new TerminalSession(`${gantryCommand} attach -it job/shell`, cluster.environment);
     await person.sees('Ctrl-P');
     await person.sees('41 133', 'stty size\r');
     person.type('\u0010\u0011');

@@ -23,16 +23,16 @@ import {
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { eventually, patience } from '../kit/eventually.ts';
-import { promisedKubectls, supportedKubectl } from '../kit/kubectl.ts';
+import { supportedKubectlBinaries, supportedKubectl } from '../kit/kubectl.ts';
 import { needs } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
-import { PersonAtTerminal } from './person-at-terminal.ts';
+import { TerminalSession } from './person-at-terminal.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-kubectl-streams-'));
 const source = join(scratch, 'blob');
 const blob = randomBytes(3 * 1024 * 1024);
 const one = /\.1\.(27|29|30|33)$|kubectl$/;
-const supported = promisedKubectls().filter((binary, _at, all) => all.length < 4 || one.test(binary));
+const supported = supportedKubectlBinaries().filter((binary, _at, all) => all.length < 4 || one.test(binary));
 // If no kubectl is installed, the tests must still be listed as skipped.
 const binaries = supported.length > 0 ? supported : ['kubectl'];
 
@@ -91,7 +91,7 @@ describe.each(binaries.map((binary) => [basename(binary), binary]))(
     });
 
     it('exec -it has a terminal of the right size', async () => {
-      const person = new PersonAtTerminal(`${binary} exec -it web-0-0 -- sh`, cluster.environment);
+      const person = new TerminalSession(`${binary} exec -it web-0-0 -- sh`, cluster.environment);
       await person.sees('/ # ');
       await person.sees('41 133', 'stty size\r');
       person.type('exit 9\r');

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { execa, type Options, type Result } from 'execa';
 import { type ClusterRecord, clusterHome } from '../../cluster/local/cluster-home.ts';
-import type { PartsRecord } from '../../cluster/supervisor.ts';
+import type { ComponentsRecord } from '../../cluster/supervisor.ts';
 import { Lines } from '../kit/lines.ts';
 
 const root = resolve(import.meta.dirname, '../..');
@@ -105,8 +105,8 @@ export class LocalCluster {
     return JSON.parse(readFileSync(join(this.directory, 'cluster.json'), 'utf8')) as ClusterRecord;
   }
 
-  get parts(): PartsRecord {
-    return JSON.parse(readFileSync(join(this.directory, 'parts.json'), 'utf8')) as PartsRecord;
+  get parts(): ComponentsRecord {
+    return JSON.parse(readFileSync(join(this.directory, 'parts.json'), 'utf8')) as ComponentsRecord;
   }
 
   /** Processes, mounts, namespaces, links and cgroups that carry this cluster's name. */

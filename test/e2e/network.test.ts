@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { EndpointSlice, Ingress, Node, Service, Task } from '../../api/kinds/resources.ts';
-import { isAllottedPort } from '../../api/kinds/tasks/task-request.ts';
+import { isDynamicHostPort } from '../../api/kinds/tasks/task-request.ts';
 import { signal } from '../../cluster/host/process-identity.ts';
 import { ensureNamespace, namespacePath, removeNamespace } from '../../cluster/local/network.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
@@ -134,7 +134,7 @@ describe('a service', () => {
   it('publishes the allocated ports of its tasks in SRV records and environment variables', async () => {
     const tasks = await tasksOf('shop');
     const ports = tasks.map(({ spec }) => spec.containers[0]?.ports?.[0]?.hostPort ?? 0);
-    expect(ports.every(isAllottedPort)).toBe(true);
+    expect(ports.every(isDynamicHostPort)).toBe(true);
     const records = await inVisitor('nslookup', '-type=srv', '_http._tcp.shop.default.task.network');
     for (const port of ports) expect(records).toContain(` ${port} `);
     const { spec } = await cluster.json<Service>('get', 'service', 'shop');

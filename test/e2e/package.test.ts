@@ -8,11 +8,11 @@ import { join, relative } from 'node:path';
 import { execa, type ResultPromise } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
-import { trustExtraAuthorities } from '../kit/extra-authorities.ts';
+import { restoreExtraCaCerts } from '../kit/extra-authorities.ts';
 import { root, textOf } from '../structure/source-tree.ts';
 import { LocalCluster } from './local-cluster.ts';
 
-trustExtraAuthorities();
+restoreExtraCaCerts();
 
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-package-'));
 const folder = (name: string): string => {

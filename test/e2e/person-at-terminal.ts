@@ -3,7 +3,7 @@ import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { eventually } from '../kit/eventually.ts';
 
-export class PersonAtTerminal {
+export class TerminalSession {
   readonly #script: ChildProcessWithoutNullStreams;
   #seen = '';
 

@@ -14,7 +14,7 @@ import { join, resolve } from 'node:path';
 const root = resolve(import.meta.dirname, '../..');
 
 /** Creates the copy below `scratch` and returns its directory. */
-export function buildCalled(name: string, scratch: string): string {
+export function copyBuildAs(name: string, scratch: string): string {
   const directory = join(scratch, name);
   mkdirSync(join(directory, 'cluster'), { recursive: true });
   for (const part of ['package.json', 'cluster/system-packages.sh'])

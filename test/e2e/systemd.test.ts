@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
 import { needs, program } from '../kit/prerequisites.ts';
-import { buildCalled } from './renamed-build.ts';
+import { copyBuildAs } from './renamed-build.ts';
 import { SystemdMachine } from './systemd-machine.ts';
 
 const gantry = resolve(import.meta.dirname, '../../gantry');
@@ -69,7 +69,7 @@ describe('a machine with systemd', needs(program('systemctl'), program('linux.um
 
   it('runs the new build after an upgrade', async () => {
     const before = await tasks();
-    await machine.run(gantry, 'upgrade', '--to', buildCalled('ccccccc', scratch));
+    await machine.run(gantry, 'upgrade', '--to', copyBuildAs('ccccccc', scratch));
     expect(await property('ExecStart')).toContain('+ccccccc/dist/cluster/machines/main.js');
     expect(await property('ActiveState')).toBe('active');
     expect(await tasks()).toEqual(before);

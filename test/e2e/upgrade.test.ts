@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { eventually } from '../kit/eventually.ts';
-import { buildCalled } from './renamed-build.ts';
+import { copyBuildAs } from './renamed-build.ts';
 import { type SeparateMachine, separateMachines } from './separate-machines.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-test-release-'));
@@ -52,7 +52,7 @@ it('an upgrade moves all machines to the new build while tasks keep running', as
   const before = await pids();
   expect(before).toHaveLength(2);
   const supervisors = [server.supervisor, node.supervisor];
-  const { stdout } = await server.run('upgrade', '--to', buildCalled('aaaaaaa', scratch));
+  const { stdout } = await server.run('upgrade', '--to', copyBuildAs('aaaaaaa', scratch));
   expect(stdout).toMatch(/up1 runs .*\+aaaaaaa\nup2 runs .*\+aaaaaaa\nall machines run/);
   expect(await versions()).toEqual(['aaaaaaa', 'aaaaaaa']);
   expect((await server.gantry('version')).stdout).toContain('.aaaaaaa');
@@ -64,7 +64,7 @@ it('an upgrade moves all machines to the new build while tasks keep running', as
 });
 
 it('an upgrade to a broken build is rolled back', async () => {
-  const broken = buildCalled('bbbbbbb', scratch);
+  const broken = copyBuildAs('bbbbbbb', scratch);
   writeFileSync(join(broken, 'dist/nodeagent/main.js'), "throw new Error('not today');\n");
   const failed = server.run('upgrade', '--to', broken);
   await expect(failed).rejects.toThrow(/up1 rolled back to the previous build[\s\S]*not today/);

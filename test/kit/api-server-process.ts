@@ -16,7 +16,7 @@ import { adminAgent, send, type TestAuthority, testAuthority } from './test-auth
 
 const root = new URL('../../', import.meta.url).pathname;
 
-export interface ProcessAnswer {
+export interface ProcessResponse {
   status: number;
   body: string;
 }
@@ -93,7 +93,7 @@ export class ApiServerProcess {
     return report;
   }
 
-  async request({ method = 'GET', path, body, headers = {} }: ProcessRequest): Promise<ProcessAnswer> {
+  async request({ method = 'GET', path, body, headers = {} }: ProcessRequest): Promise<ProcessResponse> {
     const type = body === undefined ? {} : { 'content-type': 'application/json' };
     const options = { port: this.port, method, path, agent: this.#agent, headers: { ...type, ...headers } };
     const response = await send(options, body);

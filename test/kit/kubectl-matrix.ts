@@ -172,7 +172,7 @@ export function formatMatrix({ versions, cells }: Matrix): string {
 const oldestPromised = 27;
 
 /** Returns `verb with version: error` for every failed cell of a supported kubectl version. */
-export function redCells({ versions, cells }: Matrix): string[] {
+export function failedCells({ versions, cells }: Matrix): string[] {
   const isPromised = (version = ''): boolean => Number(version.split('.')[1]) >= oldestPromised;
   return [...cells].flatMap(([verb, marks]) =>
     marks.flatMap((cell, column) =>

@@ -158,13 +158,13 @@ function withVersions(plain: string): string[] {
 const oldestPromised = 27;
 
 /** Returns the binaries of `kubectls()` that are fully supported. May be empty. */
-export function promisedKubectls(): string[] {
+export function supportedKubectlBinaries(): string[] {
   return kubectls().filter((binary) => minorVersionOf(binary) >= oldestPromised);
 }
 
 export function supportedKubectl(): Prerequisite {
   return {
-    isMet: promisedKubectls().length > 0,
+    isMet: supportedKubectlBinaries().length > 0,
     reason: `no kubectl 1.${oldestPromised} or newer is on the PATH; ${howToInstall}`,
   };
 }

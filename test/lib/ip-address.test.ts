@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { merged } from '../../api/kinds/networking/policies/address-block.ts';
+import { mergeRanges } from '../../api/kinds/networking/policies/address-block.ts';
 import {
   canonicalAddress,
   isInRange,
@@ -53,7 +53,7 @@ test('a range contains and overlaps only addresses of its own IP family', () => 
   expect(isInRange(all6!, '0.0.0.0')).toBe(false);
   expect(isInRange(all4!, '::ffff:10.0.0.1')).toBe(false);
   expect(overlap(all4!, all6!)).toBe(false);
-  expect(merged([all4!, all6!])).toHaveLength(2);
+  expect(mergeRanges([all4!, all6!])).toHaveLength(2);
 });
 
 test('a dual-stack list has one valid range per IP family and keeps its order', () => {

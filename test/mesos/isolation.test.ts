@@ -2,8 +2,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Framework, Namespace, Node, Reservation, Task } from '../../api/kinds/resources.ts';
 import type { Resource } from '../../client/mesos/messages.ts';
-import type { AnswerStream, MesosAnswer, MesosRequest } from '../../mesos/http/answer.ts';
-import { roomOfResources } from '../../mesos/reservations/reserved-room.ts';
+import type { ResponseStream, MesosResponse, MesosRequest } from '../../mesos/http/answer.ts';
+import { encodeResources } from '../../mesos/reservations/reserved-room.ts';
 import { executorName } from '../../mesos/tasks/executor-draft.ts';
 import { MesosCluster, type TestScheduler } from './mesos-cluster.ts';
 
@@ -26,13 +26,13 @@ async function restartMaster(): Promise<void> {
   await mesos.cluster.until(async () => (await get('admin', '/version')).status === 200);
 }
 
-function get(principal: string, url: string): Promise<MesosAnswer> {
+function get(principal: string, url: string): Promise<MesosResponse> {
   const [path = '', query] = url.split('?');
   const request = { method: 'GET', path, query: new URLSearchParams(query), headers: {} };
   return as(principal).answer({ ...request, body: Buffer.alloc(0) });
 }
 
-function call(principal: string, type: string, part: object = {}): Promise<MesosAnswer> {
+function call(principal: string, type: string, part: object = {}): Promise<MesosResponse> {
   const body = Buffer.from(JSON.stringify({ type, [type.toLowerCase()]: part }));
   const headers = { 'content-type': 'application/json' };
   return as(principal).answer({ method: 'POST', path: '/api/v1', headers, body });
@@ -68,7 +68,7 @@ describe('the operator API', () => {
   it('streams the events of a framework only to its principal', async () => {
     const seen = { alice: '', bob: '' };
     for (const principal of ['alice', 'bob'] as const)
-      ((await call(principal, 'SUBSCRIBE')).body as AnswerStream).connect({
+      ((await call(principal, 'SUBSCRIBE')).body as ResponseStream).connect({
         write: (record) => void (seen[principal] += String(record)),
         end: () => {},
         onClose: () => {},
@@ -131,7 +131,7 @@ describe('a framework', () => {
   it("cannot mount another role's volume by cancelling it out with a negative amount", async () => {
     const disk = { persistence: { id: 'data' }, volume: { container_path: 'data', mode: 'RW' as const } };
     const volume: Resource = { name: 'disk', type: 'SCALAR', scalar: { value: 1 }, role: 'db', disk };
-    const [internalName = ''] = Object.keys(roomOfResources([volume]));
+    const [internalName = ''] = Object.keys(encodeResources([volume]));
     for (const name of [internalName, 'cpus']) {
       const resources: Resource[] = [{ name, type: 'SCALAR', scalar: { value: -1 } }];
       const executor = { executor_id: { value: 'default' }, resources };

@@ -17,7 +17,7 @@ import { onClock, type TestCluster, testCluster } from '../../cluster/testing/te
 import { silentLogger } from '../../lib/logger.ts';
 import { seededRandom } from '../../lib/random.ts';
 import type { RoleAccess } from '../../mesos/http/acls.ts';
-import type { AnswerStream, MesosAnswer } from '../../mesos/http/answer.ts';
+import type { ResponseStream, MesosResponse } from '../../mesos/http/answer.ts';
 import { MesosService, type MesosServiceOptions } from '../../mesos/mesos-service.ts';
 
 export class MesosCluster {
@@ -158,7 +158,7 @@ export class TestScheduler {
     });
     if (answer.status !== 200) throw new Error(`${answer.status} ${answer.body}`);
     this.streamId = answer.headers?.['mesos-stream-id'] ?? '';
-    this.#listen(answer.body as AnswerStream);
+    this.#listen(answer.body as ResponseStream);
     const first = await this.#mesos.cluster.until(() => this.events[0]);
     if (first.type === 'SUBSCRIBED') this.id = first.subscribed.framework_id.value;
   }
@@ -168,7 +168,7 @@ export class TestScheduler {
     this.#hangUp();
   }
 
-  post(body: object, headers: Record<string, string> = {}): Promise<MesosAnswer> {
+  post(body: object, headers: Record<string, string> = {}): Promise<MesosResponse> {
     return this.#service.answer(request(body, headers));
   }
 
@@ -205,7 +205,7 @@ export class TestScheduler {
     return at < 0 ? undefined : (this.events.splice(at, 1)[0] as Extract<SchedulerEvent, { type: Type }>);
   }
 
-  #listen(stream: AnswerStream): void {
+  #listen(stream: ResponseStream): void {
     const reader = new RecordReader();
     const listeners: (() => void)[] = [];
     this.#hangUp = () => {

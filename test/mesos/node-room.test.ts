@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Node, Task } from '../../api/kinds/resources.ts';
-import { isOffered, roomOf } from '../../mesos/node-room.ts';
+import { isOffered, nodeResourcesOf } from '../../mesos/node-room.ts';
 
 const ready = { type: 'Ready', status: 'True' };
 
@@ -26,7 +26,7 @@ describe("a node's offerable resources", () => {
       task('Pending', { cpu: '1' }, [{ protocol: 'UDP', hostPort: 31_000, hostIP: '10.0.0.7' }]),
       task('Succeeded', { cpu: '2' }, [{ protocol: 'TCP', hostPort: 31_005 }]),
     ];
-    const { free, ports } = roomOf(node(), tasks);
+    const { free, ports } = nodeResourcesOf(node(), tasks);
     expect(free).toEqual({ cpu: 2500, memory: 7 * 1024 ** 3, pods: 8 });
     expect(ports).toEqual([
       { begin: 31_001, end: 31_001 },

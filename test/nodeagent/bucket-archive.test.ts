@@ -6,17 +6,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { BucketArchive, settingsIn } from '../../nodeagent/logs/archive/bucket-archive.ts';
-import { archivePlace } from '../../nodeagent/logs/archive/open-archive.ts';
+import { parseArchiveLocation } from '../../nodeagent/logs/archive/open-archive.ts';
 import { eventually } from '../kit/eventually.ts';
 import { freePorts } from '../kit/free-port.ts';
 import { needs, program } from '../kit/prerequisites.ts';
 
 it('the archive location is an absolute path or an s3:// URL', () => {
-  expect(archivePlace('/srv/logs')).toEqual({ directory: '/srv/logs' });
-  expect(archivePlace('s3://logs')).toEqual({ bucket: 'logs', prefix: '' });
-  expect(archivePlace('s3://logs/cell-1/west/')).toEqual({ bucket: 'logs', prefix: 'cell-1/west' });
+  expect(parseArchiveLocation('/srv/logs')).toEqual({ directory: '/srv/logs' });
+  expect(parseArchiveLocation('s3://logs')).toEqual({ bucket: 'logs', prefix: '' });
+  expect(parseArchiveLocation('s3://logs/cell-1/west/')).toEqual({ bucket: 'logs', prefix: 'cell-1/west' });
   for (const wrong of ['logs', 's3://', 's3://a/b?c', 'https://x/y'])
-    expect(archivePlace(wrong)).toBeUndefined();
+    expect(parseArchiveLocation(wrong)).toBeUndefined();
 });
 
 it('parses AWS credentials files, including a byte order mark and CRLF line endings', () => {

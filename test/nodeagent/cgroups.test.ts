@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { VirtualClock } from '../../lib/clock.ts';
 import { CgroupsV1, settingsV1 } from '../../nodeagent/cgroup/cgroups-v1.ts';
 import { CgroupsV2, cpuWeight, settingsV2 } from '../../nodeagent/cgroup/cgroups-v2.ts';
-import { limitsSwap } from '../../nodeagent/cgroup/group-files.ts';
+import { hasSwapAccounting } from '../../nodeagent/cgroup/group-files.ts';
 import type { CreateGroup } from '../../nodeagent/cgroup/group-tools.ts';
 import { patience } from '../kit/eventually.ts';
 
@@ -123,7 +123,7 @@ describe('a kernel', () => {
     ['version 2, without any group yet', ['cgroup.procs']],
   ])('limits swap: %s', (_case, files) => {
     fill(Object.fromEntries(files.map((file) => [file, ''])));
-    expect(limitsSwap(root)).toBe(true);
+    expect(hasSwapAccounting(root)).toBe(true);
   });
 
   it.each([
@@ -131,7 +131,7 @@ describe('a kernel', () => {
     ['version 2', ['init/cgroup.procs', 'gantry/memory.max']],
   ])('without swap accounting does not limit swap: %s', (_case, files) => {
     fill(Object.fromEntries(files.map((file) => [file, ''])));
-    expect(limitsSwap(root)).toBe(false);
+    expect(hasSwapAccounting(root)).toBe(false);
   });
 });
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { TaskRecord } from '../../nodeagent/task/task-record.ts';
-import { endingUserOf } from '../../nodeagent/volumes/claim-users.ts';
+import { terminatingClaimUser } from '../../nodeagent/volumes/claim-users.ts';
 import { record, task } from '../kit/nodeagent-objects.ts';
 
 const stop = { sinceMs: 0, graceSeconds: 30 };
@@ -13,17 +13,20 @@ function user(name: string, changes: Partial<TaskRecord> = {}, { readOnly = fals
 
 it('a task waits only for a terminating task that writes to the same volume', () => {
   const own = user('db-0-1');
-  expect(endingUserOf(own, [own, user('db-0-0', { stop })])).toEqual({ claim: 'data', task: 'db-0-0' });
+  expect(terminatingClaimUser(own, [own, user('db-0-0', { stop })])).toEqual({
+    claim: 'data',
+    task: 'db-0-0',
+  });
   const others = [
     user('runs'),
     user('reads', { stop }, { readOnly: true }),
     user('elsewhere', { stop }, { path: '/v/2' }),
   ];
-  expect(endingUserOf(own, [own, ...others])).toBeUndefined();
+  expect(terminatingClaimUser(own, [own, ...others])).toBeUndefined();
 });
 
 it('a task that has already started restarts without waiting for a terminating user of its volume', () => {
   const own = user('db-0-1');
   own.containers[0]!.starts = 1;
-  expect(endingUserOf(own, [user('db-0-0', { stop })])).toBeUndefined();
+  expect(terminatingClaimUser(own, [user('db-0-0', { stop })])).toBeUndefined();
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { decideEnd } from '../../nodeagent/task/decide-end.ts';
+import { decideAfterExit } from '../../nodeagent/task/decide-end.ts';
 import type { ContainerLife, Termination } from '../../nodeagent/task/task-record.ts';
 import { record, task } from '../kit/nodeagent-objects.ts';
 
@@ -9,7 +9,7 @@ const failed: Termination = { cid: 'c', exitCode: 1, reason: 'Error', finishedAt
 const done: Termination = { ...failed, exitCode: 0, reason: 'Completed' };
 
 function endOf(own: ReturnType<typeof record>, end: Termination, lastWords?: string) {
-  return decideEnd(own, own.containers[0]!, { end, lastWords, nowMs: 6000 });
+  return decideAfterExit(own, own.containers[0]!, { end, lastWords, nowMs: 6000 });
 }
 
 describe('a container that has exited', () => {

@@ -5,14 +5,14 @@ import {
   countOutcome,
   firstHealth,
   healthAfter,
-  isDeadly,
+  isFatalFailure,
   noOutcomes,
-  type Verdict,
+  type ProbeResult,
 } from '../../nodeagent/probes/decide-probe.ts';
 
 const thresholds = { successThreshold: 2, failureThreshold: 3 };
 const probe = {} as Probe;
-const verdictsOf = (outcomes: string): Verdict[] => {
+const verdictsOf = (outcomes: string): ProbeResult[] => {
   let tally = noOutcomes;
   return [...outcomes].map((letter) => {
     const next = countOutcome(thresholds, tally, letter === '+');
@@ -29,7 +29,7 @@ describe('countOutcome', () => {
     ['--+--', ['open', 'open', 'open', 'open', 'open']],
     ['---', ['open', 'open', 'failed']],
     ['---++', ['open', 'open', 'failed', 'open', 'passed']],
-  ] as [string, Verdict[]][])('reads %s as %j', (outcomes, verdicts) => {
+  ] as [string, ProbeResult[]][])('reads %s as %j', (outcomes, verdicts) => {
     expect(verdictsOf(outcomes)).toEqual(verdicts);
   });
 });
@@ -72,7 +72,7 @@ describe('the health of a container', () => {
     ['liveness', true],
     ['readiness', false],
   ] as const)('a failed %s probe kills the container: %s', (kind, deadly) => {
-    expect(isDeadly(kind, 'failed')).toBe(deadly);
-    expect(isDeadly(kind, 'open')).toBe(false);
+    expect(isFatalFailure(kind, 'failed')).toBe(deadly);
+    expect(isFatalFailure(kind, 'open')).toBe(false);
   });
 });

@@ -4,7 +4,7 @@ import { Server as GrpcServer, ServerCredentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Handler } from '../../api/kinds/tasks/task-probes.ts';
 import { systemClock, VirtualClock } from '../../lib/clock.ts';
-import { maxAnswerBytes, runHandler, type TaskPlace } from '../../nodeagent/probes/handler.ts';
+import { maxResponseBytes, runHandler, type TaskAddress } from '../../nodeagent/probes/handler.ts';
 import { container } from '../kit/nodeagent-objects.ts';
 
 describe('runHandler', () => {
@@ -42,7 +42,7 @@ describe('runHandler', () => {
       output = 'oh no',
       timeoutMs = 60_000,
       ...place
-    }: { run?: () => number | undefined; output?: string; timeoutMs?: number } & Partial<TaskPlace> = {},
+    }: { run?: () => number | undefined; output?: string; timeoutMs?: number } & Partial<TaskAddress> = {},
   ) =>
     runHandler(
       handler,
@@ -89,7 +89,7 @@ describe('runHandler', () => {
   it('stops reading an endless response at the size limit', async () => {
     const { good, message } = await get('/endless');
     expect(good).toBe(false);
-    expect(message.length).toBeLessThan(maxAnswerBytes + 100);
+    expect(message.length).toBeLessThan(maxResponseBytes + 100);
   });
 
   it('times out if the server does not respond', async () => {

@@ -1,7 +1,7 @@
 /** Tests changing the image of a container in a task that is already on a node. */
 import { describe, expect, it } from 'vitest';
-import { decideEnd } from '../../nodeagent/task/decide-end.ts';
-import { endForNewImage, retryWithNewImages } from '../../nodeagent/task/image-change.ts';
+import { decideAfterExit } from '../../nodeagent/task/decide-end.ts';
+import { stopForNewImage, retryWithNewImages } from '../../nodeagent/task/image-change.ts';
 import type { ContainerLife } from '../../nodeagent/task/task-record.ts';
 import { taskStatus } from '../../nodeagent/task/task-status.ts';
 import { container, record, task } from '../kit/nodeagent-objects.ts';
@@ -14,21 +14,21 @@ describe('a container whose image is changed', () => {
   it('restarts with the new image, whatever its restart policy', () => {
     const own = record(taskWith('app:2'), {}, { life: { ...running } });
     expect(taskStatus(own, { address: '10.0.0.1' }, 0).containerStatuses?.[0]?.image).toBe('app:1');
-    expect(endForNewImage(own, own.containers[0]!, 5000)).toBe(true);
+    expect(stopForNewImage(own, own.containers[0]!, 5000)).toBe(true);
     expect(own.containers[0]!.life).toMatchObject({ stop: { sinceMs: 5000, isInterruption: true } });
     const end = { cid: 'c', exitCode: 0, reason: 'Completed', finishedAtMs: 6000 };
-    const { changes } = decideEnd(own, own.containers[0]!, { end, lastWords: undefined, nowMs: 6000 });
+    const { changes } = decideAfterExit(own, own.containers[0]!, { end, lastWords: undefined, nowMs: 6000 });
     expect(changes).toMatchObject({ life: { state: 'waiting', retryAtMs: 6000 }, failures: 0 });
   });
 
   it('keeps running until the image differs, even if an older agent did not record the image', () => {
     const own = record(taskWith('app:1'), {}, { life: { ...running } });
-    expect(endForNewImage(own, own.containers[0]!, 0)).toBe(false);
+    expect(stopForNewImage(own, own.containers[0]!, 0)).toBe(false);
     const { image: _image, ...unknown } = running;
     own.containers[0]!.life = { ...unknown };
-    expect(endForNewImage(own, own.containers[0]!, 0)).toBe(false);
+    expect(stopForNewImage(own, own.containers[0]!, 0)).toBe(false);
     own.task = taskWith('app:2');
-    expect(endForNewImage(own, own.containers[0]!, 0)).toBe(true);
+    expect(stopForNewImage(own, own.containers[0]!, 0)).toBe(true);
   });
 
   it('retries immediately if it was in back-off for the old image', () => {

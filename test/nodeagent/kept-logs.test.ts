@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { VirtualClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
-import { KeptLogs } from '../../nodeagent/logs/kept-logs.ts';
+import { RetainedLogs } from '../../nodeagent/logs/kept-logs.ts';
 import type { TaskRecord } from '../../nodeagent/task/task-record.ts';
 
 const now = Date.parse('2030-01-07T12:00:00Z');
@@ -15,12 +15,12 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(logDirectory, { recursive: true }));
 
-function keeping(keepMs: number, keepBytes: number): KeptLogs {
+function keeping(keepMs: number, keepBytes: number): RetainedLogs {
   const clock = new VirtualClock(now);
-  return new KeptLogs({ logDirectory, keepMs, keepBytes, clock, logger: silentLogger });
+  return new RetainedLogs({ logDirectory, keepMs, keepBytes, clock, logger: silentLogger });
 }
 
-async function keptLogs(keepMs = 24 * hour): Promise<KeptLogs> {
+async function keptLogs(keepMs = 24 * hour): Promise<RetainedLogs> {
   const kept = keeping(keepMs, 2500);
   for (const [uid, bytes, hours] of [
     ['old', 1000, 25],
@@ -62,7 +62,7 @@ it('logs are deleted with their task if retention is disabled', async () => {
 it('logs stay long enough to be archived even if retention is disabled', async () => {
   const clock = new VirtualClock(Date.now());
   const place = { logDirectory, clock, logger: silentLogger };
-  const kept = new KeptLogs({ ...place, keepMs: 0, keepBytes: 2500, areCopied: true });
+  const kept = new RetainedLogs({ ...place, keepMs: 0, keepBytes: 2500, areCopied: true });
   mkdirSync(join(logDirectory, 'gone'));
   writeFileSync(join(logDirectory, 'gone/0.log'), 'x');
   await kept.keep({ uid: 'gone' } as TaskRecord);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { seededRandom } from '../../lib/random.ts';
-import type { Archive } from '../../nodeagent/logs/archive/archive.ts';
+import type { LogArchive } from '../../nodeagent/logs/archive/archive.ts';
 import { copiedLog } from '../../nodeagent/logs/archive/copied-log.ts';
 import { intoArchive } from '../../nodeagent/logs/archive/log-copier.ts';
 import { testUid } from '../kit/nodeagent-objects.ts';
@@ -20,7 +20,7 @@ it.each([1, 2, 3, 4])(
   async (seed) => {
     const random = seededRandom(seed);
     const node = new LoggingNode(directory);
-    const unreliable: Archive = {
+    const unreliable: LogArchive = {
       put: async (name, bytes) => {
         if (random.next() < 0.3) throw new Error('refused');
         await node.archive.put(name, bytes);

@@ -5,7 +5,7 @@ import { silentLogger } from '../../lib/logger.ts';
 import { copiedLog } from '../../nodeagent/logs/archive/copied-log.ts';
 import { DirectoryArchive } from '../../nodeagent/logs/archive/directory-archive.ts';
 import { intoArchive, LogCopier } from '../../nodeagent/logs/archive/log-copier.ts';
-import { KeptLogs } from '../../nodeagent/logs/kept-logs.ts';
+import { RetainedLogs } from '../../nodeagent/logs/kept-logs.ts';
 import type { LogFormat } from '../../nodeagent/logs/log-lines.ts';
 import type { LogQuery } from '../../nodeagent/logs/log-reader.ts';
 import type { TaskRecord } from '../../nodeagent/task/task-record.ts';
@@ -45,14 +45,14 @@ export class LoggingNode {
 
   copier(destination = intoArchive(this.archive), format: LogFormat = 'k8s-file'): LogCopier {
     const place = { logDirectory: this.logDirectory, clock: new VirtualClock(firstMs), logger: silentLogger };
-    const keptLogs = new KeptLogs({ ...place, keepMs: 0, keepBytes: 0, areCopied: true });
+    const keptLogs = new RetainedLogs({ ...place, keepMs: 0, keepBytes: 0, areCopied: true });
     return new LogCopier({ ...place, destination, format, records: () => this.records, keptLogs });
   }
 
   /** Drops the task's record, as the agent does when the task is deleted. */
   async forget(): Promise<void> {
     const place = { logDirectory: this.logDirectory, clock: new VirtualClock(firstMs), logger: silentLogger };
-    const keptLogs = new KeptLogs({ ...place, keepMs: 0, keepBytes: 0, areCopied: true });
+    const keptLogs = new RetainedLogs({ ...place, keepMs: 0, keepBytes: 0, areCopied: true });
     for (const gone of this.records.splice(0)) await keptLogs.keep(gone);
   }
 

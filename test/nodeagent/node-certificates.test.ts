@@ -11,7 +11,7 @@ import { VirtualClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import {
   certificateCondition,
-  refuseOthersCertificate,
+  checkCertificateMatchesNode,
   ServingCertificate,
 } from '../../nodeagent/node/node-certificates.ts';
 import { reasonOf } from '../reason-of.ts';
@@ -48,8 +48,8 @@ it('the error names a missing certificate or kubeconfig file', async () => {
 
 it("another node's certificate is rejected with an error that names both nodes", async () => {
   const config = await loadConfigFile(join(directory, 'node.kubeconfig'));
-  expect(refuseOthersCertificate(config, 'w3')).toBeUndefined();
-  expect(reasonOf(() => refuseOthersCertificate(config, 'worker3')).message).toBe(
+  expect(checkCertificateMatchesNode(config, 'w3')).toBeUndefined();
+  expect(reasonOf(() => checkCertificateMatchesNode(config, 'worker3')).message).toBe(
     '--name worker3 does not match the certificate in the kubeconfig, which is for system:node:w3',
   );
 });

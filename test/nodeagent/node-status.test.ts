@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Node } from '../../api/kinds/resources.ts';
 import {
   changedStatus,
-  missingMarks,
+  missingNodeFields,
   type NodeIdentity,
   nodeLabels,
   nodeSpec,
@@ -46,7 +46,7 @@ describe('the Node an agent reports', () => {
 
   it('also has the deprecated beta labels that manifests still select on', () => {
     const labels = { 'topology.kubernetes.io/zone': 'z1' };
-    const marks = missingMarks(node(), { ...identity, labels }) as { metadata: Node['metadata'] };
+    const marks = missingNodeFields(node(), { ...identity, labels }) as { metadata: Node['metadata'] };
     expect(marks.metadata.labels).toMatchObject({
       'kubernetes.io/os': 'linux',
       'beta.kubernetes.io/os': 'linux',
@@ -93,15 +93,15 @@ describe('the Node an agent reports', () => {
     expect(conditions).toContainEqual(
       expect.objectContaining({ type: 'Unconfined', status: 'True', message: 'no root' }),
     );
-    expect(missingMarks(node(), unconfined)).toMatchObject({
+    expect(missingNodeFields(node(), unconfined)).toMatchObject({
       spec: { taints: [{ key: 'gantry.dev/unconfined', effect: 'NoSchedule' }] },
     });
     const labelled = node({ metadata: { name: 'n1', labels: nodeLabels(identity) } });
-    expect(missingMarks(labelled, { ...unconfined, plainForAll: true })).toBeUndefined();
+    expect(missingNodeFields(labelled, { ...unconfined, plainForAll: true })).toBeUndefined();
   });
 
   it('gets its own labels restored, and keeps labels that others set', () => {
-    const marks = missingMarks(
+    const marks = missingNodeFields(
       node({ metadata: { name: 'n1', labels: { other: 'x', zone: 'b' } } }),
       identity,
     );
@@ -113,7 +113,9 @@ describe('the Node an agent reports', () => {
     const ranged = { ...identity, taskRange: '10.88.1.0/24' };
     const spec = { podCIDR: '10.88.1.0/24', podCIDRs: ['10.88.1.0/24'] };
     expect(nodeSpec(ranged)).toEqual({ taints: [], ...spec });
-    expect(missingMarks(node(), ranged)).toMatchObject({ spec });
-    expect(missingMarks(node({ spec: { podCIDR: '10.88.7.0/24' } }), ranged)).toMatchObject({ spec: {} });
+    expect(missingNodeFields(node(), ranged)).toMatchObject({ spec });
+    expect(missingNodeFields(node({ spec: { podCIDR: '10.88.7.0/24' } }), ranged)).toMatchObject({
+      spec: {},
+    });
   });
 });

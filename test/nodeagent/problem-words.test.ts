@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { problemWords } from '../../nodeagent/task/problem-words.ts';
+import { startErrorMessage } from '../../nodeagent/task/problem-words.ts';
 
 it.each([
   [
@@ -22,5 +22,5 @@ it.each([
   ],
   ['configmap "conf" has no key "a"', 'configmap "conf" has no key "a"'],
 ])('rewrites the start error %j as %j', (said, words) => {
-  expect(problemWords(said, ['/var/lib/gantry', '/run/g'])).toBe(words);
+  expect(startErrorMessage(said, ['/var/lib/gantry', '/run/g'])).toBe(words);
 });

@@ -17,7 +17,7 @@ const ended: ContainerLife = { state: 'ended', termination };
  * Returns a record that a previous agent left during boot `first`: `init` has completed, and `side` and
  * `main` are running.
  */
-function left(): TaskRecord {
+function leftoverRecord(): TaskRecord {
   const sidecar = { ...container({ name: 'side' }), restartPolicy: 'Always' as const };
   const spec = { initContainers: [container({ name: 'init' }), sidecar], containers: [container()] };
   const record = newRecord(task({ spec: spec as Partial<Task['spec']> }), 0);
@@ -43,7 +43,7 @@ describe.each([
   ['the loss of its network', { bootId: 'first', networks }],
 ])('after %s', (_loss, node) => {
   it('a task restarts from its init containers once all of its containers have exited', async () => {
-    const record = left();
+    const record = leftoverRecord();
     const [init, side, main] = record.containers;
     const check = checkOf(record, node);
     await check.attend();
@@ -60,7 +60,7 @@ describe.each([
   });
 
   it('a task whose main container is not restarted terminates', async () => {
-    const record = left();
+    const record = leftoverRecord();
     const check = checkOf(record, node);
     await check.attend();
     for (const each of record.containers) each.life = ended;
@@ -70,7 +70,7 @@ describe.each([
 });
 
 it("a sidecar stops right after the main containers when the task's network is lost", async () => {
-  const record = left();
+  const record = leftoverRecord();
   await checkOf(record, { bootId: 'first', networks }).attend();
   expect(stepsOf(record)).toEqual(['signal main']);
   record.containers[2]!.life = crashed;
@@ -80,7 +80,7 @@ it("a sidecar stops right after the main containers when the task's network is l
 it('a restarting task does not take a device that has since been assigned to another task', async () => {
   const gpus = ['a', 'b'].map((name) => ({ resource: 'example.com/gpu', name, edits: [] }));
   const wish = container({ resources: { limits: { 'example.com/gpu': '1' } } });
-  const [own, other] = [left(), newRecord(task(), 0)];
+  const [own, other] = [leftoverRecord(), newRecord(task(), 0)];
   const pool = new DevicePool(gpus, () => [own, other]);
   const [init, side, main] = own.containers;
   Object.assign(init!, { devices: ['example.com/gpu=a'] });
@@ -94,7 +94,7 @@ it('a restarting task does not take a device that has since been assigned to ano
 });
 
 it('a container in back-off is retried immediately after a reboot', async () => {
-  const record = left();
+  const record = leftoverRecord();
   for (const each of record.containers) each.life = { ...crashed, retryAtMs: 300_000 };
   const check = checkOf({ ...record, containers: record.containers.slice(2) }, { bootId: 'second' });
   await check.attend();
@@ -102,7 +102,7 @@ it('a container in back-off is retried immediately after a reboot', async () => 
 });
 
 it('a task whose sandbox is intact keeps running after an agent restart', async () => {
-  const record = left();
+  const record = leftoverRecord();
   await checkOf(record, { bootId: 'first', networks: { check: async () => undefined } }).attend();
-  expect(record).toEqual(left());
+  expect(record).toEqual(leftoverRecord());
 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import { securityConditions } from '../../nodeagent/node/security-conditions.ts';
-import { freeUserBase, wantsOwnUsers } from '../../nodeagent/task/user-range.ts';
+import { freeUserBase, usesUserNamespace } from '../../nodeagent/task/user-range.ts';
 import { container } from '../kit/nodeagent-objects.ts';
 
 describe('the conditions of a node', () => {
@@ -34,7 +34,7 @@ describe('the user IDs of a task', () => {
   });
 
   const wants = (spec: Partial<TaskSpec>, changes = {}, uid = 0): boolean =>
-    wantsOwnUsers({ containers: [container()], ...spec } as TaskSpec, container(changes), {
+    usesUserNamespace({ containers: [container()], ...spec } as TaskSpec, container(changes), {
       root: { from: 'image', rootfs: '/img', digest: 'sha256:0' },
       user: { uid, gid: 0 },
     });

@@ -3,7 +3,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { decideTask } from '../../nodeagent/task/decide-task.ts';
 import { type ContainerLife, newRecord, type TaskRecord } from '../../nodeagent/task/task-record.ts';
 import { taskStatus } from '../../nodeagent/task/task-status.ts';
-import { refused } from '../../nodeagent/task/terminations.ts';
+import { failedToStart } from '../../nodeagent/task/terminations.ts';
 import { container, task } from '../kit/nodeagent-objects.ts';
 
 const waiting: ContainerLife = { state: 'waiting', reason: 'TaskInitializing', retryAtMs: 0 };
@@ -119,7 +119,7 @@ describe('the status of a task with init containers', () => {
   });
 
   it('stays Pending while its sidecars stop after an init container failed', () => {
-    const termination = refused('', { reason: 'ContainerNotStarted' }, 5000);
+    const termination = failedToStart('', { reason: 'ContainerNotStarted' }, 5000);
     const main: ContainerLife = { state: 'ended', termination };
     expect(statusOf({ side: running, init: ended(3), main }).phase).toBe('Pending');
   });

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { lastWords } from '../../nodeagent/hooks/termination.ts';
+import { readTerminationMessage } from '../../nodeagent/hooks/termination.ts';
 import type { NodeFacts } from '../../nodeagent/node/node-facts.ts';
 import { container, record, testUid } from '../kit/nodeagent-objects.ts';
 
@@ -15,8 +15,8 @@ test('reading a termination message does not consume it, so that the next agent 
   const node = { volumeDirectory, logDirectory: volumeDirectory } as NodeFacts;
   const end = { node, record: own, container: container(), containerRecord: own.containers[0]! };
   try {
-    expect(await lastWords({ ...end, cid: 'c', exitCode: 1 })).toBe('no such table');
-    expect(await lastWords({ ...end, cid: 'c', exitCode: 1 })).toBe('no such table');
+    expect(await readTerminationMessage({ ...end, cid: 'c', exitCode: 1 })).toBe('no such table');
+    expect(await readTerminationMessage({ ...end, cid: 'c', exitCode: 1 })).toBe('no such table');
   } finally {
     rmSync(volumeDirectory, { recursive: true });
   }

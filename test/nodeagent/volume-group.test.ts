@@ -2,7 +2,7 @@ import { chmod, mkdir, mkdtemp, rm, stat, symlink, writeFile } from 'node:fs/pro
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { giveToGroup } from '../../nodeagent/volumes/volume-group.ts';
+import { applyFsGroup } from '../../nodeagent/volumes/volume-group.ts';
 
 /** Only root can change a file's group to one that it is not a member of. */
 const group = process.getuid?.() === 0 ? 4321 : (process.getgid?.() ?? 0);
@@ -30,7 +30,7 @@ describe("a volume's fsGroup", () => {
 
   it('owns and can write all files, and is inherited by new ones', async () => {
     await chmod(inside(), 0o711);
-    await giveToGroup(inside(), group);
+    await applyFsGroup(inside(), group);
     expect(await seen()).toBe('true 2771');
     expect(await seen('deep/er')).toMatch(/^true 277\d$/);
     expect(await seen('deep/er/file')).toBe('true 660');
@@ -38,16 +38,16 @@ describe("a volume's fsGroup", () => {
   });
 
   it('is not applied to the target of a symbolic link', async () => {
-    await giveToGroup(inside(), group);
+    await applyFsGroup(inside(), group);
     expect((await stat(join(root, 'outside'))).mode & 0o777).toBe(0o600);
   });
 
   it('is not reapplied with OnRootMismatch if the root directory already matches', async () => {
-    await giveToGroup(inside(), group, 'OnRootMismatch');
+    await applyFsGroup(inside(), group, 'OnRootMismatch');
     await chmod(inside('deep/er/file'), 0o600);
-    await giveToGroup(inside(), group, 'OnRootMismatch');
+    await applyFsGroup(inside(), group, 'OnRootMismatch');
     expect(await seen('deep/er/file')).toBe('true 600');
-    await giveToGroup(inside(), group, 'Always');
+    await applyFsGroup(inside(), group, 'Always');
     expect(await seen('deep/er/file')).toBe('true 660');
   });
 });

@@ -18,7 +18,7 @@ import {
 import type { SlotScorer } from '../../scheduler/core/profile.ts';
 import { Profile, pluginSets } from '../../scheduler/core/profile.ts';
 import { scheduleTask } from '../../scheduler/core/schedule.ts';
-import { Cell, taskOf } from './cell.ts';
+import { CoreCluster, taskOf } from './cell.ts';
 
 type Amounts = [cpu: number, memory: number];
 
@@ -44,7 +44,7 @@ function scoresOf(
     ],
   }: Pick<Row, 'ask' | 'machines' | 'used'>,
 ): number[] {
-  const cell = new Cell(
+  const cell = new CoreCluster(
     Object.fromEntries(
       machines.map(([cpu, memory], index) => [
         `machine${index + 1}`,
@@ -210,7 +210,7 @@ describe('TestRequestedToCapacityRatio', () => {
       resources: { 'example.com/foo': 1 },
     });
     const foo = (count: number) => ({ 'example.com/foo': `${count}` });
-    const cell = new Cell({ machine1: { allocatable: foo(8) }, machine2: { allocatable: foo(4) } });
+    const cell = new CoreCluster({ machine1: { allocatable: foo(8) }, machine2: { allocatable: foo(4) } });
     const task = schedulingTask(taskOf('t', { requests: foo(2) }));
     const state = plugin.preScore(task, cell.state.snapshot);
     expect([0, 1].map((slot) => plugin.scoreSlot(state, cell.state.snapshot, slot))).toEqual([25, 50]);
@@ -254,7 +254,7 @@ describe('TestRequestedToCapacityRatio', () => {
 describe('the profile "spread"', () => {
   it('fills nodes evenly while "pack" fills them in turn, and the class index agrees with a full scan', () => {
     const placesOf = (name: string): string[] => {
-      const { state } = new Cell({ n1: {}, n2: {}, n3: {} });
+      const { state } = new CoreCluster({ n1: {}, n2: {}, n3: {} });
       const profile = new Profile(pluginSets.get(name));
       const index = new ClassIndex(profile, state.snapshot);
       return [1, 2, 3, 4].map((number) => {

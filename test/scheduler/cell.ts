@@ -10,7 +10,7 @@ import type { ClusterEvent } from '../../scheduler/core/plugin.ts';
 import { Profile } from '../../scheduler/core/profile.ts';
 import { type Decision, scheduleTask } from '../../scheduler/core/schedule.ts';
 
-export interface NodeWords {
+export interface TestNodeOptions {
   allocatable?: ResourceList;
   reclaimable?: ResourceList;
   labels?: Record<string, string>;
@@ -25,7 +25,7 @@ export interface NodeWords {
   created?: string;
 }
 
-export interface TaskWords extends Partial<Omit<Task['spec'], 'containers'>> {
+export interface TestTaskOptions extends Partial<Omit<Task['spec'], 'containers'>> {
   /** The resource requests of the task's single container. */
   requests?: ResourceList;
   /** The requests of each of several containers. Overrides `requests`. */
@@ -37,7 +37,7 @@ export interface TaskWords extends Partial<Omit<Task['spec'], 'containers'>> {
   phase?: Task['status']['phase'];
 }
 
-export function nodeOf(name: string, words: NodeWords = {}): Node {
+export function nodeOf(name: string, words: TestNodeOptions = {}): Node {
   const {
     allocatable = { cpu: '4', memory: '8Gi', pods: '110' },
     reclaimable,
@@ -70,7 +70,7 @@ export function nodeOf(name: string, words: NodeWords = {}): Node {
   };
 }
 
-export function taskOf(name: string, words: TaskWords = {}): Task {
+export function taskOf(name: string, words: TestTaskOptions = {}): Task {
   const { requests = {}, containers = [requests], ports = [], created, phase = 'Pending', ...rest } = words;
   const { labels, namespace = 'default', ...spec } = rest;
   const withPorts = ports.map((port) => ({ protocol: 'TCP' as const, ...port }));
@@ -99,27 +99,27 @@ export function taskOf(name: string, words: TaskWords = {}): Task {
   };
 }
 
-export class Cell {
+export class CoreCluster {
   readonly events: ClusterEvent[] = [];
   readonly state = new ClusterState((event) => this.events.push(event));
   readonly profile = new Profile();
 
-  constructor(nodes: Record<string, NodeWords> = {}) {
+  constructor(nodes: Record<string, TestNodeOptions> = {}) {
     for (const [name, words] of Object.entries(nodes)) this.state.setNode(nodeOf(name, words));
   }
 
   /** Adds a task that is already bound to `node`, bypassing the scheduler. */
-  run(name: string, node: string, words: TaskWords = {}): this {
+  run(name: string, node: string, words: TestTaskOptions = {}): this {
     this.state.setTask(taskOf(name, { ...words, nodeName: node }));
     return this;
   }
 
-  decide(words: TaskWords = {}, name = 'asked'): Decision {
+  decide(words: TestTaskOptions = {}, name = 'asked'): Decision {
     return scheduleTask(this.profile, this.state.snapshot, schedulingTask(taskOf(name, words)));
   }
 
   /** Returns the chosen node, or the message that explains why no node fits. */
-  answer(words: TaskWords = {}): string {
+  answer(words: TestTaskOptions = {}): string {
     const decision = this.decide(words);
     return decision.node ?? decision.explanation.message;
   }

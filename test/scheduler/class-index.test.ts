@@ -8,17 +8,17 @@ import type { ResourceList } from '../../api/meta/quantity.ts';
 import { DecisionHash } from '../../scheduler/core/cell/decision-hash.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { ClassIndex } from '../../scheduler/core/class-index.ts';
-import { lentForm } from '../../scheduler/core/lent-form.ts';
+import { onReclaimedResources } from '../../scheduler/core/lent-form.ts';
 import { requestedToCapacityRatio } from '../../scheduler/core/plugins/requested-to-capacity-ratio.ts';
 import { defaultPlugins, Profile, pluginSets } from '../../scheduler/core/profile.ts';
 import { type Decision, scheduleTask } from '../../scheduler/core/schedule.ts';
-import { Cell, type NodeWords, nodeOf, type TaskWords, taskOf } from './cell.ts';
+import { CoreCluster, type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
 import { anyRelations } from './related-tasks.ts';
 
 type Step =
   | { do: 'decide'; shape: number; job: number }
   | { do: 'end'; nth: number }
-  | { do: 'node'; name: number; words: NodeWords }
+  | { do: 'node'; name: number; words: TestNodeOptions }
   | { do: 'lose'; name: number }
   | { do: 'tell'; nth: number };
 
@@ -48,7 +48,7 @@ const anyNode = fc.record({
     },
     { requiredKeys: ['zone', 'disk', 'rack'] },
   ),
-  taints: fc.constantFrom<NonNullable<NodeWords['taints']>>(
+  taints: fc.constantFrom<NonNullable<TestNodeOptions['taints']>>(
     [],
     [],
     [{ key: 'dedicated', effect: 'NoSchedule' }],
@@ -61,7 +61,7 @@ const anyNode = fc.record({
   devices: fc.constantFrom<string[]>([], ['gpu0'], ['gpu0', 'gpu1', 'gpu2']),
   cordoned: fc.constantFrom(false, false, true),
   ready: fc.constantFrom(true, true, true, false),
-}) satisfies fc.Arbitrary<NodeWords>;
+}) satisfies fc.Arbitrary<TestNodeOptions>;
 
 const anyTask = fc.record(
   {
@@ -75,7 +75,7 @@ const anyTask = fc.record(
       { requiredKeys: ['cpu'] },
     ),
     nodeSelector: fc.constant({ zone: 'a' }),
-    tolerations: fc.constantFrom<NonNullable<TaskWords['tolerations']>>(
+    tolerations: fc.constantFrom<NonNullable<TestTaskOptions['tolerations']>>(
       [{ key: 'dedicated', operator: 'Exists' }],
       [{ key: 'old', operator: 'Exists' }],
     ),
@@ -98,7 +98,7 @@ const anyTask = fc.record(
     }),
   },
   { requiredKeys: ['requests'] },
-) satisfies fc.Arbitrary<TaskWords>;
+) satisfies fc.Arbitrary<TestTaskOptions>;
 
 const anyStep: fc.Arbitrary<Step> = fc.oneof(
   {
@@ -131,8 +131,8 @@ const anyRelatedScenario = fc.record({
 });
 
 interface Scenario {
-  nodes: NodeWords[];
-  shapes: TaskWords[];
+  nodes: TestNodeOptions[];
+  shapes: TestTaskOptions[];
   steps: Step[];
 }
 
@@ -145,7 +145,7 @@ function play(
   profile: Profile,
   compare: (both: Decision[]) => void,
 ): void {
-  const { state } = new Cell(Object.fromEntries(nodes.map((words, index) => [`n${index}`, words])));
+  const { state } = new CoreCluster(Object.fromEntries(nodes.map((words, index) => [`n${index}`, words])));
   const index = new ClassIndex(profile, state.snapshot);
   const running: string[] = [];
   for (const [number, step] of steps.entries()) {
@@ -156,7 +156,7 @@ function play(
     if (step.do !== 'decide') continue;
     const job = step.job === 0 ? {} : { job: `j${step.job}` };
     const task = schedulingTask(taskOf(`t${number}`, { ...shapes[step.shape], ...job }));
-    for (const form of [task, lentForm(task, state.snapshot)]) {
+    for (const form of [task, onReclaimedResources(task, state.snapshot)]) {
       if (!form) continue;
       const decision = index.schedule(form);
       compare([scheduleTask(profile, state.snapshot, form), decision]);
@@ -210,7 +210,7 @@ describe('class index', () => {
   });
 
   it('stays correct as the node table grows', () => {
-    const cell = new Cell({ n0: {} });
+    const cell = new CoreCluster({ n0: {} });
     const index = new ClassIndex(cell.profile, cell.state.snapshot);
     for (let count = 1; count < 700; count++) {
       const task = schedulingTask(taskOf(`t${count}`, { requests: { cpu: '1500m' }, job: `j${count % 7}` }));
@@ -222,7 +222,7 @@ describe('class index', () => {
   });
 
   it('stays correct after more changes than the change log holds', () => {
-    const cell = new Cell({ n1: {}, n2: {} });
+    const cell = new CoreCluster({ n1: {}, n2: {} });
     const index = new ClassIndex(cell.profile, cell.state.snapshot);
     const task = schedulingTask(taskOf('t', { requests: { cpu: '1' } }));
     expect(index.schedule(task).node).toBe('n1');
@@ -236,7 +236,7 @@ describe('class index', () => {
 
   it("breaks ties by the new name when a node reuses another's slot", () => {
     const rack = (name: string) => ({ cordoned: true, labels: { 'topology.kubernetes.io/rack': name } });
-    const cell = new Cell({ r1: rack('1'), r2: rack('2'), n1: {}, n5: {} });
+    const cell = new CoreCluster({ r1: rack('1'), r2: rack('2'), n1: {}, n5: {} });
     const index = new ClassIndex(cell.profile, cell.state.snapshot);
     const task = schedulingTask(taskOf('t', { job: 'web' }));
     expect(index.schedule(task).node).toBe('n1');
@@ -246,7 +246,7 @@ describe('class index', () => {
   });
 
   it('makes the same decisions with more classes than it caches', () => {
-    const cell = new Cell({ n1: {}, n2: {} });
+    const cell = new CoreCluster({ n1: {}, n2: {} });
     const index = new ClassIndex(cell.profile, cell.state.snapshot);
     for (let round = 0; round < 2; round++) {
       for (let shape = 1; shape <= 300; shape++) {
@@ -265,7 +265,7 @@ describe('class index', () => {
       },
     };
     const profile = new Profile([...defaultPlugins, { plugin: fussy, weight: 10 }]);
-    const { snapshot } = new Cell({ n1: {}, 'n-long': {} }).state;
+    const { snapshot } = new CoreCluster({ n1: {}, 'n-long': {} }).state;
     const task = schedulingTask(taskOf('t'));
     expect(new ClassIndex(profile, snapshot).schedule(task).node).toBe('n-long');
   });

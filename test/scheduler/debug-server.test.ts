@@ -1,12 +1,12 @@
 /** Tests the scheduler's debug server: metrics, health and recent decisions. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { type DebugServer, serveDebug } from '../../scheduler/debug-server.ts';
-import { SchedulerCell } from './scheduler-cell.ts';
+import { SchedulerCluster } from './scheduler-cell.ts';
 
-let cell: SchedulerCell;
+let cell: SchedulerCluster;
 let debug: DebugServer | undefined;
 beforeEach(async () => {
-  cell = await SchedulerCell.open();
+  cell = await SchedulerCluster.open();
 });
 afterEach(async () => {
   await debug?.close();

@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { chooseDevices } from '../../api/kinds/tasks/devices.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
-import { Cell, taskOf } from './cell.ts';
+import { CoreCluster, taskOf } from './cell.ts';
 
 const gpus = (milli: number) => ({ requests: { 'gantry.dev/gpu-milli': `${milli}` } });
 const one = { n1: { devices: ['gpu0', 'gpu1'] } };
@@ -25,7 +25,7 @@ describe('the devices of a task', () => {
   });
 
   it('two fractions that exceed one device get separate devices, and a third waits although the total would fit', () => {
-    const cell = new Cell(one).run('a', 'n1', { ...gpus(600), devices: { gpu0: 600 } });
+    const cell = new CoreCluster(one).run('a', 'n1', { ...gpus(600), devices: { gpu0: 600 } });
     expect(cell.decide(gpus(600)).node).toBe('n1');
     cell.run('b', 'n1', { ...gpus(600), devices: { gpu1: 600 } });
     expect(cell.answer(gpus(600))).toBe(
@@ -35,7 +35,7 @@ describe('the devices of a task', () => {
   });
 
   it('a request for a whole device does not get a shared one', () => {
-    const cell = new Cell(one).run('a', 'n1', { ...gpus(100), devices: { gpu1: 100 } });
+    const cell = new CoreCluster(one).run('a', 'n1', { ...gpus(100), devices: { gpu1: 100 } });
     expect(cell.decide(gpus(1000)).node).toBe('n1');
     expect(cell.answer(gpus(2000))).toContain('insufficient gantry.dev/gpu-milli');
     cell.run('b', 'n1', { ...gpus(100), devices: { gpu0: 100 } });
@@ -43,12 +43,12 @@ describe('the devices of a task', () => {
   });
 
   it('a node without devices has no GPU capacity, whatever it reports as allocatable', () => {
-    const cell = new Cell({ n1: { allocatable: { cpu: '1', 'gantry.dev/gpu-milli': '4000' } } });
+    const cell = new CoreCluster({ n1: { allocatable: { cpu: '1', 'gantry.dev/gpu-milli': '4000' } } });
     expect(cell.answer(gpus(100))).toContain('insufficient gantry.dev/gpu-milli');
   });
 
   it('the devices that the API server chose replace the assumed ones', () => {
-    const cell = new Cell(one);
+    const cell = new CoreCluster(one);
     cell.state.assume(schedulingTask(taskOf('a', gpus(600))), 'n1');
     cell.run('a', 'n1', { ...gpus(600), devices: { gpu1: 600 } });
     expect(cell.state.snapshot.deviceFree(0)).toEqual([1000, 400]);
@@ -60,7 +60,7 @@ describe('the devices of a task', () => {
     const anyStep = fc.record({ milli: fc.constantFrom(100, 300, 700, 1000, 2000), ends: fc.nat(20) });
     fc.assert(
       fc.property(fc.array(anyStep, { maxLength: 60 }), (steps) => {
-        const cell = new Cell({ ...one, n2: { devices: ['gpu0', 'gpu1', 'gpu2'] } });
+        const cell = new CoreCluster({ ...one, n2: { devices: ['gpu0', 'gpu1', 'gpu2'] } });
         for (const [number, { milli, ends }] of steps.entries()) {
           const task = schedulingTask(taskOf(`t${number}`, gpus(milli)));
           const { node } = cell.decide(gpus(milli), `t${number}`);

@@ -5,11 +5,13 @@ import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { rackLabel } from '../../scheduler/core/cell/topology.ts';
 import { ClassIndex } from '../../scheduler/core/class-index.ts';
 import { rankNodes } from '../../scheduler/core/schedule.ts';
-import { Cell, type NodeWords, nodeOf, type TaskWords, taskOf } from './cell.ts';
+import { CoreCluster, type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
 
-const at = (zone: string, rack: string): NodeWords => ({ labels: { [zoneLabel]: zone, [rackLabel]: rack } });
+const at = (zone: string, rack: string): TestNodeOptions => ({
+  labels: { [zoneLabel]: zone, [rackLabel]: rack },
+});
 /** Two zones, each with two racks of two nodes. */
-const nodes: Record<string, NodeWords> = {
+const nodes: Record<string, TestNodeOptions> = {
   a11: at('a', 'a1'),
   a12: at('a', 'a1'),
   a21: at('a', 'a2'),
@@ -20,7 +22,7 @@ const nodes: Record<string, NodeWords> = {
   b22: at('b', 'b2'),
 };
 
-function place(cell: Cell, count: number, words: TaskWords): string[] {
+function place(cell: CoreCluster, count: number, words: TestTaskOptions): string[] {
   const index = new ClassIndex(cell.profile, cell.state.snapshot);
   return Array.from({ length: count }, (_, number) => {
     const task = schedulingTask(taskOf(`${words.job}-${number}`, words));
@@ -30,7 +32,7 @@ function place(cell: Cell, count: number, words: TaskWords): string[] {
   });
 }
 
-function scoresOf(cell: Cell, words: TaskWords): Record<string, number | undefined> {
+function scoresOf(cell: CoreCluster, words: TestTaskOptions): Record<string, number | undefined> {
   const ranked = rankNodes(cell.profile, cell.state.snapshot, schedulingTask(taskOf('next', words)));
   return Object.fromEntries(
     ranked.map(({ node, scores }) => [
@@ -40,11 +42,11 @@ function scoresOf(cell: Cell, words: TaskWords): Record<string, number | undefin
   );
 }
 
-const web: TaskWords = { job: 'web', requests: { cpu: '100m' } };
+const web: TestTaskOptions = { job: 'web', requests: { cpu: '100m' } };
 
 describe('tasks of one job', () => {
   it('spread over zones first, then racks, then nodes, before sharing a node', () => {
-    const placed = place(new Cell(nodes), 8, web);
+    const placed = place(new CoreCluster(nodes), 8, web);
     expect(new Set(placed.slice(0, 2).map((node) => node[0])).size).toBe(2);
     expect(new Set(placed.slice(0, 4).map((node) => node.slice(0, 2))).size).toBe(4);
     expect(new Set(placed).size).toBe(8);
@@ -61,31 +63,31 @@ describe('tasks of one job', () => {
   ];
 
   it.each(cases)('%s', (_name, there, scores) => {
-    const cell = new Cell(nodes);
+    const cell = new CoreCluster(nodes);
     for (const [number, node] of there.entries())
       cell.state.assume(schedulingTask(taskOf(`there-${number}`, web)), node);
     expect(scoresOf(cell, web)).toMatchObject(scores);
   });
 
   it('treat all nodes without a rack label as one rack', () => {
-    const cell = new Cell({ a11: at('a', 'a1'), b11: at('b', 'b1'), lone: {}, other: {} });
+    const cell = new CoreCluster({ a11: at('a', 'a1'), b11: at('b', 'b1'), lone: {}, other: {} });
     cell.state.assume(schedulingTask(taskOf('there', web)), 'lone');
     expect(scoresOf(cell, web)).toEqual({ a11: 100, b11: 100, lone: 0, other: 0 });
   });
 
-  it.each<[string, Record<string, NodeWords>, TaskWords]>([
+  it.each<[string, Record<string, TestNodeOptions>, TestTaskOptions]>([
     ['if nodes have no topology labels', { n1: {}, n2: {} }, web],
     ['where all is one zone', { n1: { labels: { [zoneLabel]: 'a' } }, n2: {} }, web],
     ['with a gang, which wants to be together', nodes, { ...web, gang: { minMember: 2 } }],
   ])('get no spreading score %s', (_name, cellNodes, words) => {
-    const cell = new Cell(cellNodes);
+    const cell = new CoreCluster(cellNodes);
     const [first = ''] = Object.keys(cellNodes);
     cell.state.assume(schedulingTask(taskOf('there', words)), first);
     expect(Object.values(scoresOf(cell, words))).toEqual(Object.keys(cellNodes).map(() => undefined));
   });
 
   it('count toward the new rack when their node moves', () => {
-    const cell = new Cell(nodes);
+    const cell = new CoreCluster(nodes);
     cell.state.assume(schedulingTask(taskOf('there', web)), 'a11');
     expect(scoresOf(cell, web)['b11']).toBe(100);
     cell.state.setNode(nodeOf('a11', at('b', 'b1')));

@@ -5,7 +5,7 @@
  */
 import { describe, expect, it } from 'vitest';
 import type { ResourceList } from '../../api/meta/quantity.ts';
-import { Cell } from './cell.ts';
+import { CoreCluster } from './cell.ts';
 
 type Lack = [resource: string, requested: number, used: number, allocatable: number];
 
@@ -32,7 +32,7 @@ const amounts = (cpu: number, memory: number, more: ResourceList = {}): Resource
 const aaa = (count: number): ResourceList => ({ 'example.com/aaa': `${count}` });
 const bbb = { 'example.com/bbb': '1' };
 
-function lacksOf(cell: Cell, ask: ResourceList[]): Lack[] {
+function lacksOf(cell: CoreCluster, ask: ResourceList[]): Lack[] {
   const decision = cell.decide({ containers: ask });
   if (decision.node !== undefined) return [];
   return (decision.explanation.closest?.shortages ?? []).map(
@@ -109,7 +109,7 @@ describe('TestEnoughRequests', () => {
     },
   ];
   it.each(cases)('$name', ({ ask, used, lacks = [] }) => {
-    const cell = new Cell({ n1: { allocatable: node } }).run('there', 'n1', { requests: used });
+    const cell = new CoreCluster({ n1: { allocatable: node } }).run('there', 'n1', { requests: used });
     expect(lacksOf(cell, ask)).toEqual(lacks);
   });
 });
@@ -134,7 +134,7 @@ describe('TestNotEnoughRequests', () => {
     },
   ];
   it.each(cases)('$name', ({ ask, used }) => {
-    const cell = new Cell({ n1: { allocatable: full } }).run('there', 'n1', { requests: used });
+    const cell = new CoreCluster({ n1: { allocatable: full } }).run('there', 'n1', { requests: used });
     expect(lacksOf(cell, ask)).toContainEqual(['pods', 1, 1, 1]);
   });
 });
@@ -158,7 +158,7 @@ describe('TestStorageRequests', () => {
     { name: 'pod fits', ask: [storage(10)], used: amounts(2, 2) },
   ];
   it.each(cases)('$name', ({ ask, used, lacks = [] }) => {
-    const cell = new Cell({ n1: { allocatable: node } }).run('there', 'n1', { requests: used });
+    const cell = new CoreCluster({ n1: { allocatable: node } }).run('there', 'n1', { requests: used });
     expect(lacksOf(cell, ask)).toEqual(lacks);
   });
 });
@@ -168,23 +168,27 @@ describe('the resources that a task holds on its node', () => {
   const ask = { requests: { cpu: '600m' } };
 
   it.each(['Pending', 'Running', 'Unknown'] as const)('a task that is %s holds its resources', (phase) => {
-    expect(new Cell(one).run('there', 'n1', { ...ask, phase }).decide(ask).node).toBeUndefined();
+    expect(new CoreCluster(one).run('there', 'n1', { ...ask, phase }).decide(ask).node).toBeUndefined();
   });
 
   it.each(['Succeeded', 'Failed'] as const)('a task that has %s holds nothing', (phase) => {
-    const cell = new Cell(one).run('there', 'n1', { ...ask, phase: 'Running' });
+    const cell = new CoreCluster(one).run('there', 'n1', { ...ask, phase: 'Running' });
     expect(cell.run('there', 'n1', { ...ask, phase }).answer(ask)).toBe('n1');
   });
 
   it("a node that shrank below its tasks' requests accepts no more, and the message gives the shortfall", () => {
-    const cell = new Cell({ n1: { allocatable: { cpu: '100m', memory: '1Gi' } } }).run('there', 'n1', ask);
+    const cell = new CoreCluster({ n1: { allocatable: { cpu: '100m', memory: '1Gi' } } }).run(
+      'there',
+      'n1',
+      ask,
+    );
     expect(cell.answer({ requests: { cpu: '50m' } })).toBe(
       '0/1 nodes are available: 1 insufficient cpu; closest node n1 needs 50m more cpu',
     );
   });
 
   it('a node without a pods capacity has no task limit', () => {
-    const cell = new Cell({ n1: { allocatable: { cpu: '1', memory: '1Gi' } } });
+    const cell = new CoreCluster({ n1: { allocatable: { cpu: '1', memory: '1Gi' } } });
     for (let index = 0; index < 300; index++) cell.run(`t${index}`, 'n1');
     expect(cell.answer()).toBe('n1');
   });
@@ -192,7 +196,7 @@ describe('the resources that a task holds on its node', () => {
 
 describe('node ports', () => {
   it('a host port in use excludes the node for other tasks that need it', () => {
-    const cell = new Cell({ n1: {}, n2: {} }).run('there', 'n1', { ports: [{ containerPort: 8080 }] });
+    const cell = new CoreCluster({ n1: {}, n2: {} }).run('there', 'n1', { ports: [{ containerPort: 8080 }] });
     expect(cell.answer({ ports: [{ containerPort: 80, hostPort: 8080 }] })).toBe('n2');
     cell.run('too', 'n2', { ports: [{ containerPort: 8080 }] });
     expect(cell.answer({ ports: [{ containerPort: 8080 }] })).toBe(
@@ -201,12 +205,14 @@ describe('node ports', () => {
   });
 
   it('the same port number with another protocol does not conflict', () => {
-    const cell = new Cell({ n1: {} }).run('there', 'n1', { ports: [{ containerPort: 53, protocol: 'UDP' }] });
+    const cell = new CoreCluster({ n1: {} }).run('there', 'n1', {
+      ports: [{ containerPort: 53, protocol: 'UDP' }],
+    });
     expect(cell.answer({ ports: [{ containerPort: 53 }] })).toBe('n1');
   });
 
   it('a port is free again once its task is deleted', () => {
-    const cell = new Cell({ n1: {} }).run('there', 'n1', { ports: [{ containerPort: 8080 }] });
+    const cell = new CoreCluster({ n1: {} }).run('there', 'n1', { ports: [{ containerPort: 8080 }] });
     cell.state.removeTask('uid-of-there');
     expect(cell.answer({ ports: [{ containerPort: 8080 }] })).toBe('n1');
   });

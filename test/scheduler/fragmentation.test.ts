@@ -5,29 +5,35 @@ import { bestFit } from '../../scheduler/core/plugins/best-fit.ts';
 import { fragmentation } from '../../scheduler/core/plugins/fragmentation.ts';
 import { bestFitPlugins, Profile } from '../../scheduler/core/profile.ts';
 import { rankNodes, scheduleTask } from '../../scheduler/core/schedule.ts';
-import { Cell, type NodeWords, type TaskWords, taskOf } from './cell.ts';
+import { CoreCluster, type TestNodeOptions, type TestTaskOptions, taskOf } from './cell.ts';
 
 const gpus = (count: number): string[] => Array.from({ length: count }, (_, at) => `gpu${at}`);
-const asks = (milli: number, more: Partial<TaskWords> = {}): TaskWords => ({
+const asks = (milli: number, more: Partial<TestTaskOptions> = {}): TestTaskOptions => ({
   requests: { cpu: '1', ...(milli > 0 ? { 'gantry.dev/gpu-milli': `${milli}` } : {}) },
   ...more,
 });
 const large = { cpu: '16', memory: '64Gi', pods: '110' };
 
 /** Builds a cluster with the given tasks running on the given nodes. */
-function cellWith(nodes: Record<string, NodeWords>, running: [string, TaskWords][]): Cell {
-  const cell = new Cell(nodes);
+function cellWith(nodes: Record<string, TestNodeOptions>, running: [string, TestTaskOptions][]): CoreCluster {
+  const cell = new CoreCluster(nodes);
   for (const [at, [node, words]] of running.entries())
     cell.state.assume(schedulingTask(taskOf(`running-${at}`, words)), node);
   return cell;
 }
 
-function chosen(cell: Cell, words: TaskWords, profile = new Profile()): string | undefined {
+function chosen(cell: CoreCluster, words: TestTaskOptions, profile = new Profile()): string | undefined {
   return scheduleTask(profile, cell.state.snapshot, schedulingTask(taskOf('asked', words))).node;
 }
 
 describe('the expected fragmentation score', () => {
-  const cases: [string, Record<string, NodeWords>, [string, TaskWords][], TaskWords, string][] = [
+  const cases: [
+    string,
+    Record<string, TestNodeOptions>,
+    [string, TestTaskOptions][],
+    TestTaskOptions,
+    string,
+  ][] = [
     [
       'avoids leaving a remainder that is too small for the expected tasks',
       { n1: { devices: gpus(1) }, n2: { devices: gpus(1) } },
@@ -78,7 +84,7 @@ describe('the expected fragmentation score', () => {
   });
 
   it('replaces best fit in clusters with GPUs, and does not apply in others', () => {
-    const namesOf = (cell: Cell): string[] => {
+    const namesOf = (cell: CoreCluster): string[] => {
       const task = schedulingTask(taskOf('asked', asks(0)));
       const [best] = rankNodes(new Profile(), cell.state.snapshot, task);
       return best?.scores.map(({ plugin }) => plugin) ?? [];
@@ -96,7 +102,7 @@ describe('the expected fragmentation score', () => {
   });
 
   it("derives the expected GPU demand from the cluster's current tasks", () => {
-    const { state } = new Cell({ n1: { devices: gpus(8), allocatable: large } });
+    const { state } = new CoreCluster({ n1: { devices: gpus(8), allocatable: large } });
     const tasks = [300, 300, 700, 1000].map((milli, at) => schedulingTask(taskOf(`t${at}`, asks(milli))));
     for (const task of tasks) state.assume(task, 'n1');
     expect(state.snapshot.gpuDemand.map(({ demand }) => demand.milli)).toContain(300);

@@ -8,16 +8,16 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { clearableDomains } from '../../scheduler/core/gang-domains.ts';
 import { planTasks } from '../../scheduler/what-if/plan-tasks.ts';
-import { Cell, type NodeWords, nodeOf, type TaskWords, taskOf } from './cell.ts';
+import { CoreCluster, type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
 
 const rack = 'topology.kubernetes.io/rack';
-const inRack = (value: string, cpu = '2'): NodeWords => ({
+const inRack = (value: string, cpu = '2'): TestNodeOptions => ({
   allocatable: { cpu, pods: '10' },
   labels: { [rack]: value },
 });
 const twoRacks = { a1: inRack('a'), a2: inRack('a'), b1: inRack('b'), b2: inRack('b') };
 
-const runs = (name: string, nodeName: string, words: TaskWords = {}): Task =>
+const runs = (name: string, nodeName: string, words: TestTaskOptions = {}): Task =>
   taskOf(name, { requests: { cpu: '2' }, priority: 0, phase: 'Running', nodeName, ...words });
 
 const gangOf = (job: string, size: number, priority = 100_000): Task[] =>
@@ -37,7 +37,11 @@ interface Outcome {
 }
 
 /** Returns the result of the real queue and decider, assuming that preempted tasks terminate immediately. */
-function settle(nodes: Record<string, NodeWords>, running: readonly Task[], asked: readonly Task[]): Outcome {
+function settle(
+  nodes: Record<string, TestNodeOptions>,
+  running: readonly Task[],
+  asked: readonly Task[],
+): Outcome {
   const cell = {
     nodes: Object.entries(nodes).map(([name, words]) => nodeOf(name, words)),
     tasks: running,
@@ -93,7 +97,7 @@ describe('a gang that must stay within one rack', () => {
   });
 
   it('does not consider racks whose tasks it cannot preempt', () => {
-    const cell = new Cell(twoRacks)
+    const cell = new CoreCluster(twoRacks)
       .run('service', 'a1', { requests: { cpu: '2' }, priority: 200_000 })
       .run('scrap', 'b1', { requests: { cpu: '2' } });
     const [first] = gangOf('g', 2);
@@ -153,7 +157,7 @@ it('in any cluster, a gang is placed whole in one rack or not at all, and every 
 });
 
 it('disruption budgets are restored when an attempt to preempt for a gang is rolled back', () => {
-  const cell = new Cell({ n1: inRack('a') }).run('db-0', 'n1', { job: 'db', phase: 'Running' });
+  const cell = new CoreCluster({ n1: inRack('a') }).run('db-0', 'n1', { job: 'db', phase: 'Running' });
   cell.state.setBudget('default/db', { wanted: 1, maxUnavailable: 1 });
   const { identity, job, uid } = schedulingTask(taskOf('db-0', { job: 'db' }));
   const allowed = (): number | undefined => cell.state.budgets.over({ job, identity })[0]?.allowed;

@@ -5,23 +5,23 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { VirtualClock } from '../../lib/clock.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
-import { givesHope } from '../../scheduler/core/hints.ts';
+import { mayBecomeSchedulable } from '../../scheduler/core/hints.ts';
 import { Profile } from '../../scheduler/core/profile.ts';
 import { Decider } from '../../scheduler/decider.ts';
 import { SchedulingQueue } from '../../scheduler/queue.ts';
 import { nodeOf, taskOf } from './cell.ts';
-import { SchedulerCell } from './scheduler-cell.ts';
+import { SchedulerCluster } from './scheduler-cell.ts';
 
 const rackLabel = 'topology.kubernetes.io/rack';
 
-interface GangWords {
+interface GangOptions {
   size: number;
   minMember: number;
   cpu: string;
   priority: number;
 }
 
-const anyGang: fc.Arbitrary<GangWords> = fc.record({
+const anyGang: fc.Arbitrary<GangOptions> = fc.record({
   size: fc.integer({ min: 1, max: 5 }),
   minMember: fc.integer({ min: 1, max: 5 }),
   cpu: fc.constantFrom('500m', '1', '2'),
@@ -47,14 +47,14 @@ class Play {
     clock: this.clock,
     sort: this.profile.queueSort,
     hint: (event, task, refusedBy) =>
-      givesHope(this.profile, this.state.snapshot, { event, task, refusedBy }),
+      mayBecomeSchedulable(this.profile, this.state.snapshot, { event, task, refusedBy }),
   });
   readonly decider: Decider;
   readonly tasks: Task[];
   readonly broken: string[] = [];
   #unconfirmed: { task: Task; node: string }[] = [];
 
-  constructor(gangs: readonly GangWords[], preempts: boolean) {
+  constructor(gangs: readonly GangOptions[], preempts: boolean) {
     for (const [name, cpu] of Object.entries({ n1: '2', n2: '3', n3: '4' }))
       this.state.setNode(nodeOf(name, { allocatable: { cpu, pods: '110' }, labels: { [rackLabel]: name } }));
     const { profile, state, queue } = this;
@@ -185,9 +185,9 @@ describe('for all gangs and all orders of events', () => {
 });
 
 describe('against the API server', () => {
-  let cell: SchedulerCell;
+  let cell: SchedulerCluster;
   beforeEach(async () => {
-    cell = await SchedulerCell.open();
+    cell = await SchedulerCluster.open();
     for (const name of ['n1', 'n2', 'n3'])
       await cell.createNode(name, { allocatable: { cpu: '2', memory: '4Gi', pods: '10' } });
   });

@@ -4,16 +4,16 @@
  */
 import { describe, expect, it } from 'vitest';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
-import { givesHope } from '../../scheduler/core/hints.ts';
+import { mayBecomeSchedulable } from '../../scheduler/core/hints.ts';
 import { scheduleTask } from '../../scheduler/core/schedule.ts';
-import { Cell, type NodeWords, nodeOf, type TaskWords, taskOf } from './cell.ts';
+import { CoreCluster, type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
 
 const app = { matchLabels: { app: 'x' } };
 const term = { topologyKey: 'zone', labelSelector: app };
 const small = { cpu: '1', memory: '1Gi', pods: '10' };
 
 /** The cluster events under test. The tasks `there` and `unlike` run on n1, and n2 is empty and not ready. */
-const events: Readonly<Record<string, (cell: Cell, node: NodeWords) => void>> = {
+const events: Readonly<Record<string, (cell: CoreCluster, node: TestNodeOptions) => void>> = {
   'a like task ends': ({ state }) => state.removeTask('uid-of-there'),
   'a like task starts': ({ state }) =>
     state.assume(schedulingTask(taskOf('another', { labels: { app: 'x' } })), 'n2'),
@@ -35,10 +35,10 @@ const events: Readonly<Record<string, (cell: Cell, node: NodeWords) => void>> = 
 };
 
 interface Case {
-  node?: NodeWords;
-  task?: TaskWords;
-  there?: TaskWords;
-  unlike?: TaskWords;
+  node?: TestNodeOptions;
+  task?: TestTaskOptions;
+  there?: TestTaskOptions;
+  unlike?: TestTaskOptions;
   wakes: (keyof typeof events)[];
 }
 
@@ -110,7 +110,7 @@ const refusedBy: Readonly<Record<string, Case>> = {
 
 function wokenBy(filter: string, { node = {}, task = {}, there = {}, unlike = {} }: Case): string[] {
   return Object.keys(events).filter((event) => {
-    const cell = new Cell({ n1: node, n2: { ready: false, labels: { zone: 'b' } } });
+    const cell = new CoreCluster({ n1: node, n2: { ready: false, labels: { zone: 'b' } } });
     const { state, profile } = cell;
     state.assume(schedulingTask(taskOf('there', { labels: { app: 'x' }, ...there })), 'n1');
     state.assume(schedulingTask(taskOf('unlike', unlike)), 'n1');
@@ -122,7 +122,11 @@ function wokenBy(filter: string, { node = {}, task = {}, there = {}, unlike = {}
     cell.events.length = 0;
     events[event]?.(cell, node);
     return cell.events.some((one) =>
-      givesHope(profile, state.snapshot, { event: one, task: asked, refusedBy: new Set([filter]) }),
+      mayBecomeSchedulable(profile, state.snapshot, {
+        event: one,
+        task: asked,
+        refusedBy: new Set([filter]),
+      }),
     );
   });
 }
@@ -133,7 +137,7 @@ describe('a task rejected by', () => {
   });
 
   it('any default filter except VolumeBinding is covered by this table', () => {
-    const { profile } = new Cell();
+    const { profile } = new CoreCluster();
     const filters = profile.filters.map(({ name }) => name).filter((name) => name !== 'VolumeBinding');
     expect(Object.keys(refusedBy).sort()).toEqual(filters.sort());
   });

@@ -6,11 +6,11 @@ import { describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../lib/clock.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
-import { givesHope } from '../../scheduler/core/hints.ts';
+import { mayBecomeSchedulable } from '../../scheduler/core/hints.ts';
 import { Profile } from '../../scheduler/core/profile.ts';
 import { Decider } from '../../scheduler/decider.ts';
 import { SchedulingQueue } from '../../scheduler/queue.ts';
-import { nodeOf, type TaskWords, taskOf } from './cell.ts';
+import { nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
 
 class Scene {
   readonly profile = new Profile();
@@ -23,11 +23,11 @@ class Scene {
     clock: this.clock,
     sort: this.profile.queueSort,
     hint: (event, task, refusedBy) =>
-      givesHope(this.profile, this.state.snapshot, { event, task, refusedBy }),
+      mayBecomeSchedulable(this.profile, this.state.snapshot, { event, task, refusedBy }),
   });
   readonly decider = new Decider({ profile: this.profile, state: this.state, queue: this.queue });
 
-  ask(name: string, words: TaskWords): this {
+  ask(name: string, words: TestTaskOptions): this {
     this.queue.add(schedulingTask(taskOf(name, words)));
     return this;
   }
@@ -56,7 +56,7 @@ const over = (topologyKey: string, words: object = {}) => ({
 });
 
 describe('a task that can never be placed', () => {
-  const impossible: [string, TaskWords, string][] = [
+  const impossible: [string, TestTaskOptions, string][] = [
     ['asks for more than numbers hold', { requests: { cpu: '9e18' } }, '2 insufficient cpu; closest'],
     [
       'asks for what no node has',
@@ -124,7 +124,7 @@ describe('a task that can never be placed', () => {
     const scene = new Scene();
     for (const name of ['n1', 'n2']) scene.state.setNode(nodeOf(name));
     const required = [{ topologyKey: 'kubernetes.io/hostname', labelSelector: app }];
-    const words: TaskWords = {
+    const words: TestTaskOptions = {
       labels: { app: 'x' },
       affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: required } },
     };

@@ -5,10 +5,10 @@
 import { describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
-import { givesHope } from '../../scheduler/core/hints.ts';
+import { mayBecomeSchedulable } from '../../scheduler/core/hints.ts';
 import { feasible } from '../../scheduler/core/plugin.ts';
 import { interTaskAffinity } from '../../scheduler/core/plugins/inter-task-affinity.ts';
-import { Cell, type NodeWords, type TaskWords, taskOf } from './cell.ts';
+import { CoreCluster, type TestNodeOptions, type TestTaskOptions, taskOf } from './cell.ts';
 
 type Affinity = NonNullable<Task['spec']['affinity']>;
 type Term = NonNullable<
@@ -16,8 +16,8 @@ type Term = NonNullable<
 >[number];
 type Expression = NonNullable<NonNullable<Term['labelSelector']>['matchExpressions']>[number];
 
-const one: Record<string, NodeWords> = { machine1: { labels: { region: 'r1', zone: 'z11' } } };
-const three: Record<string, NodeWords> = {
+const one: Record<string, TestNodeOptions> = { machine1: { labels: { region: 'r1', zone: 'z11' } } };
+const three: Record<string, TestNodeOptions> = {
   a: { labels: { region: 'China', az: 'az1' } },
   b: { labels: { region: 'China', az: 'az2' } },
   c: { labels: { region: 'India', az: 'az1' } },
@@ -31,20 +31,20 @@ function term(topologyKey: string, expressions: Expression[], words: Partial<Ter
   return { topologyKey, labelSelector: { matchExpressions: expressions }, ...words };
 }
 
-function near(...terms: Term[]): TaskWords {
+function near(...terms: Term[]): TestTaskOptions {
   return { affinity: { podAffinity: { requiredDuringSchedulingIgnoredDuringExecution: terms } } };
 }
 
-function far(...terms: Term[]): TaskWords {
+function far(...terms: Term[]): TestTaskOptions {
   return { affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: terms } } };
 }
 
-function prefer(field: 'podAffinity' | 'podAntiAffinity', ...terms: [number, Term][]): TaskWords {
+function prefer(field: 'podAffinity' | 'podAntiAffinity', ...terms: [number, Term][]): TestTaskOptions {
   const weighted = terms.map(([weight, podAffinityTerm]) => ({ weight, podAffinityTerm }));
   return { affinity: { [field]: { preferredDuringSchedulingIgnoredDuringExecution: weighted } } };
 }
 
-function admitted(cell: Cell, words: TaskWords): string[] {
+function admitted(cell: CoreCluster, words: TestTaskOptions): string[] {
   const { snapshot } = cell.state;
   const column = new Uint8Array(snapshot.size);
   const state = interTaskAffinity.preFilter(schedulingTask(taskOf('asked', words)), snapshot);
@@ -52,7 +52,7 @@ function admitted(cell: Cell, words: TaskWords): string[] {
   return snapshot.names.filter((_name, slot) => column[slot] === feasible);
 }
 
-function scores(cell: Cell, words: TaskWords): Record<string, number> | undefined {
+function scores(cell: CoreCluster, words: TestTaskOptions): Record<string, number> | undefined {
   const { snapshot } = cell.state;
   const column = new Float64Array(snapshot.size);
   const task = schedulingTask(taskOf('asked', words));
@@ -63,9 +63,9 @@ function scores(cell: Cell, words: TaskWords): Record<string, number> | undefine
 }
 
 describe('required affinity on one node', () => {
-  const there = (): Cell => new Cell(one).run('there', 'machine1', { labels: security });
+  const there = (): CoreCluster => new CoreCluster(one).run('there', 'machine1', { labels: security });
 
-  it.each<[string, TaskWords, boolean]>([
+  it.each<[string, TestTaskOptions, boolean]>([
     ['a selector that matches', near(term('region', [is('service', 'securityscan', 'value2')])), true],
     ['NotIn that matches', near(term('region', [isNot('service', 'securityscan3')])), true],
     [
@@ -90,7 +90,7 @@ describe('required affinity on one node', () => {
   });
 
   it('a namespaceSelector finds tasks by the labels of their namespace', () => {
-    const cell = new Cell(one).run('there', 'machine1', { labels: security, namespace: 'team-a' });
+    const cell = new CoreCluster(one).run('there', 'machine1', { labels: security, namespace: 'team-a' });
     const words = near(
       term('region', [is('service', 'securityscan')], { namespaceSelector: { matchLabels: { team: 'a' } } }),
     );
@@ -104,21 +104,21 @@ describe('required affinity on one node', () => {
 
   it('the first task of a group with affinity to itself can be scheduled', () => {
     const words = { labels: { foo: 'bar' }, ...near(term('region', [is('foo', 'bar')])) };
-    expect(admitted(new Cell(one), words)).toEqual(['machine1']);
-    expect(admitted(new Cell({ bare: {} }), words)).toEqual([]);
-    expect(admitted(new Cell(one), { ...words, namespace: 'b', labels: {} })).toEqual([]);
+    expect(admitted(new CoreCluster(one), words)).toEqual(['machine1']);
+    expect(admitted(new CoreCluster({ bare: {} }), words)).toEqual([]);
+    expect(admitted(new CoreCluster(one), { ...words, namespace: 'b', labels: {} })).toEqual([]);
   });
 
   it('later tasks of a group with affinity to itself must join the first', () => {
     const words = { labels: { foo: 'bar' }, ...near(term('region', [is('foo', 'bar')])) };
-    const cell = new Cell(three).run('first', 'c', { labels: { foo: 'bar' } });
+    const cell = new CoreCluster(three).run('first', 'c', { labels: { foo: 'bar' } });
     expect(admitted(cell, words)).toEqual(['c']);
   });
 });
 
 describe('required anti-affinity', () => {
   it('keeps the task out of the domains of matching tasks', () => {
-    const cell = new Cell(three).run('there', 'a', { labels: security });
+    const cell = new CoreCluster(three).run('there', 'a', { labels: security });
     expect(admitted(cell, far(term('region', [is('service', 'securityscan')])))).toEqual(['c']);
     expect(admitted(cell, far(term('az', [is('service', 'securityscan')])))).toEqual(['b']);
     expect(admitted(cell, far(term('kubernetes.io/hostname', [is('service', 'securityscan')])))).toEqual([
@@ -129,7 +129,7 @@ describe('required anti-affinity', () => {
 
   it('uses the current labels of tasks, not their original ones', () => {
     const apart = far(term('region', [is('service', 'securityscan')]));
-    const cell = new Cell(three).run('there', 'a', { labels: security });
+    const cell = new CoreCluster(three).run('there', 'a', { labels: security });
     expect(admitted(cell, apart)).toEqual(['c']);
     cell.run('there', 'a', { labels: { service: 'web' } });
     expect(admitted(cell, apart)).toEqual(['a', 'b', 'c']);
@@ -137,25 +137,25 @@ describe('required anti-affinity', () => {
 
   it('requeues a rejected task when the node of a conflicting task is removed', () => {
     const apart = far(term('region', [is('service', 'securityscan')]));
-    const cell = new Cell(three).run('there', 'a', { ...apart, labels: security });
+    const cell = new CoreCluster(three).run('there', 'a', { ...apart, labels: security });
     cell.state.removeNode('a');
     const event = cell.events.at(-1)!;
     expect(event.type).toBe('NodeRemoved');
     for (const words of [apart, { labels: security }]) {
       const task = schedulingTask(taskOf('waits', words));
       const refusedBy = new Set([interTaskAffinity.name]);
-      expect(givesHope(cell.profile, cell.state.snapshot, { event, task, refusedBy })).toBe(true);
+      expect(mayBecomeSchedulable(cell.profile, cell.state.snapshot, { event, task, refusedBy })).toBe(true);
       expect(cell.answer(words)).toBe('b');
     }
   });
 
   it('allows nodes without the topology label', () => {
-    const cell = new Cell({ ...three, bare: {} }).run('there', 'a', { labels: security });
+    const cell = new CoreCluster({ ...three, bare: {} }).run('there', 'a', { labels: security });
     expect(admitted(cell, far(term('region', [is('service', 'securityscan')])))).toEqual(['c', 'bare']);
   });
 
   it("is symmetric: a running task's anti-affinity also excludes new tasks", () => {
-    const cell = new Cell(three).run('there', 'a', far(term('region', [is('app', 'loud')])));
+    const cell = new CoreCluster(three).run('there', 'a', far(term('region', [is('app', 'loud')])));
     expect(admitted(cell, { labels: { app: 'loud' } })).toEqual(['c']);
     expect(admitted(cell, { labels: { app: 'quiet' } })).toHaveLength(3);
     cell.state.removeTask('uid-of-there');
@@ -163,7 +163,7 @@ describe('required anti-affinity', () => {
   });
 
   it('applies together with affinity', () => {
-    const cell = new Cell(three)
+    const cell = new CoreCluster(three)
       .run('one', 'a', { labels: security })
       .run('other', 'b', { labels: { app: 'loud' } });
     const words = {
@@ -176,7 +176,7 @@ describe('required anti-affinity', () => {
   });
 
   it('matchLabelKeys and mismatchLabelKeys compare with the task itself', () => {
-    const cell = new Cell(three).run('v1', 'a', { labels: { app: 'x', version: '1', tenant: 't1' } });
+    const cell = new CoreCluster(three).run('v1', 'a', { labels: { app: 'x', version: '1', tenant: 't1' } });
     const same = far(term('region', [is('app', 'x')], { matchLabelKeys: ['version'] }));
     expect(admitted(cell, { ...same, labels: { app: 'x', version: '2' } })).toHaveLength(3);
     expect(admitted(cell, { ...same, labels: { app: 'x', version: '1' } })).toEqual(['c']);
@@ -188,7 +188,7 @@ describe('required anti-affinity', () => {
 
 describe('preferred affinity terms', () => {
   it('favor the domains of matching tasks', () => {
-    const cell = new Cell(three).run('there', 'a', { labels: security });
+    const cell = new CoreCluster(three).run('there', 'a', { labels: security });
     expect(scores(cell, prefer('podAffinity', [5, term('region', [is('service', 'securityscan')])]))).toEqual(
       {
         a: 100,
@@ -199,7 +199,7 @@ describe('preferred affinity terms', () => {
   });
 
   it('of anti-affinity penalize the domains of matching tasks', () => {
-    const cell = new Cell(three).run('there', 'a', { labels: security });
+    const cell = new CoreCluster(three).run('there', 'a', { labels: security });
     expect(scores(cell, prefer('podAntiAffinity', [5, term('az', [is('service', 'securityscan')])]))).toEqual(
       {
         a: 0,
@@ -210,7 +210,7 @@ describe('preferred affinity terms', () => {
   });
 
   it('of running tasks also score new tasks', () => {
-    const cell = new Cell(three).run(
+    const cell = new CoreCluster(three).run(
       'there',
       'c',
       prefer('podAffinity', [8, term('region', [is('app', 'x')])]),
@@ -220,17 +220,17 @@ describe('preferred affinity terms', () => {
   });
 
   it('are joined by the required affinity of running tasks, with weight 1', () => {
-    const cell = new Cell(three)
+    const cell = new CoreCluster(three)
       .run('there', 'c', near(term('region', [is('app', 'x')])))
       .run('more', 'a', prefer('podAffinity', [2, term('region', [is('app', 'x')])]));
     expect(scores(cell, { labels: { app: 'x' } })).toEqual({ a: 100, b: 100, c: 0 });
   });
 
   it('of affinity and anti-affinity are summed', () => {
-    const cell = new Cell(three)
+    const cell = new CoreCluster(three)
       .run('s', 'a', { labels: security })
       .run('l', 'b', { labels: { app: 'loud' } });
-    const words: TaskWords = {
+    const words: TestTaskOptions = {
       affinity: {
         ...prefer('podAffinity', [8, term('region', [is('service', 'securityscan')])]).affinity,
         ...prefer('podAntiAffinity', [4, term('kubernetes.io/hostname', [is('app', 'loud')])]).affinity,
@@ -242,7 +242,7 @@ describe('preferred affinity terms', () => {
 
 describe('unsatisfiable affinity', () => {
   it('affinity and anti-affinity to the same tasks are both reported', () => {
-    const cell = new Cell(three).run('there', 'a', { labels: security });
+    const cell = new CoreCluster(three).run('there', 'a', { labels: security });
     const terms = term('region', [is('service', 'securityscan')]);
     expect(cell.answer({ affinity: { ...near(terms).affinity, ...far(terms).affinity } })).toBe(
       '0/3 nodes are available: 2 violating pod anti-affinity (topologyKey region), 1 not matching pod affinity (topologyKey region)',
@@ -250,7 +250,7 @@ describe('unsatisfiable affinity', () => {
   });
 
   it('a rejection by the anti-affinity of running tasks is reported as such', () => {
-    const cell = new Cell(one).run('there', 'machine1', far(term('region', [is('app', 'x')])));
+    const cell = new CoreCluster(one).run('there', 'machine1', far(term('region', [is('app', 'x')])));
     expect(cell.answer({ labels: { app: 'x' } })).toBe(
       '0/1 nodes are available: 1 violating the pod anti-affinity of existing tasks (topologyKey region)',
     );

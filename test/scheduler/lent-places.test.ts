@@ -2,10 +2,10 @@
 import { expect, it } from 'vitest';
 import type { ResourceList } from '../../api/meta/quantity.ts';
 import { SchedulerCore, type SchedulerCoreOptions } from '../../scheduler/scheduler-core.ts';
-import { nodeOf, type TaskWords, taskOf } from './cell.ts';
+import { nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
 
 const [production, batch, bestEffort] = [200_000, 100_000, 0];
-const cpu = (amount: string, priority = batch): TaskWords => ({
+const cpu = (amount: string, priority = batch): TestTaskOptions => ({
   requests: { cpu: amount },
   priority,
   job: 'any',
@@ -27,7 +27,7 @@ class FullNode {
     this.core.set(nodeOf('n1', { allocatable, reclaimable }));
   }
 
-  add(name: string, words: TaskWords): void {
+  add(name: string, words: TestTaskOptions): void {
     this.core.set(taskOf(name, words));
   }
 

@@ -4,14 +4,18 @@ import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { ClassIndex } from '../../scheduler/core/class-index.ts';
 import { Profile, segregatingPlugins } from '../../scheduler/core/profile.ts';
 import { scheduleTask } from '../../scheduler/core/schedule.ts';
-import { Cell, type NodeWords, type TaskWords, taskOf } from './cell.ts';
+import { CoreCluster, type TestNodeOptions, type TestTaskOptions, taskOf } from './cell.ts';
 
-const service: TaskWords = { restartPolicy: 'Always', requests: { cpu: '500m' } };
-const batch: TaskWords = { restartPolicy: 'Never', requests: { cpu: '500m' } };
+const service: TestTaskOptions = { restartPolicy: 'Always', requests: { cpu: '500m' } };
+const batch: TestTaskOptions = { restartPolicy: 'Never', requests: { cpu: '500m' } };
 
 /** Places each task in turn, and checks that the class index agrees with a full scan. */
-function play(nodes: Record<string, NodeWords>, tasks: TaskWords[], plugins = segregatingPlugins): string[] {
-  const { state } = new Cell(nodes);
+function play(
+  nodes: Record<string, TestNodeOptions>,
+  tasks: TestTaskOptions[],
+  plugins = segregatingPlugins,
+): string[] {
+  const { state } = new CoreCluster(nodes);
   const profile = new Profile(plugins);
   const index = new ClassIndex(profile, state.snapshot);
   return tasks.map((words, at) => {
@@ -24,7 +28,7 @@ function play(nodes: Record<string, NodeWords>, tasks: TaskWords[], plugins = se
 }
 
 describe('segregation of long-running and batch tasks', () => {
-  const cases: [string, Record<string, NodeWords>, TaskWords[], string[]][] = [
+  const cases: [string, Record<string, TestNodeOptions>, TestTaskOptions[], string[]][] = [
     [
       'each goes to its own kind',
       { n1: {}, n2: {} },
@@ -63,7 +67,7 @@ describe('segregation of long-running and batch tasks', () => {
   });
 
   it('terminated tasks no longer count', () => {
-    const { state, profile } = new Cell({ n1: {}, n2: {} });
+    const { state, profile } = new CoreCluster({ n1: {}, n2: {} });
     const task = schedulingTask(taskOf('t', service));
     state.assume(task, 'n1');
     expect([...state.snapshot.longLived.slice(0, 2)]).toEqual([1, 0]);

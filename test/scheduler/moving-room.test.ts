@@ -3,14 +3,14 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Job } from '../../api/kinds/resources.ts';
 import { VirtualClock } from '../../lib/clock.ts';
-import { roomByMoves } from '../../scheduler/backfill/moving-room.ts';
+import { findMoves } from '../../scheduler/backfill/moving-room.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { scheduleTask } from '../../scheduler/core/schedule.ts';
 import { SchedulerCore } from '../../scheduler/scheduler-core.ts';
-import { Cell, nodeOf, type TaskWords, taskOf } from './cell.ts';
-import { SchedulerCell } from './scheduler-cell.ts';
+import { CoreCluster, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
+import { SchedulerCluster } from './scheduler-cell.ts';
 
-const service = (memory: string, words: TaskWords = {}): TaskWords => ({
+const service = (memory: string, words: TestTaskOptions = {}): TestTaskOptions => ({
   requests: { memory },
   restartPolicy: 'Always',
   priority: 200_000,
@@ -18,8 +18,8 @@ const service = (memory: string, words: TaskWords = {}): TaskWords => ({
   ...words,
 });
 
-const askIn = (cell: Cell, words: TaskWords) =>
-  roomByMoves(
+const askIn = (cell: CoreCluster, words: TestTaskOptions) =>
+  findMoves(
     { state: cell.state, schedule: (task) => scheduleTask(cell.profile, cell.state.snapshot, task) },
     schedulingTask(taskOf('large', { priority: 200_000, ...words })),
   );
@@ -29,20 +29,20 @@ const victims = (room: ReturnType<typeof askIn>) =>
 
 describe('moving tasks to free capacity', () => {
   it('picks the node with the least to move, where every moved task fits elsewhere', () => {
-    const cell = new Cell({ n1: {}, n2: {}, n3: {} });
+    const cell = new CoreCluster({ n1: {}, n2: {}, n3: {} });
     cell.run('a', 'n1', service('3Gi')).run('b', 'n2', service('4Gi')).run('c', 'n3', service('4Gi'));
     expect(victims(askIn(cell, { requests: { memory: '6Gi' } }))).toEqual(['n1', 'default/a']);
   });
 
   it('does not happen if a service would fit nowhere else', () => {
-    const cell = new Cell({ n1: { labels: { disk: 'ssd' } }, n2: {} });
+    const cell = new CoreCluster({ n1: { labels: { disk: 'ssd' } }, n2: {} });
     const tied = service('3Gi', { nodeSelector: { disk: 'ssd' } });
     cell.run('a', 'n1', tied).run('b', 'n2', service('6Gi'));
     expect(askIn(cell, { requests: { memory: '6Gi' } })).toBeUndefined();
   });
 
   it("respects a job's disruption budget", () => {
-    const cell = new Cell({ n1: {}, n2: {} });
+    const cell = new CoreCluster({ n1: {}, n2: {} });
     cell.state.setBudget('default/web', { wanted: 2, maxUnavailable: 0 });
     cell
       .run('a', 'n1', service('3Gi', { phase: 'Running' }))
@@ -54,14 +54,16 @@ describe('moving tasks to free capacity', () => {
     { 'karpenter.sh/do-not-disrupt': 'true' },
     { 'cluster-autoscaler.kubernetes.io/safe-to-evict': 'false' },
   ])('skips tasks annotated with %j', (annotations) => {
-    const cell = new Cell({ n1: {}, n2: {} }).run('b', 'n2', service('4Gi'));
+    const cell = new CoreCluster({ n1: {}, n2: {} }).run('b', 'n2', service('4Gi'));
     const task = taskOf('a', service('3Gi', { nodeName: 'n1' }));
     cell.state.setTask({ ...task, metadata: { ...task.metadata, annotations } });
     expect(victims(askIn(cell, { requests: { memory: '6Gi' } }))).toEqual(['n2', 'default/b']);
   });
 
   it('never moves tasks of a higher band', () => {
-    const cell = new Cell({ n1: {}, n2: {} }).run('a', 'n1', service('3Gi')).run('b', 'n2', service('3Gi'));
+    const cell = new CoreCluster({ n1: {}, n2: {} })
+      .run('a', 'n1', service('3Gi'))
+      .run('b', 'n2', service('3Gi'));
     expect(askIn(cell, { requests: { memory: '6Gi' }, priority: 100_000 })).toBeUndefined();
   });
 
@@ -72,7 +74,7 @@ describe('moving tasks to free capacity', () => {
         fc.array(sizes, { minLength: 2, maxLength: 5 }),
         fc.integer({ min: 2, max: 8 }),
         (nodes, asked) => {
-          const cell = new Cell(
+          const cell = new CoreCluster(
             Object.fromEntries(nodes.map((_, at) => [`n${at}`, { allocatable: { memory: '8Gi' } }])),
           );
           const there = nodes.flatMap((tasks, at) => {
@@ -115,9 +117,9 @@ it('searches for moves count against the batch budget, so that a batch stays sho
 });
 
 describe('a large task among services', () => {
-  let cell: SchedulerCell;
+  let cell: SchedulerCluster;
   beforeEach(async () => {
-    cell = await SchedulerCell.open();
+    cell = await SchedulerCluster.open();
     cell.startScheduler();
   });
   afterEach(() => cell.close());

@@ -6,7 +6,7 @@ import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { ClassIndex } from '../../scheduler/core/class-index.ts';
 import { hybridPlugins, Profile } from '../../scheduler/core/profile.ts';
 import { scheduleTask } from '../../scheduler/core/schedule.ts';
-import { Cell, nodeOf, type TaskWords, taskOf } from './cell.ts';
+import { CoreCluster, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
 
 const GB = 1024 ** 3;
 
@@ -20,7 +20,7 @@ describe('image locality', () => {
   };
 
   it('prefers the node that has the image', () => {
-    const cell = new Cell({ a: {}, b: { images: { 'model:1': GB } } });
+    const cell = new CoreCluster({ a: {}, b: { images: { 'model:1': GB } } });
     expect(scheduleTask(cell.profile, cell.state.snapshot, withImage('model:1')).node).toBe('b');
     expect(scheduleTask(cell.profile, cell.state.snapshot, withImage('other:1')).node).toBe('a');
   });
@@ -28,25 +28,25 @@ describe('image locality', () => {
   it('matches every equivalent form of an image name', () => {
     for (const there of ['model:latest', 'docker.io/library/model:latest'])
       for (const asked of ['model', 'docker.io/model', 'index.docker.io/library/model:latest']) {
-        const cell = new Cell({ a: {}, b: { images: { [there]: GB } } });
+        const cell = new CoreCluster({ a: {}, b: { images: { [there]: GB } } });
         expect(scheduleTask(cell.profile, cell.state.snapshot, withImage(asked)).node).toBe('b');
       }
   });
 
   it('ignores small images, which are quick to pull', () => {
-    const cell = new Cell({ a: {}, b: { images: { 'busybox:1': 4_000_000 } } });
+    const cell = new CoreCluster({ a: {}, b: { images: { 'busybox:1': 4_000_000 } } });
     expect(scheduleTask(cell.profile, cell.state.snapshot, withImage('busybox:1')).node).toBe('a');
   });
 });
 
 describe('a task whose previous attempt failed', () => {
   const owner = { apiVersion: 'gantry.dev/v1', kind: 'Job', name: 'j', uid: 'uid-of-job', controller: true };
-  const attempt = (number: number, words: TaskWords, reason?: string) => {
+  const attempt = (number: number, words: TestTaskOptions, reason?: string) => {
     const task = taskOf(`j-0-${number}`, { job: 'j', index: 0, attempt: number, ...words });
     const status = { ...task.status, ...(reason ? { reason } : {}) };
     return { ...task, metadata: { ...task.metadata, ownerReferences: [owner] }, status };
   };
-  const next = (cell: Cell, number: number): string | undefined => {
+  const next = (cell: CoreCluster, number: number): string | undefined => {
     const task = schedulingTask(attempt(number, {}));
     const decision = new ClassIndex(cell.profile, cell.state.snapshot).schedule(task);
     expect(decision).toEqual(scheduleTask(cell.profile, cell.state.snapshot, task));
@@ -54,7 +54,7 @@ describe('a task whose previous attempt failed', () => {
   };
 
   it('avoids that node, even after the failed attempt is deleted', () => {
-    const cell = new Cell({ a: {}, b: {}, c: {} });
+    const cell = new CoreCluster({ a: {}, b: {}, c: {} });
     expect(next(cell, 0)).toBe('a');
     cell.state.setTask(attempt(0, { nodeName: 'a', phase: 'Failed' }));
     expect(next(cell, 1)).toBe('b');
@@ -64,14 +64,14 @@ describe('a task whose previous attempt failed', () => {
   });
 
   it('on every node goes to the node with the fewest failures', () => {
-    const cell = new Cell({ a: {}, b: {} });
+    const cell = new CoreCluster({ a: {}, b: {} });
     for (const [number, nodeName] of ['a', 'b', 'a'].entries())
       cell.state.setTask(attempt(number, { nodeName, phase: 'Failed' }));
     expect(next(cell, 3)).toBe('b');
   });
 
   it('ignores evictions and the failures of other jobs', () => {
-    const cell = new Cell({ a: {}, b: {} });
+    const cell = new CoreCluster({ a: {}, b: {} });
     cell.state.setTask(attempt(0, { nodeName: 'a', phase: 'Failed' }, 'Evicted'));
     expect(next(cell, 1)).toBe('a');
     cell.state.setTask(attempt(0, { nodeName: 'a', phase: 'Failed' }));
@@ -81,7 +81,7 @@ describe('a task whose previous attempt failed', () => {
 
 describe('the hybrid profile', () => {
   it('minimizes stranded resources', () => {
-    const cell = new Cell({
+    const cell = new CoreCluster({
       even: { allocatable: { cpu: '8', memory: '8Gi', pods: '10' } },
       lopsided: { allocatable: { cpu: '8', memory: '8Gi', pods: '10' } },
     }).run('there', 'lopsided', { requests: { cpu: '4', memory: '1Gi' } });
@@ -94,15 +94,15 @@ describe('the hybrid profile', () => {
 
 describe('autoscaled machines', () => {
   const labels = { 'gantry.dev/node-pool': 'big' };
-  const placedIn = (cell: Cell, words: TaskWords = {}): string | undefined => {
+  const placedIn = (cell: CoreCluster, words: TestTaskOptions = {}): string | undefined => {
     const task = schedulingTask(taskOf('asked', { requests: { cpu: '1' }, ...words }));
     const decision = new ClassIndex(cell.profile, cell.state.snapshot).schedule(task);
     expect(decision).toEqual(scheduleTask(cell.profile, cell.state.snapshot, task));
     return decision.node;
   };
 
-  const cellOfPool = (): Cell =>
-    new Cell({
+  const cellOfPool = (): CoreCluster =>
+    new CoreCluster({
       a: { labels, created: '2030-01-01T00:03:00Z' },
       b: { labels, created: '2030-01-01T00:02:00Z' },
       idle: { labels, created: '2030-01-01T00:01:00Z' },
@@ -164,7 +164,7 @@ describe('autoscaled machines', () => {
   });
 
   it('do not affect a cluster without node pools, where the fullest node wins', () => {
-    const cell = new Cell({ a: {}, b: {} }).run('b1', 'b', { requests: { cpu: '2' } });
+    const cell = new CoreCluster({ a: {}, b: {} }).run('b1', 'b', { requests: { cpu: '2' } });
     expect(placedIn(cell)).toBe('b');
   });
 });

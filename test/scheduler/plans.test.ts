@@ -9,11 +9,11 @@ import { mapConcurrently } from '../../api/server/transactions/concurrency.ts';
 import { type Allocation, readAllocation, sumOf } from '../../api/server/writes/allocation.ts';
 import type { Store, StoreEvent } from '../../api/store/store.ts';
 import type { Plan } from '../../client/client.ts';
-import { SchedulerCell } from './scheduler-cell.ts';
+import { SchedulerCluster } from './scheduler-cell.ts';
 
-let cell: SchedulerCell;
+let cell: SchedulerCluster;
 beforeEach(async () => {
-  cell = await SchedulerCell.open();
+  cell = await SchedulerCluster.open();
 });
 afterEach(() => cell.close());
 

@@ -5,7 +5,7 @@ import type { Plugin } from '../../scheduler/core/plugin.ts';
 import { requestedToCapacityRatio } from '../../scheduler/core/plugins/requested-to-capacity-ratio.ts';
 import { Profile, pluginSets } from '../../scheduler/core/profile.ts';
 import { rankNodes } from '../../scheduler/core/schedule.ts';
-import { Cell, type NodeWords, type TaskWords, taskOf } from './cell.ts';
+import { CoreCluster, type TestNodeOptions, type TestTaskOptions, taskOf } from './cell.ts';
 
 const ratio = requestedToCapacityRatio({
   shape: [
@@ -38,7 +38,7 @@ describe.each(plugins.map((plugin) => [plugin.name, plugin] as const))('%s', (na
 
 describe('score explanations', () => {
   const zone = 'topology.kubernetes.io/zone';
-  const inZone = (value: string, words: NodeWords = {}): NodeWords => ({
+  const inZone = (value: string, words: TestNodeOptions = {}): TestNodeOptions => ({
     labels: { [zone]: value },
     ...words,
   });
@@ -47,17 +47,17 @@ describe('score explanations', () => {
   const gpu = { requests: { cpu: '1', 'gantry.dev/gpu-milli': '600' } };
 
   const whyOn = (
-    cell: Cell,
+    cell: CoreCluster,
     node: string,
     plugin: string,
-    words: TaskWords,
+    words: TestTaskOptions,
     profile = cell.profile,
   ): string | undefined =>
     rankNodes(profile, cell.state.snapshot, schedulingTask(taskOf('asked', words)))
       .find((ranked) => ranked.node === node)
       ?.scores.find((score) => score.plugin === plugin)?.why;
 
-  it.each<[plugin: string, task: TaskWords, words: string]>([
+  it.each<[plugin: string, task: TestTaskOptions, words: string]>([
     ['JobSpreading', { job: 'web' }, "2 of the job's tasks on this node (highest: 2)"],
     ['DomainSpreading', { job: 'web' }, `2 of the job's tasks in the same ${zone} (highest: 2)`],
     ['BestFit', { requests: { cpu: '1', memory: '2Gi' } }, 'cpu 75 %, memory 25 % allocated with this task'],
@@ -105,7 +105,7 @@ describe('score explanations', () => {
       'matches 100 % of the preferred node affinity, by weight',
     ],
   ])('%s', (plugin, task, words) => {
-    const cell = new Cell({
+    const cell = new CoreCluster({
       n1: inZone('a', { taints: [{ key: 'slow', effect: 'PreferNoSchedule' }] }),
       n2: inZone('b'),
     });
@@ -115,7 +115,7 @@ describe('score explanations', () => {
   });
 
   it('Fragmentation', () => {
-    const cell = new Cell({ n1: { devices: ['gpu0', 'gpu1'] }, n2: { devices: ['gpu0'] } }).run(
+    const cell = new CoreCluster({ n1: { devices: ['gpu0', 'gpu1'] }, n2: { devices: ['gpu0'] } }).run(
       'old',
       'n1',
       gpu,
@@ -126,7 +126,10 @@ describe('score explanations', () => {
   });
 
   it('plugins of other profiles', () => {
-    const cell = new Cell({ n1: {} }).run('long', 'n1', { requests: { cpu: '2' }, restartPolicy: 'Always' });
+    const cell = new CoreCluster({ n1: {} }).run('long', 'n1', {
+      requests: { cpu: '2' },
+      restartPolicy: 'Always',
+    });
     const spread = new Profile(pluginSets.get('spread'));
     const segregate = new Profile(pluginSets.get('segregate'));
     const task = { requests: { cpu: '1', memory: '2Gi' } };

@@ -9,7 +9,7 @@ import { PreemptionIndex } from '../../scheduler/core/preemption-index.ts';
 import { scheduleTask } from '../../scheduler/core/schedule.ts';
 import { Decider } from '../../scheduler/decider.ts';
 import { SchedulingQueue } from '../../scheduler/queue.ts';
-import { Cell, taskOf } from './cell.ts';
+import { CoreCluster, taskOf } from './cell.ts';
 
 const namesOf = (victims: readonly { key: string }[]): string[] =>
   victims.map(({ key }) => key.replace('default/', '')).sort();
@@ -31,13 +31,13 @@ describe('bands', () => {
 describe('preemption', () => {
   const full = { allocatable: { cpu: '2', memory: '4Gi', pods: '10' } };
   const cpu = (amount: string, priority = 0) => ({ requests: { cpu: amount }, priority });
-  const find = (cell: Cell, words: Parameters<typeof taskOf>[1]) => {
+  const find = (cell: CoreCluster, words: Parameters<typeof taskOf>[1]) => {
     const found = new PreemptionIndex(cell.profile, cell.state).find(schedulingTask(taskOf('p', words)));
     return found && [found.node, ...namesOf(found.victims)];
   };
 
   it('skips nodes that the task could not use even if they were empty', () => {
-    const cell = new Cell({ n1: { ...full, cordoned: true }, n2: { ...full, labels: { zone: 'b' } } })
+    const cell = new CoreCluster({ n1: { ...full, cordoned: true }, n2: { ...full, labels: { zone: 'b' } } })
       .run('a', 'n1', cpu('2'))
       .run('b', 'n2', cpu('2'));
     expect(find(cell, cpu('1', 100_000))).toEqual(['n2', 'b']);
@@ -46,7 +46,9 @@ describe('preemption', () => {
 
   it('frees a host port by preempting only the task that holds it', () => {
     const port = { ports: [{ containerPort: 8080 }] };
-    const cell = new Cell({ n1: full }).run('web', 'n1', { ...cpu('1'), ...port }).run('job', 'n1', cpu('1'));
+    const cell = new CoreCluster({ n1: full })
+      .run('web', 'n1', { ...cpu('1'), ...port })
+      .run('job', 'n1', cpu('1'));
     expect(find(cell, { ...cpu('1', 100_000), ...port })).toEqual(['n1', 'web']);
     cell
       .run('web', 'n1', { ...cpu('1'), ...port, phase: 'Failed' })
@@ -55,13 +57,13 @@ describe('preemption', () => {
   });
 
   it('needs no victims if terminating tasks will free enough capacity', () => {
-    const cell = new Cell({ n1: full, n2: full }).run('a', 'n1', cpu('2')).run('b', 'n2', cpu('2'));
+    const cell = new CoreCluster({ n1: full, n2: full }).run('a', 'n1', cpu('2')).run('b', 'n2', cpu('2'));
     cell.state.setEnding('uid-of-b', true);
     expect(find(cell, cpu('1', 100_000))).toEqual(['n2']);
   });
 
   it('does not give capacity held for one preemptor to another of the same priority', () => {
-    const cell = new Cell({ n1: full, n2: full }).run('a', 'n1', cpu('2')).run('b', 'n2', cpu('2'));
+    const cell = new CoreCluster({ n1: full, n2: full }).run('a', 'n1', cpu('2')).run('b', 'n2', cpu('2'));
     const first = schedulingTask(taskOf('first', cpu('2', 100_000)));
     cell.state.keepRoom({ node: 'n1', task: first, awaited: ['uid-of-a'] });
     cell.state.setEnding('uid-of-a', true);
@@ -87,7 +89,7 @@ describe('preemption', () => {
   });
 
   it('frees a whole GPU from all tasks that share it, and a fraction from as few as possible', () => {
-    const cell = new Cell({ n1: { devices: ['gpu0', 'gpu1'] } })
+    const cell = new CoreCluster({ n1: { devices: ['gpu0', 'gpu1'] } })
       .run('a', 'n1', onGpu('gpu0', 300, 50))
       .run('b', 'n1', onGpu('gpu0', 300))
       .run('c', 'n1', onGpu('gpu1', 700, 50))
@@ -100,7 +102,7 @@ describe('preemption', () => {
   });
 
   it('does not give a GPU that is being freed for one preemptor to the next', () => {
-    const cell = new Cell({ n1: { devices: ['gpu0', 'gpu1'] } })
+    const cell = new CoreCluster({ n1: { devices: ['gpu0', 'gpu1'] } })
       .run('a', 'n1', onGpu('gpu0', 600))
       .run('b', 'n1', onGpu('gpu1', 600));
     const first = schedulingTask(taskOf('first', gpus(700, 100_000)));
@@ -121,7 +123,7 @@ describe('preemption', () => {
       fc.array(anyRun, { maxLength: 30 }),
       fc.constantFrom(300, 700, 1000, 2000),
       (runs, milli) => {
-        const cell = new Cell({ n1: { devices: ['a', 'b', 'c'] }, n2: { devices: ['a', 'b'] } });
+        const cell = new CoreCluster({ n1: { devices: ['a', 'b', 'c'] }, n2: { devices: ['a', 'b'] } });
         for (const [at, run] of runs.entries()) {
           const { node } = cell.decide(gpus(run.milli));
           const task = schedulingTask(taskOf(`t${at}`, gpus(run.milli, run.priority)));
@@ -169,7 +171,7 @@ describe('preemption', () => {
     ['anti-affinity of its own', { ...cpu('500m', 100_000), ...blue, ...apart }, blue],
     ['anti-affinity of those there', { ...cpu('500m', 100_000), ...blue }, { ...blue, ...apart }],
   ])('for %s evicts only the conflicting tasks', (_name, preemptor, other) => {
-    const cell = new Cell({ n1: full, n2: full })
+    const cell = new CoreCluster({ n1: full, n2: full })
       .run('other', 'n1', { ...cpu('500m'), ...other })
       .run('plain', 'n1', cpu('500m'))
       .run('above', 'n2', { ...cpu('500m', 200_000), ...other });
@@ -179,7 +181,10 @@ describe('preemption', () => {
   });
 
   it('for a required spread constraint evicts only the tasks above maxSkew', () => {
-    const cell = new Cell({ n1: full, n2: { ...full, allocatable: { ...full.allocatable, cpu: '100m' } } })
+    const cell = new CoreCluster({
+      n1: full,
+      n2: { ...full, allocatable: { ...full.allocatable, cpu: '100m' } },
+    })
       .run('first', 'n1', { ...cpu('500m', 50), ...blue })
       .run('second', 'n1', { ...cpu('500m'), ...blue })
       .run('third', 'n1', { ...cpu('500m'), ...blue });
@@ -194,7 +199,7 @@ describe('preemption', () => {
   });
 
   it('immediately gives held but unused capacity to a task of higher priority', () => {
-    const cell = new Cell({ n1: full });
+    const cell = new CoreCluster({ n1: full });
     const queue: SchedulingQueue = new SchedulingQueue({
       clock: new VirtualClock(),
       sort: cell.profile.queueSort,
@@ -224,7 +229,7 @@ describe('preemption', () => {
     const anyTask = fc.constantFrom({}, blue, { ...blue, ...apart }, { ...blue, ...spreadOut });
     fc.assert(
       fc.property(fc.array(anyRun, { minLength: 10, maxLength: 60 }), anyTask, (runs, asked) => {
-        const cell = new Cell(Object.fromEntries([0, 1, 2, 3, 4].map((name) => [`n${name}`, full])));
+        const cell = new CoreCluster(Object.fromEntries([0, 1, 2, 3, 4].map((name) => [`n${name}`, full])));
         const index = new PreemptionIndex(cell.profile, cell.state);
         const task = schedulingTask(taskOf('p', { ...cpu('2', 200_000), ...asked }));
         for (const { name, node, over, ...run } of runs) {

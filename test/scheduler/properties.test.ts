@@ -6,12 +6,12 @@ import { VirtualClock } from '../../lib/clock.ts';
 import type { Batch, Displacement } from '../../scheduler/batch.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
 import { type SchedulingTask, schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
-import { givesHope } from '../../scheduler/core/hints.ts';
+import { mayBecomeSchedulable } from '../../scheduler/core/hints.ts';
 import { Profile } from '../../scheduler/core/profile.ts';
 import { scheduleTask } from '../../scheduler/core/schedule.ts';
 import { Decider } from '../../scheduler/decider.ts';
 import { SchedulingQueue } from '../../scheduler/queue.ts';
-import { type NodeWords, nodeOf, type TaskWords, taskOf } from './cell.ts';
+import { type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
 import { anyRelations } from './related-tasks.ts';
 
 type Step =
@@ -22,8 +22,8 @@ type Step =
   | { do: 'lose'; node: number };
 
 interface Scenario {
-  nodes: NodeWords[];
-  tasks: TaskWords[];
+  nodes: TestNodeOptions[];
+  tasks: TestTaskOptions[];
   steps: Step[];
 }
 
@@ -35,7 +35,7 @@ const anyNode = fc.record({
   }),
   labels: fc.record({ zone: fc.constantFrom('a', 'b') }),
   cordoned: fc.boolean(),
-}) satisfies fc.Arbitrary<NodeWords>;
+}) satisfies fc.Arbitrary<TestNodeOptions>;
 
 const anyTask = fc.record({
   requests: fc.record({
@@ -45,7 +45,7 @@ const anyTask = fc.record({
   priority: fc.constantFrom(0, 100_000, 200_000, 250_000),
   nodeSelector: fc.constantFrom<Record<string, string>>({}, { zone: 'a' }),
   ports: fc.constantFrom<{ containerPort: number }[]>([], [], [{ containerPort: 8080 }]),
-}) satisfies fc.Arbitrary<TaskWords>;
+}) satisfies fc.Arbitrary<TestTaskOptions>;
 
 const anyRelatedTask = fc
   .tuple(anyTask, anyRelations)
@@ -76,7 +76,7 @@ class Play {
     clock: new VirtualClock(),
     sort: this.profile.queueSort,
     hint: (event, task, refusedBy) =>
-      givesHope(this.profile, this.state.snapshot, { event, task, refusedBy }),
+      mayBecomeSchedulable(this.profile, this.state.snapshot, { event, task, refusedBy }),
   });
   readonly decider = new Decider({
     profile: this.profile,

@@ -8,7 +8,7 @@ import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import type { ClusterEvent } from '../../scheduler/core/plugin.ts';
 import { prioritySort } from '../../scheduler/core/plugins/priority-sort.ts';
 import { type QueuedTask, SchedulingQueue } from '../../scheduler/queue.ts';
-import { type TaskWords, taskOf } from './cell.ts';
+import { type TestTaskOptions, taskOf } from './cell.ts';
 
 const released: ClusterEvent = { type: 'TaskReleased', slot: 0 };
 const added: ClusterEvent = { type: 'NodeAdded', slot: 0 };
@@ -22,7 +22,8 @@ function queueOf() {
     sort: prioritySort.queueSort,
     hint: (event, _task, filters) => (event.type === 'TaskReleased' ? filters.has('Fit') : true),
   });
-  const add = (name: string, words: TaskWords = {}): void => queue.add(schedulingTask(taskOf(name, words)));
+  const add = (name: string, words: TestTaskOptions = {}): void =>
+    queue.add(schedulingTask(taskOf(name, words)));
   const takeNames = (max = 100): string[] =>
     queue.take(max).map(({ task }) => task.key.replace('default/', ''));
   const parkAll = (filter = 'Fit'): void => {

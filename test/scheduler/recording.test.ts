@@ -4,15 +4,15 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Profile, spreadingPlugins } from '../../scheduler/core/profile.ts';
 import { recorded, replay } from '../../scheduler/recording.ts';
 import { nodeOf, taskOf } from './cell.ts';
-import { SchedulerCell } from './scheduler-cell.ts';
+import { SchedulerCluster } from './scheduler-cell.ts';
 
 const profile = new Profile();
 const small = { allocatable: { cpu: '4', memory: '8Gi', pods: '10' } };
 
 describe('the recording of a running scheduler', () => {
-  let cell: SchedulerCell;
+  let cell: SchedulerCluster;
   beforeEach(async () => {
-    cell = await SchedulerCell.open();
+    cell = await SchedulerCluster.open();
   });
   afterEach(() => cell.close());
 

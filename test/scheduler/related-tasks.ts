@@ -1,6 +1,6 @@
 /** Generators of tasks with inter-task affinity and spread constraints, for the property tests. */
 import fc from 'fast-check';
-import type { TaskWords } from './cell.ts';
+import type { TestTaskOptions } from './cell.ts';
 
 const app = (value: string) => ({ matchLabels: { app: value } });
 const anyApp = fc.constantFrom('a', 'b');
@@ -54,4 +54,4 @@ export const anyRelations = fc.record(
     ),
   },
   { requiredKeys: ['labels'] },
-) satisfies fc.Arbitrary<TaskWords>;
+) satisfies fc.Arbitrary<TestTaskOptions>;

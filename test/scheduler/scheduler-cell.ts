@@ -6,11 +6,11 @@ import type { Client, Draft } from '../../client/client.ts';
 import { LeaderElection } from '../../client/leader-election.ts';
 import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
 import { Scheduler } from '../../scheduler/scheduler.ts';
-import { type NodeWords, nodeOf, type TaskWords, taskOf } from './cell.ts';
+import { type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
 
 const user = { name: 'system:gantry-scheduler', groups: ['system:gantry', 'system:authenticated'] };
 
-export class SchedulerCell {
+export class SchedulerCluster {
   readonly cluster: TestCluster;
   readonly #stops: (() => Promise<unknown>)[] = [];
 
@@ -18,8 +18,8 @@ export class SchedulerCell {
     this.cluster = cluster;
   }
 
-  static async open(): Promise<SchedulerCell> {
-    return new SchedulerCell(await testCluster());
+  static async open(): Promise<SchedulerCluster> {
+    return new SchedulerCluster(await testCluster());
   }
 
   async close(): Promise<void> {
@@ -74,13 +74,13 @@ export class SchedulerCell {
     return scheduler;
   }
 
-  async createNode(name: string, words: NodeWords = {}): Promise<void> {
+  async createNode(name: string, words: TestNodeOptions = {}): Promise<void> {
     const { spec, metadata, status } = nodeOf(name, words);
     const created = await this.cluster.client.create(Node, { metadata, spec });
     await this.cluster.client.updateStatus(Node, { ...created, status });
   }
 
-  async createTask(name: string, words: TaskWords = {}): Promise<void> {
+  async createTask(name: string, words: TestTaskOptions = {}): Promise<void> {
     const { spec, metadata } = taskOf(name, words);
     const { labels = {} } = metadata;
     await this.cluster.client.create(Task, { metadata: { namespace: 'default', name, labels }, spec });

@@ -2,10 +2,10 @@
 import { describe, expect, it } from 'vitest';
 import { Job, PriorityClass, type Task } from '../../api/kinds/resources.ts';
 import { SchedulerCore } from '../../scheduler/scheduler-core.ts';
-import { type NodeWords, nodeOf, type TaskWords, taskOf } from './cell.ts';
+import { type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
 
-const small: NodeWords = { allocatable: { cpu: '2', memory: '4Gi', pods: '1000' } };
-const cpu = (amount: string, priority = 0): TaskWords => ({ requests: { cpu: amount }, priority });
+const small: TestNodeOptions = { allocatable: { cpu: '2', memory: '4Gi', pods: '1000' } };
+const cpu = (amount: string, priority = 0): TestTaskOptions => ({ requests: { cpu: amount }, priority });
 
 /** A scheduler core that has been running for an hour, with one node for each given name. */
 class Play {
@@ -16,7 +16,7 @@ class Play {
     for (const name of nodes) this.core.set(nodeOf(name, small));
   }
 
-  add(name: string, words: TaskWords = {}, generation = 1): void {
+  add(name: string, words: TestTaskOptions = {}, generation = 1): void {
     const task = taskOf(name, words);
     this.core.set({ ...task, metadata: { ...task.metadata, generation } });
   }
@@ -130,7 +130,7 @@ it('capacity nominated by another scheduler is held for its task, except against
 });
 
 describe('a preemptor', () => {
-  const important = (amount: string): TaskWords => cpu(amount, 200_000);
+  const important = (amount: string): TestTaskOptions => cpu(amount, 200_000);
   /** Schedules one batch, and returns each preemptor followed by its victims. */
   const displaced = ({ core }: Play): string[][] =>
     core
@@ -151,7 +151,7 @@ describe('a preemptor', () => {
   });
 
   describe('that was nominated to n1 rather than n2', () => {
-    const large: NodeWords = { allocatable: { cpu: '4', memory: '4Gi', pods: '10' } };
+    const large: TestNodeOptions = { allocatable: { cpu: '4', memory: '4Gi', pods: '10' } };
     const waiting = (amount: string): Play => {
       const play = new Play();
       for (const name of ['n1', 'n2']) play.core.set(nodeOf(name, large));
@@ -241,7 +241,7 @@ describe('a preemptor', () => {
 });
 
 describe('a gang', () => {
-  const member = (minMember: number, amount = '2', priority = 0): TaskWords => ({
+  const member = (minMember: number, amount = '2', priority = 0): TestTaskOptions => ({
     ...cpu(amount, priority),
     job: 'g',
     gang: { minMember },

@@ -7,7 +7,7 @@ import type { ResourceList } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
 import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
 import { Scheduler } from '../../scheduler/scheduler.ts';
-import { type NodeWords, nodeOf, type TaskWords, taskOf } from './cell.ts';
+import { type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
 
 const user = { name: 'system:gantry-scheduler', groups: ['system:gantry', 'system:authenticated'] };
 
@@ -42,13 +42,13 @@ async function startScheduler(name = 'default-scheduler', client?: Client): Prom
   return scheduler;
 }
 
-async function createNode(name: string, words: NodeWords = {}): Promise<void> {
+async function createNode(name: string, words: TestNodeOptions = {}): Promise<void> {
   const { spec, metadata, status } = nodeOf(name, words);
   const created = await cluster.client.create(Node, { metadata, spec });
   await cluster.client.updateStatus(Node, { ...created, status });
 }
 
-async function createTask(name: string, words: TaskWords = {}): Promise<void> {
+async function createTask(name: string, words: TestTaskOptions = {}): Promise<void> {
   const { metadata, spec } = taskOf(name, words);
   const { namespace = 'default', labels = {} } = metadata;
   await cluster.client.create(Task, { metadata: { namespace, name, labels }, spec });
@@ -76,7 +76,7 @@ async function reportPhase(name: string, phase: Task['status']['phase']): Promis
   );
 }
 
-const cpu = (amount: string): TaskWords => ({ requests: { cpu: amount, memory: '64Mi' } });
+const cpu = (amount: string): TestTaskOptions => ({ requests: { cpu: amount, memory: '64Mi' } });
 const small: ResourceList = { cpu: '2', memory: '4Gi', pods: '10' };
 
 describe('binding', () => {
@@ -166,7 +166,7 @@ describe('binding', () => {
 });
 
 describe('preemption', () => {
-  const inClass = (priorityClassName: string, amount: string): TaskWords => ({
+  const inClass = (priorityClassName: string, amount: string): TestTaskOptions => ({
     ...cpu(amount),
     priorityClassName,
   });
@@ -225,7 +225,7 @@ describe('preemption', () => {
     expect([await isEnding('scrap-0'), await isEnding('scrap-1')].filter(Boolean).length).toBe(1);
   });
 
-  it.each<[string, TaskWords]>([
+  it.each<[string, TestTaskOptions]>([
     [
       'anti-affinity',
       {

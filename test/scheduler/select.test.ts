@@ -12,19 +12,19 @@ import { defaultPlugins, Profile } from '../../scheduler/core/profile.ts';
 import { scheduleTask } from '../../scheduler/core/schedule.ts';
 import { Decider } from '../../scheduler/decider.ts';
 import { SchedulingQueue } from '../../scheduler/queue.ts';
-import { Cell, nodeOf, taskOf } from './cell.ts';
+import { CoreCluster, nodeOf, taskOf } from './cell.ts';
 
 const sized = (cpu: number, memory: number) => ({ allocatable: { cpu: `${cpu}m`, memory: `${memory}` } });
 const asks = (cpu: number, memory: number) => ({ requests: { cpu: `${cpu}m`, memory: `${memory}` } });
 
 describe('best fit', () => {
   it('"nothing scheduled, resources requested, differently sized machines": 62 beats 50', () => {
-    const cell = new Cell({ machine1: sized(4000, 10_000), machine2: sized(6000, 10_000) });
+    const cell = new CoreCluster({ machine1: sized(4000, 10_000), machine2: sized(6000, 10_000) });
     expect(cell.decide(asks(3000, 5000))).toMatchObject({ node: 'machine1', score: 62 });
   });
 
   it('"no resources requested, pods scheduled with resources": the fuller machine', () => {
-    const cell = new Cell({ machine1: sized(10_000, 20_000), machine2: sized(10_000, 20_000) })
+    const cell = new CoreCluster({ machine1: sized(10_000, 20_000), machine2: sized(10_000, 20_000) })
       .run('a', 'machine1', asks(6000, 0))
       .run('b', 'machine2', asks(6000, 5000));
     expect(cell.decide()).toMatchObject({ node: 'machine2', score: 42 });
@@ -34,14 +34,14 @@ describe('best fit', () => {
     const gpus = (count: number) => ({
       allocatable: { cpu: '8', memory: '8Gi', 'example.com/gpu': `${count}` },
     });
-    const cell = new Cell({ n1: gpus(8), n2: gpus(2) });
+    const cell = new CoreCluster({ n1: gpus(8), n2: gpus(2) });
     expect(cell.answer({ requests: { cpu: '1', 'example.com/gpu': '2' } })).toBe('n2');
   });
 });
 
 describe('ties', () => {
   it('between equal rounded scores the tighter fit wins', () => {
-    const cell = new Cell({ n1: sized(10_000, 10_000), n2: sized(9_990, 10_000) });
+    const cell = new CoreCluster({ n1: sized(10_000, 10_000), n2: sized(9_990, 10_000) });
     expect(cell.decide(asks(1000, 1000))).toMatchObject({ node: 'n2', score: 10 });
   });
 
@@ -51,11 +51,11 @@ describe('ties', () => {
       ['n10', 'n2', 'n1'],
       ['n2', 'n10', 'n1'],
     ])
-      expect(new Cell(Object.fromEntries(order.map((name) => [name, {}]))).answer()).toBe('n1');
+      expect(new CoreCluster(Object.fromEntries(order.map((name) => [name, {}]))).answer()).toBe('n1');
   });
 
   it('a decision has no side effects, so repeating it gives the same result', () => {
-    const cell = new Cell({ n1: {}, n2: {} });
+    const cell = new CoreCluster({ n1: {}, n2: {} });
     expect(cell.decide(asks(100, 100))).toEqual(cell.decide(asks(100, 100)));
   });
 });
@@ -110,7 +110,7 @@ describe('node table', () => {
   });
 
   it('a removed node is never chosen, and its row is reused once its tasks are deleted', () => {
-    const cell = new Cell({ n1: {}, n2: {} }).run('there', 'n1', asks(100, 100));
+    const cell = new CoreCluster({ n1: {}, n2: {} }).run('there', 'n1', asks(100, 100));
     cell.state.removeNode('n1');
     expect(cell.answer()).toBe('n2');
     cell.state.removeTask('uid-of-there');
@@ -136,7 +136,7 @@ describe('profile', () => {
       },
       weight,
     });
-    const { snapshot } = new Cell({ n1: {}, n2: {} }).state;
+    const { snapshot } = new CoreCluster({ n1: {}, n2: {} }).state;
     const profile = new Profile([...defaultPlugins, likes('n1', 10), likes('n2', 11)]);
     expect(scheduleTask(profile, snapshot, schedulingTask(taskOf('t'))).node).toBe('n2');
   });
@@ -153,7 +153,7 @@ describe('a plugin that throws', () => {
       score: () => {},
     };
     const profile = new Profile([...defaultPlugins, { plugin: fussy }]);
-    const { state } = new Cell({ n1: {} });
+    const { state } = new CoreCluster({ n1: {} });
     const queue = new SchedulingQueue({
       clock: new VirtualClock(),
       sort: profile.queueSort,

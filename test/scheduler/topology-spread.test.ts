@@ -7,7 +7,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { feasible } from '../../scheduler/core/plugin.ts';
 import { topologySpread } from '../../scheduler/core/plugins/topology-spread.ts';
-import { Cell, type NodeWords, type TaskWords, taskOf } from './cell.ts';
+import { CoreCluster, type TestNodeOptions, type TestTaskOptions, taskOf } from './cell.ts';
 
 type Constraint = NonNullable<Task['spec']['topologySpreadConstraints']>[number];
 
@@ -27,7 +27,7 @@ function over(topologyKey: string, words: Partial<Constraint> = {}): Constraint 
 }
 
 /** Two zones of two nodes: a and b are in zone1, x and y in zone2. */
-const zones: Record<string, NodeWords> = {
+const zones: Record<string, TestNodeOptions> = {
   'node-a': { labels: { zone: 'zone1' } },
   'node-b': { labels: { zone: 'zone1' } },
   'node-x': { labels: { zone: 'zone2' } },
@@ -35,15 +35,23 @@ const zones: Record<string, NodeWords> = {
 };
 
 /** Builds a cluster with the given number of labeled tasks on each node. */
-function cellWith(counts: Record<string, number>, nodes = zones, words: TaskWords = { labels: foo }): Cell {
-  const cell = new Cell(nodes);
+function cellWith(
+  counts: Record<string, number>,
+  nodes = zones,
+  words: TestTaskOptions = { labels: foo },
+): CoreCluster {
+  const cell = new CoreCluster(nodes);
   for (const [node, count] of Object.entries(counts))
     for (let at = 0; at < count; at++) cell.run(`${node}-${at}`, node, words);
   return cell;
 }
 
 /** Returns the nodes that pass the plugin's filter. */
-function admitted(cell: Cell, constraints: Constraint[], words: TaskWords = { labels: foo }): string[] {
+function admitted(
+  cell: CoreCluster,
+  constraints: Constraint[],
+  words: TestTaskOptions = { labels: foo },
+): string[] {
   const task = schedulingTask(taskOf('asked', { topologySpreadConstraints: constraints, ...words }));
   const { snapshot } = cell.state;
   const column = new Uint8Array(snapshot.size);
@@ -172,7 +180,7 @@ describe('several constraints', () => {
 describe('soft constraints', () => {
   const soft = (key: string): Constraint => over(key, { whenUnsatisfiable: 'ScheduleAnyway' });
 
-  function scores(cell: Cell, constraints: Constraint[]): Record<string, number> {
+  function scores(cell: CoreCluster, constraints: Constraint[]): Record<string, number> {
     const task = schedulingTask(taskOf('asked', { topologySpreadConstraints: constraints, labels: foo }));
     const { snapshot } = cell.state;
     const column = new Float64Array(snapshot.size);
@@ -220,7 +228,7 @@ describe('a task with spread constraints', () => {
     const nodes = Object.fromEntries(
       ['z1', 'z1', 'z1', 'z1', 'z2', 'z2', 'z3'].map((zone, at) => [`n${at}`, { labels: { zone } }]),
     );
-    const cell = new Cell(nodes);
+    const cell = new CoreCluster(nodes);
     const counts: Record<string, number> = {};
     for (let at = 0; at < 10; at++) {
       const { node = '' } = cell.decide({ labels: foo, topologySpreadConstraints: [over('zone')] });

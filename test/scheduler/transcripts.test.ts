@@ -10,11 +10,11 @@ import type { Task } from '../../api/kinds/tasks/task.ts';
 import { VirtualClock } from '../../lib/clock.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
-import { givesHope } from '../../scheduler/core/hints.ts';
+import { mayBecomeSchedulable } from '../../scheduler/core/hints.ts';
 import { Profile } from '../../scheduler/core/profile.ts';
 import { Decider } from '../../scheduler/decider.ts';
 import { SchedulingQueue } from '../../scheduler/queue.ts';
-import { type NodeWords, nodeOf, taskOf } from './cell.ts';
+import { type TestNodeOptions, nodeOf, taskOf } from './cell.ts';
 
 const directory = join(import.meta.dirname, 'transcripts');
 const resources = ['cpu', 'memory', 'pods', 'ephemeral-storage', 'example.com/gpu'];
@@ -23,13 +23,13 @@ const resources = ['cpu', 'memory', 'pods', 'ephemeral-storage', 'example.com/gp
  * A command's arguments, such as `cpu=2 zone=a cordoned`, as key-value pairs. A bare word has the value
  * "true".
  */
-type Words = Record<string, string>;
+type CommandArguments = Record<string, string>;
 
 /** The scheduler state that a transcript's commands act on. */
 class Stage {
   readonly clock = new VirtualClock();
   readonly profile = new Profile();
-  readonly nodes = new Map<string, NodeWords>();
+  readonly nodes = new Map<string, TestNodeOptions>();
   readonly state: ClusterState = new ClusterState(
     (event) => this.queue.wake(event),
     (key) => this.queue.activate(key),
@@ -38,7 +38,7 @@ class Stage {
     clock: this.clock,
     sort: this.profile.queueSort,
     hint: (event, task, refusedBy) =>
-      givesHope(this.profile, this.state.snapshot, { event, task, refusedBy }),
+      mayBecomeSchedulable(this.profile, this.state.snapshot, { event, task, refusedBy }),
   });
   readonly decider = new Decider({
     profile: this.profile,
@@ -55,7 +55,7 @@ class Stage {
     const words = Object.fromEntries(rest.map(pairOf));
     switch (command) {
       case 'node':
-        return this.#setNode(subject, wordsOfNode(words));
+        return this.#setNode(subject, nodeOptionsOf(words));
       case 'cordon':
       case 'uncordon':
         return this.#setNode(subject, { ...this.nodes.get(subject), cordoned: command === 'cordon' });
@@ -80,13 +80,13 @@ class Stage {
     }
   }
 
-  #setNode(name: string, words: NodeWords): string[] {
+  #setNode(name: string, words: TestNodeOptions): string[] {
     this.nodes.set(name, words);
     this.state.setNode(nodeOf(name, words));
     return [];
   }
 
-  #addTask(name: string, words: Words): string[] {
+  #addTask(name: string, words: CommandArguments): string[] {
     const { priority = '0', job, gang, within, port, zone, tolerate } = words;
     const task = taskOf(name, {
       requests: pick(words, resources),
@@ -129,11 +129,11 @@ function pairOf(word: string): [string, string] {
   return at < 0 ? [word, 'true'] : [word.slice(0, at), word.slice(at + 1)];
 }
 
-function pick(words: Words, keys: readonly string[]): Words {
+function pick(words: CommandArguments, keys: readonly string[]): CommandArguments {
   return Object.fromEntries(Object.entries(words).filter(([key]) => keys.includes(key)));
 }
 
-function wordsOfNode({ zone, rack, taint, cordoned, ready, ...words }: Words): NodeWords {
+function nodeOptionsOf({ zone, rack, taint, cordoned, ready, ...words }: CommandArguments): TestNodeOptions {
   return {
     allocatable: pick(words, resources),
     ...(zone ? { labels: { zone } } : {}),

@@ -11,12 +11,12 @@ import { ClassIndex } from '../../scheduler/core/class-index.ts';
 import { defaultPlugins, Profile } from '../../scheduler/core/profile.ts';
 import { scheduleTask } from '../../scheduler/core/schedule.ts';
 import { loadUserPlugins, UserPlugins } from '../../scheduler/user-plugins/load-plugins.ts';
-import { Cell, nodeOf, type TaskWords, taskOf } from './cell.ts';
+import { CoreCluster, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-plugins-'));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
-function cellWith(plugins: UserPlugins, cell: Cell) {
+function cellWith(plugins: UserPlugins, cell: CoreCluster) {
   const profile = new Profile([...defaultPlugins, ...plugins.entries]);
   const failures: string[] = [];
   plugins.onFailure(({ plugin, message }) => {
@@ -24,7 +24,7 @@ function cellWith(plugins: UserPlugins, cell: Cell) {
     cell.state.voidAnswers();
   });
   const index = new ClassIndex(profile, cell.state.snapshot);
-  const decide = (words: TaskWords = {}): string => {
+  const decide = (words: TestTaskOptions = {}): string => {
     const task = profile.sign(schedulingTask(taskOf('asked', words)));
     const decision = index.schedule(task);
     expect(decision).toEqual(scheduleTask(profile, cell.state.snapshot, task));
@@ -38,7 +38,7 @@ const of = (source: string): UserPlugins => new UserPlugins(`module.exports = ${
 describe('user plugins', () => {
   it('the example filters, scores and explains its rejections', async () => {
     const plugins = await loadUserPlugins('docs/examples/scheduler-plugins.ts');
-    const cell = new Cell({
+    const cell = new CoreCluster({
       a: {},
       b: { labels: { energy: 'solar' } },
       c: { labels: { 'licences/matlab': '' } },
@@ -58,7 +58,7 @@ describe('user plugins', () => {
       name: 'Half', readsFree: true,
       filter: (task, { allocatable, free }) => free.cpu > allocatable.cpu / 2 ? undefined : 'half full',
     }`);
-    const cell = new Cell({ a: {}, b: {} });
+    const cell = new CoreCluster({ a: {}, b: {} });
     const { decide } = cellWith(plugins, cell);
     expect(decide()).toBe('a');
     cell.run('one', 'a', { requests: { cpu: '2' } }).run('two', 'b', { requests: { cpu: '3' } });
@@ -76,7 +76,7 @@ describe('user plugins', () => {
     ] as const) {
       const file = join(scratch, name);
       writeFileSync(file, source);
-      expect(cellWith(await loadUserPlugins(file), new Cell({ a: {}, b: {} })).decide()).toBe('b');
+      expect(cellWith(await loadUserPlugins(file), new CoreCluster({ a: {}, b: {} })).decide()).toBe('b');
     }
   });
 
@@ -93,7 +93,7 @@ describe('user plugins', () => {
       "import { wanted } from './names.ts';\n" +
         "export default { name: 'Only', filter: (_t: unknown, node: { name: string }) => node.name === wanted ? undefined : 'not it' };\n",
     );
-    expect(cellWith(await loadUserPlugins(file), new Cell({ a: {}, b: {} })).decide()).toBe('b');
+    expect(cellWith(await loadUserPlugins(file), new CoreCluster({ a: {}, b: {} })).decide()).toBe('b');
   });
 
   it.each([
@@ -119,7 +119,7 @@ describe('a plugin that', () => {
       { name: 'Bad', filter: ${filter} },
       { name: 'Good', filter: (task, node) => node.name === 'b' ? undefined : 'not b' },
     ]`);
-    const { decide, failures } = cellWith(plugins, new Cell({ a: {}, b: {} }));
+    const { decide, failures } = cellWith(plugins, new CoreCluster({ a: {}, b: {} }));
     expect([decide(), decide()]).toEqual(['b', 'b']);
     expect(failures).toHaveLength(1);
     expect(failures[0]).toMatch(problem);
@@ -130,7 +130,7 @@ describe('a plugin that', () => {
       if (task.labels.odd) throw new Error('odd');
       return 'never';
     } }`);
-    const { decide, failures } = cellWith(plugins, new Cell({ a: {} }));
+    const { decide, failures } = cellWith(plugins, new CoreCluster({ a: {} }));
     expect(decide()).toContain('1 never');
     expect(decide({ labels: { odd: 'yes' } })).toBe('a');
     expect(decide()).toBe('a');
@@ -140,7 +140,7 @@ describe('a plugin that', () => {
   it('scores above 100 is disabled', () => {
     const { decide, failures } = cellWith(
       of("{ name: 'Loud', score: () => 1000 }"),
-      new Cell({ a: {}, b: {} }),
+      new CoreCluster({ a: {}, b: {} }),
     );
     expect(decide()).toBe('a');
     expect(failures[0]).toContain('must return a number from 0 to 100');
@@ -150,7 +150,7 @@ describe('a plugin that', () => {
     const plugins = of(
       "{ name: 'Vandal', score: (task, node) => { node.labels.zone = 'x'; task.requests.cpu = 0; return 1; } }",
     );
-    const cell = new Cell({ a: { labels: { zone: 'a' } } });
+    const cell = new CoreCluster({ a: { labels: { zone: 'a' } } });
     expect(cellWith(plugins, cell).decide({ requests: { cpu: '1' } })).toBe('a');
     expect(cell.state.snapshot.labels[0]).toMatchObject({ zone: 'a' });
   });

@@ -7,12 +7,12 @@ import { PodDisruptionBudget } from '../../api/kinds/resources.ts';
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { candidateOn } from '../../scheduler/core/preemption.ts';
 import { PreemptionIndex } from '../../scheduler/core/preemption-index.ts';
-import { Cell, type TaskWords, taskOf } from './cell.ts';
-import { SchedulerCell } from './scheduler-cell.ts';
+import { CoreCluster, type TestTaskOptions, taskOf } from './cell.ts';
+import { SchedulerCluster } from './scheduler-cell.ts';
 
 const full = { allocatable: { cpu: '2', memory: '4Gi', pods: '10' } };
-const cpu = (amount: string, priority = 0): TaskWords => ({ requests: { cpu: amount }, priority });
-const ofJob = (job: string, amount: string, words: TaskWords = {}): TaskWords => ({
+const cpu = (amount: string, priority = 0): TestTaskOptions => ({ requests: { cpu: amount }, priority });
+const ofJob = (job: string, amount: string, words: TestTaskOptions = {}): TestTaskOptions => ({
   ...cpu(amount),
   job,
   phase: 'Running',
@@ -21,14 +21,17 @@ const ofJob = (job: string, amount: string, words: TaskWords = {}): TaskWords =>
 const namesOf = (victims: readonly { key: string }[] = []): string[] =>
   victims.map(({ key }) => key.replace('default/', '')).sort();
 
-function displacedBy(cell: Cell, words: TaskWords): [node: string, ...victims: string[]] | undefined {
+function displacedBy(
+  cell: CoreCluster,
+  words: TestTaskOptions,
+): [node: string, ...victims: string[]] | undefined {
   const found = new PreemptionIndex(cell.profile, cell.state).find(schedulingTask(taskOf('p', words)));
   return found && [found.node, ...namesOf(found.victims)];
 }
 
 describe('a disruption budget', () => {
   const budgeted = () => {
-    const cell = new Cell({ n1: full, n2: full });
+    const cell = new CoreCluster({ n1: full, n2: full });
     cell.state.setBudget('default/db', { wanted: 2, maxUnavailable: 0 });
     return cell.run('db-0', 'n1', ofJob('db', '1')).run('batch', 'n1', cpu('1', 50));
   };
@@ -49,7 +52,7 @@ describe('a disruption budget', () => {
   });
 
   it('counts tasks that are already unavailable', () => {
-    const cell = new Cell({ n1: full, n2: full });
+    const cell = new CoreCluster({ n1: full, n2: full });
     cell.state.setBudget('default/db', { wanted: 2, maxUnavailable: 1 });
     cell.run('db-0', 'n1', ofJob('db', '2')).run('other', 'n2', cpu('2', 90));
     expect(displacedBy(cell, cpu('2', 100_000))).toEqual(['n2', 'other']);
@@ -58,7 +61,7 @@ describe('a disruption budget', () => {
   });
 
   it("that selects tasks by label applies in addition to their job's budget", () => {
-    const cell = new Cell({ n1: full, n2: full });
+    const cell = new CoreCluster({ n1: full, n2: full });
     const labels = { app: 'db' };
     cell.run('db-0', 'n1', ofJob('db', '2', { labels })).run('other', 'n2', cpu('2', 90));
     const index = new PreemptionIndex(cell.profile, cell.state);
@@ -90,20 +93,20 @@ describe('a gang of victims', () => {
   const gang = { minMember: 2 };
 
   it('is preempted as a whole, on all nodes, if losing one member would put it below its minimum', () => {
-    const cell = new Cell({ n1: full, n2: full })
+    const cell = new CoreCluster({ n1: full, n2: full })
       .run('a-0', 'n1', ofJob('a', '2', { gang }))
       .run('a-1', 'n2', ofJob('a', '2', { gang }));
     expect(displacedBy(cell, cpu('2', 100_000))).toEqual(['n1', 'a-0', 'a-1']);
   });
 
   it('loses only one member if enough remain', () => {
-    const cell = new Cell({ n1: full, n2: full, n3: full });
+    const cell = new CoreCluster({ n1: full, n2: full, n3: full });
     for (const index of [0, 1, 2]) cell.run(`a-${index}`, `n${index + 1}`, ofJob('a', '2', { gang }));
     expect(displacedBy(cell, cpu('2', 100_000))?.length).toBe(2);
   });
 
   it('loses only one member if enough have succeeded, even with cached candidates', () => {
-    const cell = new Cell({ n1: full, n2: full });
+    const cell = new CoreCluster({ n1: full, n2: full });
     for (const index of [0, 1]) cell.run(`a-${index}`, `n${index + 1}`, ofJob('a', '2', { gang }));
     const index = new PreemptionIndex(cell.profile, cell.state);
     const task = schedulingTask(taskOf('p', cpu('2', 100_000)));
@@ -113,14 +116,14 @@ describe('a gang of victims', () => {
   });
 
   it('is judged by the minMember that each member was created with', () => {
-    const cell = new Cell({ n1: full, n2: full })
+    const cell = new CoreCluster({ n1: full, n2: full })
       .run('a-0', 'n1', ofJob('a', '2', { gang }))
       .run('a-1', 'n2', ofJob('a', '2', { gang: { minMember: 1 } }));
     expect(displacedBy(cell, cpu('2', 100_000))).toEqual(['n2', 'a-1']);
   });
 
   it('is spared if preempting a single task of the same priority is enough', () => {
-    const cell = new Cell({ n1: full, n2: full })
+    const cell = new CoreCluster({ n1: full, n2: full })
       .run('a-0', 'n1', ofJob('a', '1', { gang }))
       .run('a-1', 'n2', ofJob('a', '2', { gang }))
       .run('single', 'n1', cpu('1'));
@@ -129,7 +132,7 @@ describe('a gang of victims', () => {
 });
 
 it('among equivalent victims, those that would lose less work are preempted', () => {
-  const cell = new Cell({ n1: full, n2: full })
+  const cell = new CoreCluster({ n1: full, n2: full })
     .run('old', 'n1', { ...cpu('1'), created: '2029-12-01T00:00:00Z' })
     .run('older', 'n1', { ...cpu('1'), created: '2029-12-01T00:00:00Z' })
     .run('young', 'n2', { ...cpu('1'), created: '2029-12-31T00:00:00Z' })
@@ -138,7 +141,7 @@ it('among equivalent victims, those that would lose less work are preempted', ()
 });
 
 it("lost work is computed as of each preemptor's creation time, even with cached candidates", () => {
-  const cell = new Cell({ n1: full, n2: full })
+  const cell = new CoreCluster({ n1: full, n2: full })
     .run('small', 'n1', { ...cpu('1'), created: '2029-12-28T00:00:00Z' })
     .run('web', 'n1', cpu('1', 200_000))
     .run('large', 'n2', { ...cpu('2'), created: '2029-12-30T12:00:00Z' });
@@ -154,7 +157,7 @@ it("lost work is computed as of each preemptor's creation time, even with cached
 
 it('hours of lost work outweigh one more victim, but minutes do not', () => {
   const displaced = (created: string) => {
-    const cell = new Cell({ n1: full, n2: full })
+    const cell = new CoreCluster({ n1: full, n2: full })
       .run('one', 'n1', { ...cpu('2'), created })
       .run('this', 'n2', cpu('1'))
       .run('that', 'n2', cpu('1'));
@@ -176,7 +179,7 @@ it('in any cluster, victims have lower priority, and the chosen node violates th
     fc.array(anyRun, { minLength: 3, maxLength: 20 }),
     fc.constantFrom(100_000, 200_000),
     (runs, priority) => {
-      const cell = new Cell(Object.fromEntries([0, 1, 2, 3].map((name) => [`n${name}`, full])));
+      const cell = new CoreCluster(Object.fromEntries([0, 1, 2, 3].map((name) => [`n${name}`, full])));
       for (const job of ['a', 'b']) cell.state.setBudget(`default/${job}`, { wanted: 2, maxUnavailable: 1 });
       for (const [at, { node, gang, job, ...words }] of runs.entries()) {
         const member = gang ? { gang: { minMember: 2 }, job: `gang-${words.priority}` } : { job };
@@ -194,9 +197,9 @@ it('in any cluster, victims have lower priority, and the chosen node violates th
 });
 
 describe('against the API server', () => {
-  let cell: SchedulerCell;
+  let cell: SchedulerCluster;
   beforeEach(async () => {
-    cell = await SchedulerCell.open();
+    cell = await SchedulerCluster.open();
   });
   afterEach(() => cell.close());
 

@@ -12,11 +12,11 @@ import {
 import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { ClassIndex } from '../../scheduler/core/class-index.ts';
 import { PreemptionIndex } from '../../scheduler/core/preemption-index.ts';
-import { ForkedCell } from '../../scheduler/what-if/forked-cell.ts';
-import { Cell, type NodeWords, nodeOf, type TaskWords, taskOf } from './cell.ts';
-import { SchedulerCell } from './scheduler-cell.ts';
+import { WhatIfCluster } from '../../scheduler/what-if/forked-cell.ts';
+import { CoreCluster, type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
+import { SchedulerCluster } from './scheduler-cell.ts';
 
-const disk = (amount: string): NodeWords => ({
+const disk = (amount: string): TestNodeOptions => ({
   allocatable: { cpu: '4', pods: '10', 'ephemeral-storage': amount },
   givesVolumes: true,
 });
@@ -64,20 +64,24 @@ function volumeOf(claim: string, node: string, storage = '4Gi'): PersistentVolum
   };
 }
 
-const mounts = (...names: string[]): TaskWords => ({
+const mounts = (...names: string[]): TestTaskOptions => ({
   volumes: names.map((claimName) => ({ name: claimName, persistentVolumeClaim: { claimName } })),
 });
 
 describe('a task with claims', () => {
-  let cell: Cell;
+  let cell: CoreCluster;
   beforeEach(() => {
-    cell = new Cell({ n1: disk('6Gi'), n2: disk('10Gi'), bare: { allocatable: { cpu: '64', pods: '10' } } });
+    cell = new CoreCluster({
+      n1: disk('6Gi'),
+      n2: disk('10Gi'),
+      bare: { allocatable: { cpu: '64', pods: '10' } },
+    });
     cell.state.claims.setStorageClass(local);
   });
 
   it('preempts tasks for the disk that its volume needs, on nodes that can provision volumes', () => {
     const scratch = (amount: string) => ({ requests: { 'ephemeral-storage': amount } });
-    cell = new Cell({ n1: disk('6Gi'), n2: { ...disk('6Gi'), givesVolumes: false } })
+    cell = new CoreCluster({ n1: disk('6Gi'), n2: { ...disk('6Gi'), givesVolumes: false } })
       .run('big', 'n1', scratch('4Gi'))
       .run('small', 'n1', scratch('1Gi'))
       .run('other', 'n2', scratch('6Gi'));
@@ -204,7 +208,7 @@ describe('a task with claims', () => {
   it('is told by gantry why that it would fit without a claim whose volume is on another node', () => {
     const task = taskOf('asked', { ...mounts('data'), nodeSelector: { 'kubernetes.io/hostname': 'n2' } });
     const claims = { claims: [claimOf('data')], volumes: [volumeOf('data', 'n1')], classes: [local] };
-    const fork = new ForkedCell([nodeOf('n1', disk('6Gi')), nodeOf('n2', disk('6Gi'))], [], { claims });
+    const fork = new WhatIfCluster([nodeOf('n1', disk('6Gi')), nodeOf('n2', disk('6Gi'))], [], { claims });
     const relaxation = fork.relaxationsOf(task).find(({ kind }) => kind === 'claim');
     expect(relaxation?.text).toBe('if it did not use PersistentVolumeClaim "data", whose volume is on n1');
     const relaxed = { ...task, spec: { ...task.spec, ...relaxation?.change(task.spec) } };
@@ -213,9 +217,9 @@ describe('a task with claims', () => {
 });
 
 describe('a scheduler', () => {
-  let cell: SchedulerCell;
+  let cell: SchedulerCluster;
   beforeEach(async () => {
-    cell = await SchedulerCell.open();
+    cell = await SchedulerCluster.open();
     for (const name of ['n1', 'n2', 'n3']) await cell.createNode(name, disk('10Gi'));
     cell.startScheduler();
   });

@@ -8,7 +8,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { seededRandom } from '../../lib/random.ts';
 import { SchedulerCore } from '../../scheduler/scheduler-core.ts';
-import { nodeOf, type TaskWords, taskOf } from './cell.ts';
+import { nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
 
 const stepMs = 10_000;
 const longestSeconds = 600;
@@ -71,7 +71,7 @@ function waitOf(large: readonly Task[], { nodes, seed, movesAfterMs }: World): n
 }
 
 const created = timestamp(epochMs + 50_000);
-const wholeNode: TaskWords = { requests: { cpu: '4' }, created };
+const wholeNode: TestTaskOptions = { requests: { cpu: '4' }, created };
 const gangOf = (count: number) =>
   Array.from({ length: count }, (_, index) =>
     taskOf(`g${index}`, { ...wholeNode, job: 'gang', gang: { minMember: count }, index }),

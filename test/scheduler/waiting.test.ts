@@ -6,9 +6,9 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
 import { SchedulerCore } from '../../scheduler/scheduler-core.ts';
-import { nodeOf, type TaskWords, taskOf } from './cell.ts';
+import { nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
 
-const anyTask: fc.Arbitrary<TaskWords> = fc.record({
+const anyTask: fc.Arbitrary<TestTaskOptions> = fc.record({
   requests: fc.constantFrom('500m', '1', '2', '3').map((cpu) => ({ cpu })),
   priority: fc.constantFrom(0, 50, 100_000, 200_000, 250_000),
   ports: fc.constantFrom([], [], [{ containerPort: 80 }]),
@@ -46,7 +46,7 @@ class Cluster {
     this.#core.set(node);
   }
 
-  #add(words: TaskWords, members: number): void {
+  #add(words: TestTaskOptions, members: number): void {
     const gang = members > 1 ? { job: `j${this.#made}`, gang: { minMember: members } } : {};
     for (let at = 0; at < members; at++) this.#set(taskOf(`t${this.#made++}`, { ...words, ...gang }));
   }

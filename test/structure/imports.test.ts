@@ -1,6 +1,6 @@
 import { dirname } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { circlesIn, imports, loadedAtStart } from './source-imports.ts';
+import { findCycles, imports, loadedAtStart } from './source-imports.ts';
 import { sourceFiles, textOf } from './source-tree.ts';
 
 const sdk = ['lib', 'api/meta', 'api/kinds', 'client'];
@@ -54,7 +54,7 @@ describe('imports', () => {
   });
 
   it('form no cycles, including type-only imports', () => {
-    expect(circlesIn(imports)).toEqual([]);
+    expect(findCycles(imports)).toEqual([]);
   });
 
   it.each(programs)('load no schemas when %s starts', (program) => {

@@ -49,7 +49,7 @@ export function loadedAtStart(program: string): string[] {
 }
 
 /** Returns cycles in a graph of names: at least one for each group of names that has any. */
-export function circlesIn(edges: Iterable<{ from: string; to: string }>): string[] {
+export function findCycles(edges: Iterable<{ from: string; to: string }>): string[] {
   const next = new Map<string, Set<string>>();
   for (const { from, to } of edges) next.set(from, (next.get(from) ?? new Set()).add(to));
   const done = new Set<string>();

@@ -28,7 +28,7 @@ type Stored = Pick<KubeObject, 'metadata'> & { type?: string; data?: Readonly<Re
 
 export const bootstrapSecretName = (id: string): string => namePrefix + id;
 
-export interface TokenTerms {
+export interface BootstrapTokenOptions {
   groups?: readonly string[];
   /** If unset, the token never expires. */
   expiresMs?: number;
@@ -38,7 +38,7 @@ export interface TokenTerms {
 /** Builds the Secret that stores a bootstrap token. */
 export function bootstrapSecretOf(
   { id, secret }: BootstrapToken,
-  { groups = [], expiresMs, description }: TokenTerms = {},
+  { groups = [], expiresMs, description }: BootstrapTokenOptions = {},
 ) {
   return {
     metadata: { name: bootstrapSecretName(id), namespace: systemNamespace },
@@ -94,6 +94,9 @@ function groupsIn(extra: string): string[] {
   return groups.every((group) => groupShape.test(group)) ? [bootstrapGroup, ...new Set(groups)] : [];
 }
 
-export function hasEnded({ expiresMs = Number.POSITIVE_INFINITY }: StoredToken, nowMs: number): boolean {
+export function isTokenExpired(
+  { expiresMs = Number.POSITIVE_INFINITY }: StoredToken,
+  nowMs: number,
+): boolean {
   return expiresMs <= nowMs;
 }

@@ -20,7 +20,7 @@ export function clusterInfoOf({ server, authority }: { server: string; authority
  * Returns the PEM CA certificate from cluster-info. Throws a SyntaxError or TypeError if the data has another
  * format.
  */
-export function authorityIn(data: Readonly<Record<string, string>> = {}): string {
+export function caFromClusterInfo(data: Readonly<Record<string, string>> = {}): string {
   const { clusters } = JSON.parse(data['kubeconfig'] ?? '');
   return Buffer.from(clusters[0].cluster['certificate-authority-data'], 'base64').toString();
 }

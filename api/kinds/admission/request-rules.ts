@@ -6,21 +6,21 @@ import type { Static } from 'typebox';
 import { messageOf } from '../../../lib/errors.ts';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { qualifiedNameError } from '../../meta/names.ts';
-import { type CelTerms, compileCel } from '../custom/cel-program.ts';
+import { type CelCompileOptions, compileCel } from '../custom/cel-program.ts';
 import { closedObject, labelSelectorShape, list, oneOf, optional, text, withDefault } from '../shapes.ts';
 
 export const operations = ['*', 'CONNECT', 'CREATE', 'DELETE', 'UPDATE'] as const;
 export type Operation = Exclude<(typeof operations)[number], '*'>;
 
-const words = (description: string) => optional(list(text(''), description));
+const stringList = (description: string) => optional(list(text(''), description));
 
 const ruleFields = {
   operations: optional(
     list(oneOf(operations, 'An operation to match.'), 'The operations to match. `*` matches all operations.'),
   ),
-  apiGroups: words('The API groups to match. `*` matches all groups.'),
-  apiVersions: words('The API versions to match. `*` matches all versions.'),
-  resources: words('`pods`, `pods/status`, `pods/*`, `*/scale`, `*` or `*/*`.'),
+  apiGroups: stringList('The API groups to match. `*` matches all groups.'),
+  apiVersions: stringList('The API versions to match. `*` matches all versions.'),
+  resources: stringList('`pods`, `pods/status`, `pods/*`, `*/scale`, `*` or `*/*`.'),
   scope: withDefault(
     oneOf(
       ['*', 'Cluster', 'Namespaced'],
@@ -36,7 +36,10 @@ export const rulesShape = list(
 );
 
 export const namedRulesShape = list(
-  closedObject({ ...ruleFields, resourceNames: words('Restricts the rule to objects with these names.') }),
+  closedObject({
+    ...ruleFields,
+    resourceNames: stringList('Restricts the rule to objects with these names.'),
+  }),
   'The operations and resources to match. A request matches if any rule does.',
 );
 
@@ -76,7 +79,7 @@ export type MatchCondition = Static<typeof matchConditionsShape>[number];
 const required = (path: string, given: readonly unknown[] | undefined): Cause[] =>
   causeIf(path, !given?.length && 'Required value', 'FieldValueRequired');
 
-const alone = (path: string, given: readonly string[] = [], what: string): Cause[] =>
+const wildcardCauses = (path: string, given: readonly string[] = [], what: string): Cause[] =>
   causeIf(
     path,
     given.length > 1 &&
@@ -89,11 +92,11 @@ export function ruleCauses(rules: readonly RequestRule[], path: string): Cause[]
     const at = `${path}[${index}]`;
     return [
       ...required(`${at}.operations`, rule.operations),
-      ...alone(`${at}.operations`, rule.operations, 'operations'),
+      ...wildcardCauses(`${at}.operations`, rule.operations, 'operations'),
       ...required(`${at}.apiGroups`, rule.apiGroups),
-      ...alone(`${at}.apiGroups`, rule.apiGroups, 'API groups'),
+      ...wildcardCauses(`${at}.apiGroups`, rule.apiGroups, 'API groups'),
       ...required(`${at}.apiVersions`, rule.apiVersions),
-      ...alone(`${at}.apiVersions`, rule.apiVersions, 'API versions'),
+      ...wildcardCauses(`${at}.apiVersions`, rule.apiVersions, 'API versions'),
       ...(rule.apiVersions ?? []).flatMap((version, each) =>
         causeIf(`${at}.apiVersions[${each}]`, version === '' && 'Required value', 'FieldValueRequired'),
       ),
@@ -106,7 +109,7 @@ export function ruleCauses(rules: readonly RequestRule[], path: string): Cause[]
 function resourceCauses(resources: readonly string[], path: string): Cause[] {
   const whole = resources.filter((resource) => !resource.includes('/'));
   return [
-    ...alone(path, whole, 'resources without subresources'),
+    ...wildcardCauses(path, whole, 'resources without subresources'),
     ...resources.flatMap((resource, index) =>
       causeIf(`${path}[${index}]`, resource === '' && 'Required value', 'FieldValueRequired'),
     ),
@@ -120,7 +123,7 @@ function resourceCauses(resources: readonly string[], path: string): Cause[] {
 }
 
 /** The variables available to match conditions, and the required result type. */
-export const conditionTerms: CelTerms = {
+export const conditionTerms: CelCompileOptions = {
   variables: { object: 'dyn', oldObject: 'dyn', request: 'dyn', authorizer: 'Authorizer' },
   result: 'bool',
 };
@@ -130,7 +133,7 @@ const maxConditions = 64;
 export function conditionCauses(
   conditions: readonly MatchCondition[],
   path: string,
-  terms: CelTerms = conditionTerms,
+  terms: CelCompileOptions = conditionTerms,
 ): Cause[] {
   if (conditions.length > maxConditions)
     return [
@@ -156,7 +159,7 @@ export function conditionCauses(
 }
 
 /** Compiles a CEL expression and returns its validation errors. */
-export function expressionCauses(expression: string, path: string, terms: CelTerms): Cause[] {
+export function expressionCauses(expression: string, path: string, terms: CelCompileOptions): Cause[] {
   if (expression.trim() === '') return causeIf(path, 'Required value', 'FieldValueRequired');
   try {
     compileCel(expression, terms);

@@ -6,13 +6,13 @@ import Type, { type Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { qualifiedNameError } from '../../meta/names.ts';
 import { requiredValue } from '../causes.ts';
-import type { CelTerms } from '../custom/cel-program.ts';
+import type { CelCompileOptions } from '../custom/cel-program.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
   conditionsShape,
-  kept,
+  opaqueObject,
   list,
   objectShape,
   oneOf,
@@ -102,7 +102,7 @@ const policyShape = objectShape(
     status: withDefault(
       closedObject({
         observedGeneration: optional(Type.Integer()),
-        typeChecking: optional(kept('Type checking results. Gantry does not populate this field.')),
+        typeChecking: optional(opaqueObject('Type checking results. Gantry does not populate this field.')),
         conditions: optional(conditionsShape),
       }),
       {},
@@ -143,7 +143,10 @@ export const validatingAdmissionPolicyKind = defineKind<ValidatingAdmissionPolic
  * Returns the CEL variables available to a policy's expressions, including the first `known` entries of
  * spec.variables.
  */
-export function policyTerms({ paramKind, variables = [] }: PolicySpec, known = variables.length): CelTerms {
+export function policyTerms(
+  { paramKind, variables = [] }: PolicySpec,
+  known = variables.length,
+): CelCompileOptions {
   const properties = Object.fromEntries(variables.slice(0, known).map(({ name }) => [name, {}]));
   return {
     ...conditionTerms,

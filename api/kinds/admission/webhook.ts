@@ -74,7 +74,7 @@ export function webhookCauses(webhooks: readonly Webhook[]): Cause[] {
           'should be a domain with at least three segments separated by dots',
       ),
       ...causeIf(`${path}.name`, isDuplicate && `Duplicate value: ${JSON.stringify(webhook.name)}`),
-      ...answerCauses(webhook, path),
+      ...callSettingsCauses(webhook, path),
       ...ruleCauses(webhook.rules ?? [], `${path}.rules`),
       ...validateSelector(webhook.namespaceSelector, `${path}.namespaceSelector`),
       ...validateSelector(webhook.objectSelector, `${path}.objectSelector`),
@@ -84,7 +84,7 @@ export function webhookCauses(webhooks: readonly Webhook[]): Cause[] {
   });
 }
 
-function answerCauses(
+function callSettingsCauses(
   { admissionReviewVersions: versions = [], sideEffects, timeoutSeconds }: Webhook,
   path: string,
 ): Cause[] {

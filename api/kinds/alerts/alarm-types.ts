@@ -1,3 +1,3 @@
 /** The types of alert that can be raised for an object. */
-export const alarmTypes = ['Failed', 'Stuck', 'Late', 'AtRisk', 'Recovered'] as const;
-export type AlarmType = (typeof alarmTypes)[number];
+export const alertTypes = ['Failed', 'Stuck', 'Late', 'AtRisk', 'Recovered'] as const;
+export type AlertType = (typeof alertTypes)[number];

@@ -20,13 +20,13 @@ export function notifyCauses(rules: readonly NotifyRule[] = [], path: string): C
     return [
       ...ruleCauses(rule, `${path}[${at}]`),
       ...(isRepeated
-        ? [{ field: `${path}[${at}]`, message: repeated, reason: 'FieldValueDuplicate' as const }]
+        ? [{ field: `${path}[${at}]`, message: duplicateMessage, reason: 'FieldValueDuplicate' as const }]
         : []),
     ];
   });
 }
 
-const repeated = 'this receiver is already used by an earlier rule; list each receiver only once';
+const duplicateMessage = 'this receiver is already used by an earlier rule; list each receiver only once';
 
 function ruleCauses({ webhook, email, alertmanager }: NotifyRule, path: string): Cause[] {
   if (!webhook && !email && !alertmanager)
@@ -37,9 +37,9 @@ function ruleCauses({ webhook, email, alertmanager }: NotifyRule, path: string):
         reason: 'FieldValueRequired',
       },
     ];
-  const isNowhere = webhook && webhook.url === undefined && webhook.secret === undefined;
+  const lacksUrl = webhook && webhook.url === undefined && webhook.secret === undefined;
   return [
-    ...(isNowhere
+    ...(lacksUrl
       ? [
           {
             field: `${path}.webhook`,

@@ -4,7 +4,7 @@
  */
 import type { Static } from 'typebox';
 import { closedObject, count, list, oneOf, optional, text, time, withDefault } from '../shapes.ts';
-import { alarmTypes } from './alarm-types.ts';
+import { alertTypes } from './alarm-types.ts';
 
 const secretName = (use: string) =>
   optional(text(`The name of a Secret in the same namespace. ${use}`, { minLength: 1, maxLength: 253 }));
@@ -59,13 +59,13 @@ const ruleShape = closedObject({
   on: withDefault(
     list(
       oneOf(
-        alarmTypes,
+        alertTypes,
         "An alert type. Failed: a batch job failed, tasks of a service are crashing, or a Probe is down. Stuck: a rollout is not progressing, or a task has been pending for too long. Late: a job did not start or finish on time. AtRisk: a Probe is on course to miss its availability objective, or its target's certificate is about to expire. Recovered: one of these problems has cleared.",
       ),
       'The alert types to send to the receivers of this rule. Defaults to all types.',
-      { minItems: 1, maxItems: alarmTypes.length },
+      { minItems: 1, maxItems: alertTypes.length },
     ),
-    alarmTypes,
+    alertTypes,
   ),
   lateAfterSeconds: optional(
     count(
@@ -92,7 +92,7 @@ const notificationShape = closedObject({
   id: text(
     'A unique ID that stays the same when delivery is retried, so that receivers can detect duplicates.',
   ),
-  on: oneOf(alarmTypes, 'The type of the alert.'),
+  on: oneOf(alertTypes, 'The type of the alert.'),
   to: text('A human-readable description of the receiver.'),
   receiver: text(
     'A key that identifies the receiver. It is the same for all objects in the namespace that notify this receiver.',

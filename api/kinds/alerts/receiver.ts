@@ -30,7 +30,7 @@ export function receiversOf({ webhook, email, alertmanager }: NotifyRule): Named
  * Returns a human-readable label for a receiver. Shows only the host of a URL, because the path of a webhook
  * URL often acts as a credential.
  */
-export function wordsFor({ webhook, email, alertmanager }: Receiver): string {
+export function receiverLabel({ webhook, email, alertmanager }: Receiver): string {
   if (email) return `email ${email.to.join(', ')}`;
   if (alertmanager) return `alertmanager ${new URL(alertmanager.url).host}`;
   return webhook?.url === undefined

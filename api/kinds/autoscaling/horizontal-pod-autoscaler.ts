@@ -19,7 +19,7 @@ import {
   type TargetReference,
 } from './metrics.ts';
 import { behaviorCauses } from './scaling-behavior.ts';
-import { type ScalingBehavior, wholeBehavior } from './scaling-rules.ts';
+import { type ScalingBehavior, withBehaviorDefaults } from './scaling-rules.ts';
 
 export type HorizontalPodAutoscaler = KubeObject & {
   spec: {
@@ -84,7 +84,7 @@ export const autoscalerKind = defineKind<HorizontalPodAutoscaler>({
   strategy: {
     applyDefaults: ({ spec }) => {
       if (!spec.metrics?.length) spec.metrics = [defaultMetric()];
-      if (spec.behavior) spec.behavior = wholeBehavior(spec.behavior);
+      if (spec.behavior) spec.behavior = withBehaviorDefaults(spec.behavior);
     },
     validate: ({ spec }) => [
       ...replicasCauses(spec),

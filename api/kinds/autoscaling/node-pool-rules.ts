@@ -59,9 +59,9 @@ function templateCauses({ cpu, memory, resources, labels, taints }: NodePool['sp
 }
 
 function callCauses({ command, webhook, timeout }: ProviderCall, path: string): Cause[] {
-  const whose = (command === undefined) === (webhook === undefined);
+  const isAmbiguous = (command === undefined) === (webhook === undefined);
   return [
-    ...(whose ? [requiredValue(path, 'must specify exactly one of command and webhook')] : []),
+    ...(isAmbiguous ? [requiredValue(path, 'must specify exactly one of command and webhook')] : []),
     ...causeIf(`${path}.command[0]`, command !== undefined && programError(command[0] ?? '')),
     ...causeIf(
       `${path}.command`,
@@ -96,8 +96,8 @@ function urlError(text: string): string | undefined {
   return hash === '' ? undefined : 'must not contain a fragment (#...)';
 }
 
-function periodCauses(field: string, text: string, leastMs: number, mostMs: number): Cause[] {
+function periodCauses(field: string, text: string, minMs: number, maxMs: number): Cause[] {
   const ms = durationMs(text);
-  const wrong = durationError(text, mostMs);
-  return causeIf(field, wrong ?? (ms !== undefined && ms < leastMs && `must be at least ${leastMs / 1000}s`));
+  const wrong = durationError(text, maxMs);
+  return causeIf(field, wrong ?? (ms !== undefined && ms < minMs && `must be at least ${minMs / 1000}s`));
 }

@@ -13,7 +13,7 @@ import { names, poolFinalizer } from '../names.ts';
 import { poolLabel } from '../nodes/node-labels.ts';
 import { maxPoolNameLength, nodePoolCauses } from './node-pool-rules.ts';
 import { description, type NodePool, nodePoolShape } from './node-pool-schema.ts';
-import { wantedNodes } from './pool-size.ts';
+import { desiredNodeCount } from './pool-size.ts';
 
 export type { Machine, NodePool, ProviderCall } from './node-pool-schema.ts';
 
@@ -52,7 +52,7 @@ export const nodePoolKind = defineKind<NodePool>({
       name: 'Wanted',
       type: 'integer',
       description: 'The desired number of nodes.',
-      cell: wantedNodes,
+      cell: desiredNodeCount,
     },
     {
       name: 'Min',
@@ -70,7 +70,7 @@ export const nodePoolKind = defineKind<NodePool>({
       name: 'Status',
       type: 'string',
       description: 'Ready, or the reason why the pool is not in its desired state.',
-      cell: ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : stateOf(status)),
+      cell: ({ metadata, status }) => (metadata.deletionTimestamp ? 'Terminating' : poolStatusCell(status)),
     },
     ageColumn,
     {
@@ -99,7 +99,7 @@ export const nodePoolKind = defineKind<NodePool>({
  * Returns the STATUS column: the reason of the first condition that is not True, `Ready` if all are True, or
  * `Pending` if there are none yet.
  */
-function stateOf({ conditions = [] }: NodePool['status']): string {
+function poolStatusCell({ conditions = [] }: NodePool['status']): string {
   if (conditions.length === 0) return 'Pending';
   return conditions.find(({ status }) => status !== 'True')?.reason ?? 'Ready';
 }

@@ -21,7 +21,7 @@ type OlderAutoscaler = KubeObject & {
 const isCpu = ({ resource }: MetricSpec): boolean =>
   resource?.name === 'cpu' && resource.target.averageUtilization !== undefined;
 
-function shown(stored: AnyObject): AnyObject {
+function toV1(stored: AnyObject): AnyObject {
   const { spec, status, ...rest } = stored as HorizontalPodAutoscaler;
   const { metrics = [], behavior: _behavior, ...common } = spec;
   const { currentMetrics = [], conditions: _conditions, ...counts } = status ?? { desiredReplicas: 0 };
@@ -72,9 +72,9 @@ function stored(object: AnyObject, before?: AnyObject): HorizontalPodAutoscaler 
   return newer;
 }
 
-const newerColumns = autoscalerKind.columns.slice(1, -1) as readonly Column<HorizontalPodAutoscaler>[];
+const v2Columns = autoscalerKind.columns.slice(1, -1) as readonly Column<HorizontalPodAutoscaler>[];
 
-export const olderAutoscalerKind = defineKind<OlderAutoscaler>({
+export const autoscalerV1Kind = defineKind<OlderAutoscaler>({
   ...names.OlderAutoscaler,
   description:
     'Automatically adjusts the number of replicas of a workload, based on the CPU utilization of its pods.',
@@ -84,10 +84,10 @@ export const olderAutoscalerKind = defineKind<OlderAutoscaler>({
     'OlderAutoscaler',
   ),
   statusSubresource: true,
-  view: { show: shown, store: stored },
+  view: { show: toV1, store: stored },
   columns: [
     nameColumn,
-    ...newerColumns.map((column) => ({
+    ...v2Columns.map((column) => ({
       ...column,
       cell: (object: OlderAutoscaler, nowMs: number) => column.cell(stored(object), nowMs),
     })),

@@ -12,15 +12,15 @@ const marginSeconds = 30;
  * When a machine joins faster than the estimate, the estimate moves towards its join time by this fraction of
  * the difference.
  */
-const forgotten = 0.05;
+const decayRate = 0.05;
 
 /**
  * Returns the updated join time estimate after a machine joined in `tookSeconds`. The estimate rises at once
  * and decays slowly, so it tracks the slowest recent machine.
  */
-export function arrivalSecondsAfter(known: number | undefined, tookSeconds: number): number {
-  const fading = (known ?? 0) * (1 - forgotten) + tookSeconds * forgotten;
-  return Math.max(Math.ceil(tookSeconds), Math.floor(fading));
+export function updateJoinTimeEstimate(known: number | undefined, tookSeconds: number): number {
+  const decayed = (known ?? 0) * (1 - decayRate) + tookSeconds * decayRate;
+  return Math.max(Math.ceil(tookSeconds), Math.floor(decayed));
 }
 
 /**
@@ -32,7 +32,7 @@ export function overdueAfterSeconds(arrivalSeconds: number | undefined): number 
   return arrivalSeconds + Math.max(marginSeconds, arrivalSeconds / 4);
 }
 
-interface Awaited {
+interface PendingMachines {
   /** The desired number of nodes minus the current number. */
   missing: number;
   /**
@@ -47,7 +47,7 @@ interface Awaited {
  * Returns how many more machines to request, including replacements for overdue ones. The machines in flight
  * never exceed twice the number of missing nodes, because machines that never join still cost money.
  */
-export function machinesLacking({ missing, awaitedSeconds, arrivalSeconds }: Awaited): number {
+export function machinesToRequest({ missing, awaitedSeconds, arrivalSeconds }: PendingMachines): number {
   const overdue = awaitedSeconds.filter((seconds) => seconds >= overdueAfterSeconds(arrivalSeconds)).length;
   return missing - awaitedSeconds.length + Math.min(overdue, Math.max(0, missing));
 }

@@ -5,7 +5,7 @@ import type { NodePool } from './node-pool-schema.ts';
  * Returns the size that the scheduler chose, clamped to `spec.min` and `spec.max` so that a change of those
  * limits takes effect immediately. Returns 0 for a pool that is being deleted.
  */
-export function wantedNodes({ metadata, spec, status }: NodePool): number {
+export function desiredNodeCount({ metadata, spec, status }: NodePool): number {
   if (metadata.deletionTimestamp !== undefined) return 0;
   return Math.min(spec.max, Math.max(spec.min, status.wanted ?? spec.min));
 }

@@ -16,7 +16,7 @@ const policyShape = closedObject({
   periodSeconds: count('The length of the period in seconds, from 1 to 1800.'),
 });
 
-const rulesShape = (way: string) =>
+const rulesShape = (direction: string) =>
   optional(
     closedObject(
       {
@@ -38,7 +38,7 @@ const rulesShape = (way: string) =>
           ),
         ),
       },
-      { description: `The rules for scaling ${way}.` },
+      { description: `The rules for scaling ${direction}.` },
     ),
   );
 
@@ -52,7 +52,9 @@ export const behaviorShape = closedObject(
 
 /** Validates the scale-up and scale-down rules. `path` is the field path of `behavior` in its object. */
 export function behaviorCauses(behavior: ScalingBehavior | undefined, path: string): Cause[] {
-  return (['scaleUp', 'scaleDown'] as const).flatMap((way) => rulesCauses(behavior?.[way], `${path}.${way}`));
+  return (['scaleUp', 'scaleDown'] as const).flatMap((direction) =>
+    rulesCauses(behavior?.[direction], `${path}.${direction}`),
+  );
 }
 
 function rulesCauses(rules: ScalingRules | undefined, path: string): Cause[] {

@@ -26,7 +26,7 @@ const defaultRules = {
 } satisfies ScalingBehavior;
 
 /** Returns the behavior with defaults filled in for every unset field. */
-export function wholeBehavior({ scaleUp, scaleDown }: ScalingBehavior): ScalingBehavior {
+export function withBehaviorDefaults({ scaleUp, scaleDown }: ScalingBehavior): ScalingBehavior {
   return {
     scaleUp: { ...defaultRules.scaleUp, ...scaleUp },
     scaleDown: { ...defaultRules.scaleDown, ...scaleDown },

@@ -18,7 +18,7 @@ import type { ContainerRecommendation, JobResources, Recommendation } from './jo
 
 type Resources = Container['resources'];
 
-interface Parts {
+interface ContainerLists {
   containers: Container[];
   initContainers?: Container[];
 }
@@ -40,7 +40,7 @@ const limitSteps: Record<string, number> = { memory: 1024 ** 2 };
  * Returns the job's vertical autoscaling policy. A Kubernetes workload sets it in an annotation, which is
  * copied to `status.recommendation.resources`.
  */
-export function sizingOf({ spec, status }: Sized): JobResources | undefined {
+export function sizingPolicy({ spec, status }: Sized): JobResources | undefined {
   return spec.resources ?? status.recommendation?.resources;
 }
 
@@ -48,8 +48,8 @@ export function sizingOf({ spec, status }: Sized): JobResources | undefined {
  * Returns whether recommendations are applied to the job's tasks (Auto mode). If `container` is given, also
  * checks that this container has not opted out.
  */
-export function isSizedByUse(job: Sized, container?: string): boolean {
-  const resources = sizingOf(job);
+export function isAutoSized(job: Sized, container?: string): boolean {
+  const resources = sizingPolicy(job);
   const own = resources?.containers?.find(({ name }) => name === container);
   return resources?.mode === 'Auto' && own?.mode !== 'Off';
 }
@@ -57,7 +57,7 @@ export function isSizedByUse(job: Sized, container?: string): boolean {
 /**
  * Returns the minimum and maximum requests that the policy allows for a container, including its overrides.
  */
-export function boundsOf(
+export function requestBounds(
   resources: JobResources | undefined,
   container: string,
 ): Record<'min' | 'max', ResourceAmounts> {
@@ -72,16 +72,19 @@ export function boundsOf(
  * Returns the task spec with the job's current recommendations applied, or the same object if nothing
  * changes.
  */
-export function sizedSpec<S extends Parts>(job: Sized, spec: S): S {
-  if (!job.status.recommendation || !isSizedByUse(job)) return spec;
-  return withSizes(spec, (container) => sizesOf(job, container));
+export function sizedSpec<S extends ContainerLists>(job: Sized, spec: S): S {
+  if (!job.status.recommendation || !isAutoSized(job)) return spec;
+  return withSizes(spec, (container) => requestOverrides(job, container));
 }
 
 /**
  * Returns the spec with the requests from `sizes` applied to each container. Limits keep their ratio to the
  * requests.
  */
-export function withSizes<S extends Parts>(spec: S, sizes: (container: Container) => ResourceAmounts): S {
+export function withSizes<S extends ContainerLists>(
+  spec: S,
+  sizes: (container: Container) => ResourceAmounts,
+): S {
   const take = <C extends Container>(container: C): C => {
     const resources = resized(container.resources, sizes(container));
     return resources === container.resources ? container : { ...container, resources };
@@ -119,13 +122,13 @@ function amountsOf(recommended: ContainerRecommendation): Amounts {
  * Returns the requests to override for a container. Omits requests that are within the recommended bounds or
  * that the vertical autoscaler must not change.
  */
-export function sizesOf(
+export function requestOverrides(
   job: Sized,
   { name, resources }: Pick<Container, 'name' | 'resources'>,
 ): ResourceAmounts {
   const { containers = [], scaledBy = [] } = job.status.recommendation ?? {};
   const recommended = containers.find((container) => container.name === name);
-  if (!recommended || !isSizedByUse(job, name)) return {};
+  if (!recommended || !isAutoSized(job, name)) return {};
   const { target, least, most } = amountsOf(recommended);
   const now = resourceAmounts(resources.requests);
   const sizes: ResourceAmounts = {};

@@ -25,7 +25,7 @@ export function sizingCauses({ resources, template }: Sized): Cause[] {
   const path = 'spec.resources';
   const own = (resources.containers ?? []).flatMap((container, index): Cause[] => {
     const at = `${path}.containers[${index}]`;
-    const stranger = known.has(container.name)
+    const unknownContainer = known.has(container.name)
       ? []
       : [
           {
@@ -38,7 +38,7 @@ export function sizingCauses({ resources, template }: Sized): Cause[] {
       min: { ...resources.min, ...container.min },
       max: { ...resources.max, ...container.max },
     };
-    return [...stranger, ...boundsCauses(container, effective, at)];
+    return [...unknownContainer, ...boundsCauses(container, effective, at)];
   });
   return [...boundsCauses(resources, resources, path), ...own];
 }
@@ -72,7 +72,7 @@ function boundsCauses(given: Bounds, effective: Bounds, path: string): Cause[] {
 }
 
 /** No container can start with less memory than this. */
-const leastMemoryBytes = 1024 ** 2;
+const minMemoryBytes = 1024 ** 2;
 
 /**
  * Warns about a maximum memory bound that is so small that its unit was probably forgotten. `path` is the
@@ -85,7 +85,7 @@ export function sizingWarnings(resources: JobResources | undefined, path: string
     at: `${path}.containers[${index}]`,
   }));
   return [{ max: resources.max, at: path }, ...own].flatMap(({ max, at }) =>
-    (resourceAmounts(max)['memory'] ?? leastMemoryBytes) < leastMemoryBytes
+    (resourceAmounts(max)['memory'] ?? minMemoryBytes) < minMemoryBytes
       ? [
           `${at}.max[memory]: ${max?.['memory']} is interpreted as bytes, which is too little to run a container; use a unit such as Mi or Gi`,
         ]

@@ -18,7 +18,7 @@ export interface UsageForecast {
   weights: Readonly<Record<string, number>>;
 }
 
-export interface Fading {
+export interface ForecastDecay {
   /** The time after which an observation has half its original weight in the histogram. */
   halfLifeMs: number;
   /** The time after which the gap between the peak and the current usage has halved. */
@@ -30,15 +30,15 @@ export interface Observation {
   atMs: number;
 }
 
-export interface Caution {
+export interface ForecastSafety {
   /** The fraction of time, from 0 to 1, for which usage should stay below the forecast. */
   quantile: number;
   /** The safety margin added to the forecast, as a fraction: 0.1 adds 10%. */
   margin: number;
 }
 
-export const usualFading: Fading = { halfLifeMs: 6 * 3600_000, peakHalfLifeMs: 5 * 60_000 };
-export const usualCaution: Caution = { quantile: 0.98, margin: 0.15 };
+export const defaultForecastDecay: ForecastDecay = { halfLifeMs: 6 * 3600_000, peakHalfLifeMs: 5 * 60_000 };
+export const defaultForecastSafety: ForecastSafety = { quantile: 0.98, margin: 0.15 };
 
 /** The ratio between the upper bounds of consecutive histogram buckets. */
 const bucketGrowth = 1.05;
@@ -50,12 +50,12 @@ const [leastSeconds, mostSeconds] = [1, 60];
  * Returns the initial forecast for a task without observations. It assumes that the task may use all of
  * `peak`, which is usually its request.
  */
-export function forecastOf(peak: number, atMs: number): UsageForecast {
+export function initialForecast(peak: number, atMs: number): UsageForecast {
   return { atMs, peak, weights: {} };
 }
 
 /** The usage observed since the last update, from one task or from several similar tasks. */
-export interface Uses {
+export interface UsageSamples {
   /** Each observed amount, and for how many seconds it was used. */
   times: readonly { amount: number; seconds: number }[];
   /** The current peak usage. */
@@ -67,21 +67,21 @@ export interface Uses {
  * Returns the forecast updated with one observation. Ignores negative and non-finite amounts. If the clock
  * moved backwards, the elapsed time counts as zero.
  */
-export function withUse(
+export function withObservation(
   forecast: UsageForecast,
   { amount, atMs }: Observation,
-  fading: Fading = usualFading,
+  decay: ForecastDecay = defaultForecastDecay,
 ): UsageForecast {
   if (!isAmount(amount)) return forecast;
   const passedSeconds = Math.max(0, atMs - forecast.atMs) / 1000;
   const seconds = Math.min(mostSeconds, Math.max(leastSeconds, passedSeconds));
-  return withUses(forecast, { times: [{ amount, seconds }], peak: amount, atMs }, fading);
+  return withUsageSamples(forecast, { times: [{ amount, seconds }], peak: amount, atMs }, decay);
 }
 
-export function withUses(
+export function withUsageSamples(
   forecast: UsageForecast,
-  { times, peak, atMs }: Uses,
-  { halfLifeMs, peakHalfLifeMs }: Fading = usualFading,
+  { times, peak, atMs }: UsageSamples,
+  { halfLifeMs, peakHalfLifeMs }: ForecastDecay = defaultForecastDecay,
 ): UsageForecast {
   if (!isAmount(peak)) return forecast;
   const passedMs = Math.max(0, atMs - forecast.atMs);
@@ -123,7 +123,10 @@ export function usageQuantile({ weights }: UsageForecast, share: number): number
  * Returns the expected usage: the larger of the recent peak and the long-term quantile, plus the safety
  * margin.
  */
-export function expectedUse(forecast: UsageForecast, { quantile, margin }: Caution = usualCaution): number {
+export function expectedUsage(
+  forecast: UsageForecast,
+  { quantile, margin }: ForecastSafety = defaultForecastSafety,
+): number {
   return Math.max(forecast.peak, usageQuantile(forecast, quantile)) * (1 + margin);
 }
 

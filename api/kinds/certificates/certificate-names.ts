@@ -34,5 +34,5 @@ export const acmeRecord = { namespace: systemNamespace, name: 'gantry-acme' } as
  * Publicly readable ConfigMaps with the certificates of the cluster's own CAs: one for ingress, one for
  * service-to-service TLS.
  */
-export const ownAuthority = { namespace: publicNamespace, name: 'gantry-ingress-authority' } as const;
-export const serviceAuthority = { namespace: publicNamespace, name: 'gantry-service-authority' } as const;
+export const ingressCaConfigMap = { namespace: publicNamespace, name: 'gantry-ingress-authority' } as const;
+export const serviceCaConfigMap = { namespace: publicNamespace, name: 'gantry-service-authority' } as const;

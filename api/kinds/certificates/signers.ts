@@ -28,7 +28,7 @@ export const nodeUserPrefix = 'system:node:';
 /**
  * Groups that have, or can escalate to, full permissions. A signing request for one of them is never granted.
  */
-export const almightyGroups = ['system:masters', 'system:gantry', serversGroup];
+export const privilegedGroups = ['system:masters', 'system:gantry', serversGroup];
 
 /**
  * On a signing request: the host names and addresses that the API server has verified as the requester's.
@@ -36,11 +36,11 @@ export const almightyGroups = ['system:masters', 'system:gantry', serversGroup];
  */
 const vouchedAnnotation = 'gantry.dev/vouched-hosts';
 
-export function vouchedHosts({ annotations = {} }: Pick<ObjectMeta, 'annotations'>): string[] {
+export function verifiedHosts({ annotations = {} }: Pick<ObjectMeta, 'annotations'>): string[] {
   return annotations[vouchedAnnotation]?.split(',') ?? [];
 }
 
-export function vouchFor(metadata: Pick<ObjectMeta, 'annotations'>, hosts: readonly string[]): void {
+export function setVerifiedHosts(metadata: Pick<ObjectMeta, 'annotations'>, hosts: readonly string[]): void {
   const { [vouchedAnnotation]: _given, ...others } = metadata.annotations ?? {};
   const annotations = { ...others, ...(hosts.length > 0 ? { [vouchedAnnotation]: hosts.join(',') } : {}) };
   if (Object.keys(annotations).length > 0) metadata.annotations = annotations;
@@ -48,17 +48,17 @@ export function vouchFor(metadata: Pick<ObjectMeta, 'annotations'>, hosts: reado
 }
 
 /** The subject and alternative names in a PKCS #10 certificate request. */
-export interface AskedCertificate {
+export interface RequestedCertificate {
   commonName: string;
   organizations: readonly string[];
   names: readonly { type: 'dns' | 'ip' | 'email' | 'url'; value: string }[];
 }
 
 /** The reason why a request cannot be signed, or undefined if it can. */
-export type Refusal = string | undefined;
+export type SigningError = string | undefined;
 
-function almightyGroup({ organizations }: AskedCertificate): Refusal {
-  const group = organizations.find((each) => almightyGroups.includes(each));
+function privilegedGroupError({ organizations }: RequestedCertificate): SigningError {
+  const group = organizations.find((each) => privilegedGroups.includes(each));
   return group === undefined ? undefined : forbiddenGroup(group);
 }
 
@@ -69,38 +69,38 @@ export function forbiddenGroup(group: string): string {
 /** Returns the reason why the named signer rejects the request, or undefined if it may sign. */
 export function whyNotSigned(
   signerName: string,
-  asked: AskedCertificate,
+  requested: RequestedCertificate,
   usages: readonly string[],
-): Refusal {
+): SigningError {
   switch (signerName) {
     case kubernetesSigners.client:
-      return almightyGroup(asked) ?? clientUsages(usages);
+      return privilegedGroupError(requested) ?? clientUsages(usages);
     case kubernetesSigners.nodeClient:
       return (
-        nodeGroup(asked) ??
-        nameOf(asked, { dns: 'DNS', email: 'Email', ip: 'IP', url: 'URI' }) ??
-        nodeName(asked) ??
+        nodeGroup(requested) ??
+        nameOf(requested, { dns: 'DNS', email: 'Email', ip: 'IP', url: 'URI' }) ??
+        nodeName(requested) ??
         exactUsages(usages, 'client auth')
       );
     case kubernetesSigners.nodeServer:
       return (
-        nodeGroup(asked) ??
-        (asked.names.some(({ type }) => type === 'dns' || type === 'ip')
+        nodeGroup(requested) ??
+        (requested.names.some(({ type }) => type === 'dns' || type === 'ip')
           ? undefined
           : 'DNS or IP subjectAltName is required') ??
-        nameOf(asked, { email: 'Email', url: 'URI' }) ??
+        nameOf(requested, { email: 'Email', url: 'URI' }) ??
         exactUsages(usages, 'server auth') ??
-        nodeName(asked)
+        nodeName(requested)
       );
     case gantrySigners.authority:
     case gantrySigners.storeAuthority:
       return (
-        nameOf(asked, { dns: 'DNS', email: 'Email', ip: 'IP', url: 'URI' }) ??
-        (asked.commonName === '' ? 'subject common name is required' : undefined) ??
+        nameOf(requested, { dns: 'DNS', email: 'Email', ip: 'IP', url: 'URI' }) ??
+        (requested.commonName === '' ? 'subject common name is required' : undefined) ??
         (usages.length === 1 && usages[0] === 'cert sign' ? undefined : 'usages did not match [cert sign]')
       );
     case serviceSigner:
-      return asked.names.length === 1 && taskOfHost(asked.names[0]?.value ?? '')
+      return requested.names.length === 1 && taskOfHost(requested.names[0]?.value ?? '')
         ? undefined
         : 'the request must have exactly one subjectAltName, of the form <task>.<namespace>.task';
     default:
@@ -108,23 +108,23 @@ export function whyNotSigned(
   }
 }
 
-function nodeGroup({ organizations }: AskedCertificate): Refusal {
+function nodeGroup({ organizations }: RequestedCertificate): SigningError {
   const isNode = organizations.length === 1 && organizations[0] === 'system:nodes';
   return isNode ? undefined : 'subject organization is not system:nodes';
 }
 
-function nodeName({ commonName }: AskedCertificate): Refusal {
+function nodeName({ commonName }: RequestedCertificate): SigningError {
   return commonName.startsWith(nodeUserPrefix)
     ? undefined
     : 'subject common name does not begin with system:node:';
 }
 
-function nameOf({ names }: AskedCertificate, forbidden: Partial<Record<string, string>>): Refusal {
+function nameOf({ names }: RequestedCertificate, forbidden: Partial<Record<string, string>>): SigningError {
   const word = names.map(({ type }) => forbidden[type]).find((each) => each !== undefined);
   return word === undefined ? undefined : `${word} subjectAltNames are not allowed`;
 }
 
-function clientUsages(usages: readonly string[]): Refusal {
+function clientUsages(usages: readonly string[]): SigningError {
   const known = ['digital signature', 'key encipherment', 'client auth'];
   const wrong = usages.find((usage) => !known.includes(usage));
   if (wrong !== undefined) return `invalid usage for client certificate: ${wrong}`;
@@ -136,7 +136,7 @@ function clientUsages(usages: readonly string[]): Refusal {
 /**
  * Requires exactly the usages for `purpose`. "key encipherment" is optional because only RSA keys support it.
  */
-function exactUsages(usages: readonly string[], purpose: string): Refusal {
+function exactUsages(usages: readonly string[], purpose: string): SigningError {
   const needed = ['digital signature', purpose];
   const all = [...needed, 'key encipherment'].sort();
   const isExact =

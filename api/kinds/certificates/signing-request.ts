@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Condition } from '../../meta/conditions.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
-import { messageKind, shown } from '../stored-only/message-kind.ts';
+import { messageKind, cellOrNone } from '../stored-only/message-kind.ts';
 
 export type SigningRequest = KubeObject & {
   spec: {
@@ -22,8 +22,8 @@ export type SigningRequest = KubeObject & {
   status: { conditions?: (Condition & { lastUpdateTime?: string })[]; certificate?: string };
 };
 
-export const verdicts = ['Approved', 'Denied'];
-const leastSeconds = 600;
+export const approvalConditionTypes = ['Approved', 'Denied'];
+const minExpirationSeconds = 600;
 
 export const signingRequestKind = messageKind<SigningRequest>(names.CertificateSigningRequest, {
   description: 'A request for a certificate. The signer issues it once the request is approved.',
@@ -33,7 +33,7 @@ export const signingRequestKind = messageKind<SigningRequest>(names.CertificateS
     [
       'RequestedDuration',
       'The requested certificate lifetime, in seconds.',
-      ({ spec }) => shown(spec.expirationSeconds),
+      ({ spec }) => cellOrNone(spec.expirationSeconds),
     ],
     [
       'Condition',
@@ -55,23 +55,23 @@ export const signingRequestKind = messageKind<SigningRequest>(names.CertificateS
             message: 'must have the form <domain>/<name>, such as example.com/signer',
           },
         ]),
-    ...((spec.expirationSeconds ?? leastSeconds) < leastSeconds
+    ...((spec.expirationSeconds ?? minExpirationSeconds) < minExpirationSeconds
       ? [
           {
             field: 'spec.expirationSeconds',
-            message: `may not specify a duration less than ${leastSeconds} seconds`,
+            message: `may not specify a duration less than ${minExpirationSeconds} seconds`,
           },
         ]
       : []),
   ],
   validateStatus: ({ status }) =>
-    verdicts.every((verdict) => status.conditions?.some(({ type }) => type === verdict))
+    approvalConditionTypes.every((verdict) => status.conditions?.some(({ type }) => type === verdict))
       ? [{ field: 'status.conditions', message: 'Approved and Denied conditions are mutually exclusive' }]
       : [],
 });
 
 function stateOf({ conditions = [], certificate }: SigningRequest['status']): string {
   const has = (type: string): boolean => conditions.some((condition) => condition.type === type);
-  const verdict = verdicts.find(has) ?? 'Pending';
+  const verdict = approvalConditionTypes.find(has) ?? 'Pending';
   return [verdict, ...(has('Failed') ? ['Failed'] : []), ...(certificate ? ['Issued'] : [])].join(',');
 }

@@ -5,7 +5,15 @@
 import type { Static } from 'typebox';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { closedObject, count, objectShape, optional, text, unlessAbsent, withDefault } from '../shapes.ts';
+import {
+  closedObject,
+  count,
+  objectShape,
+  optional,
+  text,
+  unsetDiffersFromEmpty,
+  withDefault,
+} from '../shapes.ts';
 
 const leaseShape = objectShape(
   names.Lease,
@@ -13,7 +21,9 @@ const leaseShape = objectShape(
     spec: withDefault(
       closedObject({
         holderIdentity: optional(
-          unlessAbsent(text('The identity of the current holder. Empty if the lease has been released.')),
+          unsetDiffersFromEmpty(
+            text('The identity of the current holder. Empty if the lease has been released.'),
+          ),
         ),
         leaseDurationSeconds: optional(
           count('The number of seconds that the lease remains valid after a renewal.'),

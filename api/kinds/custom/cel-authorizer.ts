@@ -5,7 +5,7 @@
 import type { Environment } from '@marcbachmann/cel-js';
 
 /** The attributes of an authorization check, for a non-resource path or for a resource. */
-export interface AskedRight {
+export interface AccessAttributes {
   verb: string;
   path?: string;
   group: string;
@@ -15,7 +15,7 @@ export interface AskedRight {
   name?: string;
 }
 
-type Decide = (right: AskedRight) => { allowed: boolean; reason: string };
+type Decide = (right: AccessAttributes) => { allowed: boolean; reason: string };
 
 class Decision {
   readonly allowed: boolean;
@@ -29,14 +29,14 @@ class Decision {
 
 class RightsCheck {
   readonly decide: Decide;
-  readonly right: Omit<AskedRight, 'verb'>;
+  readonly right: Omit<AccessAttributes, 'verb'>;
 
-  constructor(decide: Decide, right: Omit<AskedRight, 'verb'>) {
+  constructor(decide: Decide, right: Omit<AccessAttributes, 'verb'>) {
     this.decide = decide;
     this.right = right;
   }
 
-  with(more: Partial<AskedRight>): RightsCheck {
+  with(more: Partial<AccessAttributes>): RightsCheck {
     return new RightsCheck(this.decide, { ...this.right, ...more });
   }
 }
@@ -46,7 +46,7 @@ export class Authorizer {
   readonly requestResource: RightsCheck;
 
   /** `requested` is the resource that the admission request targets. */
-  constructor(decide: Decide, requested: Omit<AskedRight, 'verb'>) {
+  constructor(decide: Decide, requested: Omit<AccessAttributes, 'verb'>) {
     this.decide = decide;
     this.requestResource = new RightsCheck(decide, requested);
   }

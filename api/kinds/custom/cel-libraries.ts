@@ -10,10 +10,10 @@ import type { Environment } from '@marcbachmann/cel-js';
 import { isQuantity, NANO, parseQuantity } from '../../meta/quantity.ts';
 import { namedFormats } from './cel-formats.ts';
 import { addresses, urls } from './cel-network.ts';
-import { formatted } from './cel-text.ts';
+import { formatCelString } from './cel-text.ts';
 
 /** The maximum length, in characters, of a string produced by `replace` or `format`. */
-export const maxMadeText = 100_000;
+export const maxResultLength = 100_000;
 /**
  * The function substituted for `matches`, which the CEL library implements with JavaScript's backtracking
  * RegExp.
@@ -99,7 +99,7 @@ function strings(environment: Environment): void {
       return text.charAt(Number(at));
     })
     .registerFunction('string.format(list): string', (text: string, given: unknown) =>
-      formatted(text, given as unknown[], maxMadeText),
+      formatCelString(text, given as unknown[], maxResultLength),
     )
     .registerFunction('string.reverse(): string', (text: string) => [...text].reverse().join(''))
     .registerFunction('string.replace(string, string): string', (text: string, old: string, by: string) =>
@@ -116,8 +116,8 @@ function strings(environment: Environment): void {
 function replaced(text: string, old: string, { by, times }: { by: string; times: number }): string {
   const parts = text.split(old);
   const count = times < 0 ? parts.length - 1 : Math.min(times, parts.length - 1);
-  if (text.length + count * by.length > maxMadeText)
-    throw new Error(`the result is too long (limit: ${maxMadeText} characters)`);
+  if (text.length + count * by.length > maxResultLength)
+    throw new Error(`the result is too long (limit: ${maxResultLength} characters)`);
   const rest = parts.slice(count).join(old);
   return [...parts.slice(0, count), rest].join(by);
 }

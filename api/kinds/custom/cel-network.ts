@@ -92,7 +92,7 @@ export function addresses(environment: Environment): void {
     )
     .registerFunction('string(Ip): string', ({ text }: Ip) => text)
     .registerFunction('cidr(string): Cidr', (text: string) => new Cidr(text))
-    .registerFunction('isCIDR(string): bool', (text: string) => isMade(() => new Cidr(text)))
+    .registerFunction('isCIDR(string): bool', (text: string) => canConstruct(() => new Cidr(text)))
     .registerFunction('Cidr.containsIP(string): bool', (cidr: Cidr, text: string) =>
       cidr.contains(new Ip(text)),
     )
@@ -118,7 +118,7 @@ function isOf(ranges: readonly string[], ip: Ip): boolean {
   return ranges.some((range) => new Cidr(range).contains(ip));
 }
 
-function isMade(make: () => unknown): boolean {
+function canConstruct(make: () => unknown): boolean {
   try {
     make();
     return true;

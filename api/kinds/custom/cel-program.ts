@@ -6,7 +6,7 @@
  */
 import { Environment, Optional } from '@marcbachmann/cel-js';
 import { authorizerLibrary } from './cel-authorizer.ts';
-import { linearMatch, maxMadeText, registerLibraries } from './cel-libraries.ts';
+import { linearMatch, maxResultLength, registerLibraries } from './cel-libraries.ts';
 import { celName } from './cel-values.ts';
 import type { CustomSchema } from './custom-schema.ts';
 
@@ -19,7 +19,7 @@ export interface CelProgram {
   run(variables: Readonly<Record<string, unknown>>): unknown;
 }
 
-export interface CelTerms {
+export interface CelCompileOptions {
   /** The variables available to the expression, with their types. */
   variables: Readonly<Record<string, 'dyn' | 'optional<dyn>' | 'Authorizer'>>;
   /** The schemas of the variables whose fields are known. */
@@ -37,7 +37,10 @@ export interface ValueSize {
 const maxExpressionLength = 10_000;
 
 /** Compiles a CEL expression. Throws an Error that describes the problem if it is invalid. */
-export function compileCel(expression: string, { variables, schemas = {}, result }: CelTerms): CelProgram {
+export function compileCel(
+  expression: string,
+  { variables, schemas = {}, result }: CelCompileOptions,
+): CelProgram {
   if (expression.length > maxExpressionLength)
     throw new Error(`may not be longer than ${maxExpressionLength} characters`);
   const environment = base();
@@ -136,7 +139,7 @@ interface Shape {
   names: Set<string>;
 }
 
-type Schemas = NonNullable<CelTerms['schemas']>;
+type Schemas = NonNullable<CelCompileOptions['schemas']>;
 
 function readShape(root: unknown, schemas: Schemas): Shape {
   const shape: Shape = {
@@ -185,7 +188,7 @@ function costOf(
   { nodes, depth, literal, additions, splits, makesText }: Shape,
   { members, text: given }: ValueSize,
 ): number {
-  const text = makesText ? Math.max(given, maxMadeText) : given;
+  const text = makesText ? Math.max(given, maxResultLength) : given;
   const longest = Math.max(members, literal, splits ? text : 1, 1) * (additions + 1);
   return nodes * longest ** depth * (1 + (text * (additions + 1)) / 1024);
 }

@@ -5,20 +5,20 @@ const verb = /%(%|(?:\.(\d{1,2}))?([a-zA-Z]))/g;
  * Formats values like CEL's `string.format`. Throws on an unknown verb, a value of the wrong type, or a
  * result longer than `longest` characters.
  */
-export function formatted(text: string, values: readonly unknown[], longest: number): string {
+export function formatCelString(text: string, values: readonly unknown[], longest: number): string {
   let next = 0;
   let made = text.length;
   return text.replace(verb, (_all, percent: string, precision: string | undefined, letter: string) => {
     if (percent === '%') return '%';
     if (next >= values.length) throw new Error(`index ${next} out of range`);
-    const piece = written(letter, values[next++], precision === undefined ? 6 : Number(precision));
+    const piece = formatValue(letter, values[next++], precision === undefined ? 6 : Number(precision));
     made += piece.length;
     if (made > longest) throw new Error(`the result is too long (limit: ${longest} characters)`);
     return piece;
   });
 }
 
-function written(letter: string, value: unknown, precision: number): string {
+function formatValue(letter: string, value: unknown, precision: number): string {
   switch (letter) {
     case 's':
       return shown(value);

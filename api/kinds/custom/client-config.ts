@@ -49,20 +49,28 @@ function urlCauses(text: string, path: string): Cause[] {
     return causeIf(path, `url must be a valid URL: ${JSON.stringify(text)}${form}`, 'FieldValueRequired');
   const { protocol, username, password, hash, search } = new URL(text);
   const scheme = protocol.slice(0, -1);
-  const said = (value: string, rule: string): string => `Invalid value: ${JSON.stringify(value)}: ${rule}`;
+  const invalidMessage = (value: string, rule: string): string =>
+    `Invalid value: ${JSON.stringify(value)}: ${rule}`;
   return [
-    ...causeIf(path, scheme !== 'https' && said(scheme, `'https' is the only allowed URL scheme${form}`)),
     ...causeIf(
       path,
-      (username !== '' || password !== '') && said(username, 'user information is not permitted in the URL'),
+      scheme !== 'https' && invalidMessage(scheme, `'https' is the only allowed URL scheme${form}`),
     ),
-    ...causeIf(path, hash !== '' && said(hash.slice(1), 'fragments are not permitted in the URL')),
-    ...causeIf(path, search !== '' && said(search.slice(1), 'query parameters are not permitted in the URL')),
+    ...causeIf(
+      path,
+      (username !== '' || password !== '') &&
+        invalidMessage(username, 'user information is not permitted in the URL'),
+    ),
+    ...causeIf(path, hash !== '' && invalidMessage(hash.slice(1), 'fragments are not permitted in the URL')),
+    ...causeIf(
+      path,
+      search !== '' && invalidMessage(search.slice(1), 'query parameters are not permitted in the URL'),
+    ),
   ];
 }
 
 function serviceCauses(
-  { name, namespace, port, path: asked }: NonNullable<ClientConfig['service']>,
+  { name, namespace, port, path: urlPath }: NonNullable<ClientConfig['service']>,
   path: string,
 ): Cause[] {
   return [
@@ -72,6 +80,6 @@ function serviceCauses(
       `${path}.port`,
       (port < 1 || port > 65535) && 'port is not valid: must be between 1 and 65535, inclusive',
     ),
-    ...causeIf(`${path}.path`, asked !== undefined && !asked.startsWith('/') && "must start with a '/'"),
+    ...causeIf(`${path}.path`, urlPath !== undefined && !urlPath.startsWith('/') && "must start with a '/'"),
   ];
 }

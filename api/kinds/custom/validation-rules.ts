@@ -8,7 +8,13 @@
 
 import { messageOf } from '../../../lib/errors.ts';
 import type { Cause } from '../../meta/api-error.ts';
-import { type CelProgram, type CelTerms, compileCel, optionalOf, type ValueSize } from './cel-program.ts';
+import {
+  type CelProgram,
+  type CelCompileOptions,
+  compileCel,
+  optionalOf,
+  type ValueSize,
+} from './cel-program.ts';
 import { celValue } from './cel-values.ts';
 import type { CustomSchema, ValidationRule } from './custom-schema.ts';
 import { parseJsonPath } from './json-path.ts';
@@ -77,7 +83,7 @@ function compileRule(rule: ValidationRule, schema: CustomSchema): CelProgram {
   return compileCel(rule.rule, { ...termsOf(rule, schema), result: 'bool' });
 }
 
-function termsOf({ optionalOldSelf = false }: ValidationRule, schema: CustomSchema): CelTerms {
+function termsOf({ optionalOldSelf = false }: ValidationRule, schema: CustomSchema): CelCompileOptions {
   const oldSelf = optionalOldSelf ? 'optional<dyn>' : 'dyn';
   return { variables: { self: 'dyn', oldSelf }, schemas: { self: schema } };
 }

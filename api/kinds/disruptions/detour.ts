@@ -20,7 +20,7 @@ const notOn = (node: string) => ({
 });
 
 /** Returns the task spec with a required node affinity that excludes `node`. */
-export function awayFrom<Spec extends Placeable>(node: string, spec: Spec): Spec {
+export function withNodeExclusion<Spec extends Placeable>(node: string, spec: Spec): Spec {
   const terms = requiredTerms(spec);
   if (!terms) return withRequiredTerms(spec, [{ matchFields: [notOn(node)] }]);
   // An empty term matches no nodes. Leave it empty, because adding the exclusion would make it match every
@@ -37,7 +37,7 @@ export function awayFrom<Spec extends Placeable>(node: string, spec: Spec): Spec
  * Returns the task spec without the affinity that excludes `node`, so that the replacement can run on the
  * same nodes as any other task of its job.
  */
-export function withoutDetour<Spec extends Placeable>(node: string | undefined, spec: Spec): Spec {
+export function withoutNodeExclusion<Spec extends Placeable>(node: string | undefined, spec: Spec): Spec {
   if (node === undefined) return spec;
   const terms = requiredTerms(spec)?.map(({ matchFields = [], ...term }) => {
     const others = matchFields.filter((field) => !isDeepStrictEqual(field, notOn(node)));

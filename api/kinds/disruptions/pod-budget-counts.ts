@@ -6,11 +6,11 @@
 import { resolveCount } from '../../../lib/percent.ts';
 import { matchesLabels, requirementsOf } from '../../meta/label-selector.ts';
 import type { Job } from '../jobs/job.ts';
-import { wantedAtOnce } from '../jobs/job-state.ts';
+import { desiredConcurrency } from '../jobs/job-state.ts';
 import type { Task } from '../tasks/task.ts';
 import { isServing, isTerminal } from '../tasks/task-phase.ts';
 import type { PodDisruptionBudget } from './pod-disruption-budget.ts';
-import { relievedTasks } from './stand-in.ts';
+import { tasksWithReadyReplacement } from './stand-in.ts';
 
 export interface PodBudgetCounts {
   currentHealthy: number;
@@ -20,7 +20,7 @@ export interface PodBudgetCounts {
 }
 
 /** The controller, such as a job, that recreates a task when it is removed. */
-export interface Keeper {
+export interface TaskController {
   /** Uniquely identifies the controller within the namespace. */
   key: string;
   /** The controller's desired number of tasks. */
@@ -43,12 +43,12 @@ export function coversLabels(
 export function podBudgetCounts(
   { spec: { minAvailable, maxUnavailable } }: PodDisruptionBudget,
   tasks: readonly Task[],
-  keeperOf: (task: Task) => Keeper | undefined,
+  findController: (task: Task) => TaskController | undefined,
 ): PodBudgetCounts | undefined {
-  const relieved = relievedTasks(tasks, isServing);
+  const relieved = tasksWithReadyReplacement(tasks, isServing);
   const living = tasks.filter((task) => !isTerminal(task.status.phase) && !relieved.has(task));
   const currentHealthy = living.filter(isServing).length;
-  const expectedPods = typeof minAvailable === 'number' ? living.length : expectedOf(living, keeperOf);
+  const expectedPods = typeof minAvailable === 'number' ? living.length : expectedOf(living, findController);
   if (expectedPods === undefined) return undefined;
   const desiredHealthy = Math.max(
     0,
@@ -62,17 +62,17 @@ export function podBudgetCounts(
 
 function expectedOf(
   tasks: readonly Task[],
-  keeperOf: (task: Task) => Keeper | undefined,
+  findController: (task: Task) => TaskController | undefined,
 ): number | undefined {
   const wanted = new Map<string, number>();
   for (const task of tasks) {
-    const keeper = keeperOf(task);
-    if (!keeper) return undefined;
-    wanted.set(keeper.key, keeper.wanted);
+    const taskController = findController(task);
+    if (!taskController) return undefined;
+    wanted.set(taskController.key, taskController.wanted);
   }
   return [...wanted.values()].reduce((sum, count) => sum + count, 0);
 }
 
-export function keptByJob(job: Job | undefined): Keeper | undefined {
-  return job && { key: `job/${job.metadata.name}`, wanted: wantedAtOnce(job) };
+export function jobAsTaskController(job: Job | undefined): TaskController | undefined {
+  return job && { key: `job/${job.metadata.name}`, wanted: desiredConcurrency(job) };
 }

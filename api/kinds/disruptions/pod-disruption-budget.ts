@@ -13,7 +13,7 @@ import {
   conditionsShape,
   count,
   intOrPercent,
-  kept,
+  opaqueObject,
   labelSelectorShape,
   objectShape,
   oneOf,
@@ -54,7 +54,7 @@ const podDisruptionBudgetShape = objectShape(
         expectedPods: withDefault(count('The expected total number of tasks that the budget covers.'), 0),
         disruptionsAllowed: withDefault(count('The number of tasks that may currently be evicted.'), 0),
         disruptedPods: optional(
-          kept('The pods whose eviction is in progress, each with the time at which it started.'),
+          opaqueObject('The pods whose eviction is in progress, each with the time at which it started.'),
         ),
         conditions: optional(conditionsShape),
       }),

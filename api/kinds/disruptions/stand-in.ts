@@ -8,7 +8,7 @@
 import { resolveCount } from '../../../lib/percent.ts';
 import { conditionOf, isConditionTrue } from '../../meta/conditions.ts';
 import type { Job } from '../jobs/job.ts';
-import { isFinished, progressSeconds, wantedTasks } from '../jobs/job-state.ts';
+import { isFinished, progressSeconds, desiredTaskCount } from '../jobs/job-state.ts';
 import type { Task } from '../tasks/task.ts';
 import { leavingCondition } from '../tasks/task-phase.ts';
 
@@ -16,8 +16,8 @@ import { leavingCondition } from '../tasks/task-phase.ts';
  * Annotation on an Eviction, or on a task to cover all its evictions. The value `first` requests that a
  * replacement is ready before the task terminates.
  */
-export const standInAnnotation = 'gantry.dev/stand-in';
-export const standInFirst = 'first';
+export const surgeAnnotation = 'gantry.dev/stand-in';
+export const replacementFirst = 'first';
 /** Annotation on a surge Eviction: a human-readable reason for moving the task. */
 export const moveReasonAnnotation = 'gantry.dev/reason';
 
@@ -25,14 +25,14 @@ export const moveReasonAnnotation = 'gantry.dev/reason';
  * Returns why the job's tasks must terminate before their replacements start, or undefined if a replacement
  * can start first.
  */
-export function whyNoStandIn(job: Job): string | undefined {
+export function whyCannotSurge(job: Job): string | undefined {
   const { type, suspend, runPolicy, identity, update } = job.spec;
   if (type === 'Batch') return 'it is a Batch job, whose tasks restart from the beginning on another node';
   if (type === 'PerNode') return 'it is a PerNode job, whose tasks are tied to their nodes';
   if (suspend || isFinished(job)) return 'the job is suspended or finished';
   if (runPolicy === 'AtMostOnce') return 'its runPolicy is AtMostOnce';
   if (identity) return 'spec.identity allows only one task per name at a time';
-  if (resolveCount(update.maxSurge, wantedTasks(job), 'up') === 0) return 'spec.update.maxSurge is 0';
+  if (resolveCount(update.maxSurge, desiredTaskCount(job), 'up') === 0) return 'spec.update.maxSurge is 0';
   return undefined;
 }
 
@@ -48,11 +48,11 @@ export function leavingUntilMs(job: Job, { metadata, status }: Task): number | u
 
 export function isLeaving(job: Job, task: Task, nowMs: number): boolean {
   const untilMs = leavingUntilMs(job, task);
-  return untilMs !== undefined && nowMs < untilMs && whyNoStandIn(job) === undefined;
+  return untilMs !== undefined && nowMs < untilMs && whyCannotSurge(job) === undefined;
 }
 
 /** Returns a key (namespace, job and index) that a task shares with all its replacements. */
-export function placeKeyOf({ metadata, spec }: Task): string {
+export function taskSlotKey({ metadata, spec }: Task): string {
   return `${metadata.namespace}/${spec.job}/${spec.index}`;
 }
 
@@ -60,20 +60,23 @@ export function placeKeyOf({ metadata, spec }: Task): string {
  * Returns the tasks that are marked as leaving and whose replacement satisfies `ready`. Terminating them does
  * not reduce availability.
  */
-export function relievedTasks(tasks: readonly Task[], ready: (task: Task) => boolean): ReadonlySet<Task> {
-  const leaving = tasks.filter(isMarked);
+export function tasksWithReadyReplacement(
+  tasks: readonly Task[],
+  ready: (task: Task) => boolean,
+): ReadonlySet<Task> {
+  const leaving = tasks.filter(isMarkedLeaving);
   if (leaving.length === 0) return new Set();
-  const taken = new Set(tasks.filter((task) => !isMarked(task) && ready(task)).map(placeKeyOf));
-  return new Set(leaving.filter((task) => taken.has(placeKeyOf(task))));
+  const taken = new Set(tasks.filter((task) => !isMarkedLeaving(task) && ready(task)).map(taskSlotKey));
+  return new Set(leaving.filter((task) => taken.has(taskSlotKey(task))));
 }
 
 /** Returns the task's replacement: another task with the same job and index that is not being deleted. */
-export function standInOf(task: Task, tasks: readonly Task[]): Task | undefined {
+export function findReplacement(task: Task, tasks: readonly Task[]): Task | undefined {
   const { uid } = task.metadata;
-  const place = placeKeyOf(task);
+  const place = taskSlotKey(task);
   return tasks.find(
     (other) =>
-      placeKeyOf(other) === place &&
+      taskSlotKey(other) === place &&
       other.metadata.uid !== uid &&
       other.metadata.deletionTimestamp === undefined,
   );
@@ -83,6 +86,6 @@ export function standInOf(task: Task, tasks: readonly Task[]): Task | undefined 
  * Returns whether the task is marked as leaving its node. The move may have timed out since; `isLeaving` also
  * checks that.
  */
-export function isMarked({ status }: Pick<Task, 'status'>): boolean {
+export function isMarkedLeaving({ status }: Pick<Task, 'status'>): boolean {
   return isConditionTrue(status.conditions, leavingCondition);
 }

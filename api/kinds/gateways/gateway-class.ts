@@ -14,7 +14,7 @@ import {
   kind,
   namespace,
   objectName,
-  waiting,
+  pendingConditions,
 } from './reference-shapes.ts';
 
 const description = 'A GatewayClass selects the controller that implements the Gateways of the class.';
@@ -42,7 +42,7 @@ const gatewayClassShape = objectShape(
             gatewayConditions(
               'The conditions of the class. Accepted reports whether the controller accepts it.',
             ),
-            waiting('Accepted').conditions,
+            pendingConditions('Accepted').conditions,
           ),
           supportedFeatures: optional(
             list(

@@ -5,4 +5,4 @@
  * cluster.
  */
 export const gatewayController = 'gantry.dev/gateway';
-export const ownGatewayClass = 'gantry';
+export const builtInGatewayClass = 'gantry';

@@ -8,7 +8,7 @@ import { backendsCell, certificateCell } from '../services/way-in-columns.ts';
 import {
   closedObject,
   count,
-  kept,
+  opaqueObject,
   list,
   objectShape,
   oneOf,
@@ -28,7 +28,7 @@ import {
   portNumber,
   secretReference,
   sectionName,
-  waiting,
+  pendingConditions,
 } from './reference-shapes.ts';
 
 const routeKinds = (description: string) =>
@@ -121,9 +121,9 @@ const specShape = closedObject(
         { description: 'Settings for the resources created for the Gateway.' },
       ),
     ),
-    allowedListeners: optional(kept('Stored for other controllers that support ListenerSets.')),
+    allowedListeners: optional(opaqueObject('Stored for other controllers that support ListenerSets.')),
     tls: optional(
-      kept(
+      opaqueObject(
         'Stored for other controllers that support client certificates on frontend or backend connections.',
       ),
     ),
@@ -158,7 +158,7 @@ const statusShape = closedObject(
       gatewayConditions(
         'Accepted reports whether the configuration is valid, and Programmed whether it is being served.',
       ),
-      waiting('Accepted', 'Programmed').conditions,
+      pendingConditions('Accepted', 'Programmed').conditions,
     ),
     listeners: optional(
       list(listenerStatusShape, 'The status of each listener.', { maxItems: 64, mapKeys: ['name'] }),

@@ -5,17 +5,17 @@
 import { names } from '../names.ts';
 import type { ReferenceGrant } from './reference-grant.ts';
 
-export interface Referred {
+export interface ReferenceTarget {
   group: string;
   kind: string;
   namespace: string;
   name: string;
 }
 
-export function mayName(
+export function isReferenceAllowed(
   grants: readonly ReferenceGrant[],
   from: { kind: string; namespace: string },
-  to: Referred,
+  to: ReferenceTarget,
 ): boolean {
   if (from.namespace === to.namespace) return true;
   return grants.some(
@@ -42,7 +42,7 @@ export function certificatesNamedBy({ metadata, spec }: Names, grants: readonly 
     (tls?.certificateRefs ?? []).flatMap(({ group, kind, name, ...reference }) => {
       const to = { group, kind, name, namespace: reference.namespace ?? from.namespace };
       const isSecret = group === '' && kind === names.Secret.kind;
-      return isSecret && mayName(grants, from, to) ? [`${to.namespace}/${name}`] : [];
+      return isSecret && isReferenceAllowed(grants, from, to) ? [`${to.namespace}/${name}`] : [];
     }),
   );
 }

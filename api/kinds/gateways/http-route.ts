@@ -4,7 +4,16 @@ import { sumDurationMs } from '../../../lib/duration.ts';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { closedObject, kept, list, objectShape, oneOf, optional, text, withDefault } from '../shapes.ts';
+import {
+  closedObject,
+  opaqueObject,
+  list,
+  objectShape,
+  oneOf,
+  optional,
+  text,
+  withDefault,
+} from '../shapes.ts';
 import {
   backendFields,
   commonRouteFields,
@@ -102,7 +111,7 @@ const ruleShape = closedObject(
       ),
     ),
     retry: optional(
-      kept(
+      opaqueObject(
         'The retry policy: the maximum number of `attempts`, the status `codes` to retry, and the `backoff`.',
       ),
     ),

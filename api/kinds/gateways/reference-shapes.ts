@@ -5,7 +5,7 @@ import {
   closedObject,
   conditionsShape,
   count,
-  kept,
+  opaqueObject,
   labelSelectorShape,
   list,
   oneOf,
@@ -131,7 +131,9 @@ export const connectionRules = list(
   { minItems: 1, maxItems: 16 },
 );
 
-export const sessionPersistence = optional(kept('Not supported by Gantry; stored for other controllers.'));
+export const sessionPersistence = optional(
+  opaqueObject('Not supported by Gantry; stored for other controllers.'),
+);
 
 export const gatewayConditions = (description: string) =>
   ({ ...conditionsShape, maxItems: 8, description }) as typeof conditionsShape;
@@ -184,7 +186,7 @@ export const fromNamespaces = <const W extends readonly string[]>(words: W, usua
  * Returns the initial Pending conditions that the upstream CRDs set before a controller has reconciled the
  * object.
  */
-export const waiting = (...types: string[]) => ({
+export const pendingConditions = (...types: string[]) => ({
   conditions: types.map((type) => ({
     type,
     status: 'Unknown',

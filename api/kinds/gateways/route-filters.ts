@@ -2,7 +2,17 @@
 import type { Static } from 'typebox';
 import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { requiredValue } from '../causes.ts';
-import { closedObject, count, flag, kept, list, oneOf, optional, text, withDefault } from '../shapes.ts';
+import {
+  closedObject,
+  count,
+  flag,
+  opaqueObject,
+  list,
+  oneOf,
+  optional,
+  text,
+  withDefault,
+} from '../shapes.ts';
 import {
   backendObjectFields,
   group,
@@ -164,7 +174,7 @@ export const httpFilters = list(
         { description: 'Configures cross-origin resource sharing (CORS).' },
       ),
     ),
-    externalAuth: optional(kept('Stored for other controllers that support external authorization.')),
+    externalAuth: optional(opaqueObject('Stored for other controllers that support external authorization.')),
   }),
   'Filters that modify requests and responses.',
   { maxItems: 16 },

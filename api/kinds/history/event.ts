@@ -117,7 +117,7 @@ export const eventKind = defineKind<Event>({
     },
     { ...nameColumn, priority: 1 },
   ],
-  readSelector: (requirements) => aboutStored(requirements, 'involvedObject'),
+  readSelector: (requirements) => translateEventSelector(requirements, 'involvedObject'),
   strategy: {
     ttlSeconds: 3600,
     // Events do not need `generation`, because no controller reconciles their changes.
@@ -132,7 +132,7 @@ export const eventKind = defineKind<Event>({
  * Translates an event field selector to stored names: Pod becomes Task, and the source `kubelet` becomes the
  * node agent. `reference` is the field that identifies the event's object.
  */
-export function aboutStored(
+export function translateEventSelector(
   requirements: readonly FieldRequirement[],
   reference: string,
 ): readonly FieldRequirement[] {

@@ -53,7 +53,7 @@ export function isNotable({ kind, what, isWarning }: JournalEntry): boolean {
 }
 
 /** A journal entry in the form that the dashboard displays. */
-export type Happening = Pick<
+export type TimelineEntry = Pick<
   JournalEntry,
   'time' | 'kind' | 'namespace' | 'name' | 'what' | 'user' | 'isWarning'
 > & {

@@ -4,8 +4,8 @@
  */
 
 /** The scopes for which metrics are recorded. */
-export const measuredThings = ['cluster', 'node', 'queue', 'namespace', 'job', 'task'] as const;
-export type MeasuredThing = (typeof measuredThings)[number];
+export const measurementScopes = ['cluster', 'node', 'queue', 'namespace', 'job', 'task'] as const;
+export type MeasurementScope = (typeof measurementScopes)[number];
 
 /**
  * A metric name. CPU is in millicores and memory in bytes. The plain name is the mean over a time step,
@@ -28,7 +28,7 @@ export interface MeasuredSeries {
 }
 
 export interface Measurements {
-  of: MeasuredThing;
+  of: MeasurementScope;
   /**
    * The end of each time step, in Unix milliseconds. Steps are one minute long for recent hours, and ten
    * minutes for older data.

@@ -6,10 +6,10 @@ import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import { defineKind } from '../define-kind.ts';
 import { apiVersionOf, names, storedReference } from '../names.ts';
 import { objectShape } from '../shapes.ts';
-import { aboutStored, type Event, eventFields, eventKind, type ObjectReference } from './event.ts';
+import { translateEventSelector, type Event, eventFields, eventKind, type ObjectReference } from './event.ts';
 
 /** Maps core/v1 field names to events.k8s.io names. Other fields have the same name in both. */
-const newerWords: Readonly<Record<string, string>> = {
+const eventsV1FieldNames: Readonly<Record<string, string>> = {
   involvedObject: 'regarding',
   message: 'note',
   reportingComponent: 'reportingController',
@@ -18,18 +18,20 @@ const newerWords: Readonly<Record<string, string>> = {
   lastTimestamp: 'deprecatedLastTimestamp',
   count: 'deprecatedCount',
 };
-const olderWords = Object.fromEntries(Object.entries(newerWords).map(([older, newer]) => [newer, older]));
+const coreFieldNames = Object.fromEntries(
+  Object.entries(eventsV1FieldNames).map(([older, newer]) => [newer, older]),
+);
 
 type NewerEvent = KubeObject & {
   regarding: ObjectReference;
 };
 
-function inWords<T extends object>(object: T, words: Readonly<Record<string, string>>): T {
+function renameFields<T extends object>(object: T, words: Readonly<Record<string, string>>): T {
   return Object.fromEntries(Object.entries(object).map(([name, value]) => [words[name] ?? name, value])) as T;
 }
 
 function shown(stored: AnyObject): AnyObject {
-  const event = { ...inWords(stored, newerWords), apiVersion: apiVersionOf(names.NewerEvent) };
+  const event = { ...renameFields(stored, eventsV1FieldNames), apiVersion: apiVersionOf(names.NewerEvent) };
   return { ...event, eventTime: timeOf(stored) } as AnyObject;
 }
 
@@ -42,7 +44,7 @@ function timeOf(stored: AnyObject): unknown {
 }
 
 function stored(event: AnyObject, before?: AnyObject): Event {
-  const { eventTime, ...older } = inWords(event, olderWords) as AnyObject & { eventTime?: unknown };
+  const { eventTime, ...older } = renameFields(event, coreFieldNames) as AnyObject & { eventTime?: unknown };
   const own = before as { eventTime?: unknown } | undefined;
   const time = own && own.eventTime === undefined && eventTime === timeOf(before!) ? undefined : eventTime;
   return {
@@ -57,7 +59,7 @@ export const newerEventKind = defineKind<NewerEvent>({
   description: 'An event about an object, in the events.k8s.io format.',
   schema: objectShape(
     names.NewerEvent,
-    inWords(eventFields, newerWords),
+    renameFields(eventFields, eventsV1FieldNames),
     'Something that happened to an object.',
   ),
   statusSubresource: false,
@@ -65,16 +67,16 @@ export const newerEventKind = defineKind<NewerEvent>({
   selectableFields: Object.fromEntries(
     Object.entries(eventKind.selectableFields ?? {}).map(([field, read]) => {
       const [first = '', ...rest] = field.split('.');
-      return [[newerWords[first] ?? first, ...rest].join('.'), read as never];
+      return [[eventsV1FieldNames[first] ?? first, ...rest].join('.'), read as never];
     }),
   ),
   columns: eventKind.columns.map((column) => ({
     ...column,
     cell: (event, nowMs) => column.cell(stored(event), nowMs),
   })),
-  readSelector: (requirements) => aboutStored(requirements, 'regarding'),
+  readSelector: (requirements) => translateEventSelector(requirements, 'regarding'),
   strategy: {
-    fieldsOutsideGeneration: Object.keys(inWords(eventFields, newerWords)),
+    fieldsOutsideGeneration: Object.keys(renameFields(eventFields, eventsV1FieldNames)),
     ...(eventKind.strategy.ttlSeconds === undefined ? {} : { ttlSeconds: eventKind.strategy.ttlSeconds }),
     applyDefaults: (event) => {
       event.regarding = storedReference(event.regarding);

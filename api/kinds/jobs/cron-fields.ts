@@ -74,7 +74,7 @@ interface Scheduled extends KubeObject {
   status: { active?: readonly unknown[]; lastScheduleTime?: string };
 }
 
-interface Words {
+interface CronColumnTexts {
   noTimeZone: string;
   /** The text to show if no job has been scheduled yet. */
   never?: string;
@@ -85,7 +85,11 @@ interface Words {
  * Returns the table columns for a CronJob kind. The caller supplies the text for unset values, which differs
  * between the two kinds.
  */
-export function cronColumns<T extends Scheduled>({ noTimeZone, never, suspended }: Words): Column<T>[] {
+export function cronColumns<T extends Scheduled>({
+  noTimeZone,
+  never,
+  suspended,
+}: CronColumnTexts): Column<T>[] {
   return [
     nameColumn,
     {

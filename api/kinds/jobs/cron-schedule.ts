@@ -95,7 +95,7 @@ const lastOfField = [59, 23, 31, 12, 6];
  * Expands a step with only a start value into an explicit range. For example, `5/15` in the minute field
  * becomes `5-59/15`.
  */
-function withWholeRanges(schedule: string): string {
+function expandStepRanges(schedule: string): string {
   const written = schedule.trim().split(/\s+/);
   return written
     .map((field, at) =>
@@ -105,7 +105,7 @@ function withWholeRanges(schedule: string): string {
 }
 
 function cronOf({ schedule, timeZone = 'UTC' }: Schedule): Cron {
-  const text = schedule.startsWith('@') ? schedule : withWholeRanges(schedule.replaceAll('?', '*'));
+  const text = schedule.startsWith('@') ? schedule : expandStepRanges(schedule.replaceAll('?', '*'));
   return parsed.get(JSON.stringify([text, timeZone]), () => {
     return new Cron(text, { timezone: timeZone, mode: '5-part', fixedTimeRule: 'no-wildcard' });
   });

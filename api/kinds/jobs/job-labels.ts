@@ -53,4 +53,4 @@ export const workflowLabel = 'gantry.dev/workflow';
 export const frameworkLabel = 'gantry.dev/framework';
 
 /** The default Mesos role, under which a framework that specifies no role receives offers. */
-export const everybodysRole = '*';
+export const defaultMesosRole = '*';

@@ -21,7 +21,7 @@ import {
 } from '../shapes.ts';
 import { portReference } from '../tasks/task-probes.ts';
 import type { TemplateSpec } from '../tasks/task-spec.ts';
-import { scaledShares } from './job-state.ts';
+import { utilizationTargets } from './job-state.ts';
 
 const share = (resource: string) =>
   optional(
@@ -33,9 +33,9 @@ const share = (resource: string) =>
     ),
   );
 
-export const usualMetricsPath = '/metrics';
-export const usualIdleAfter = '5m';
-const leastIdleMs = 10_000;
+export const defaultMetricsPath = '/metrics';
+export const defaultIdleAfter = '5m';
+const minIdleMs = 10_000;
 
 export const scaleShape = closedObject(
   {
@@ -63,7 +63,7 @@ export const scaleShape = closedObject(
               pattern: '^/',
               maxLength: 1024,
             }),
-            usualMetricsPath,
+            defaultMetricsPath,
           ),
         },
         { description: 'The HTTP endpoint on each task from which the perReplica metrics are scraped.' },
@@ -71,7 +71,7 @@ export const scaleShape = closedObject(
     ),
     idleAfter: withDefault(
       text('With `min: 0`, how long the job must receive no traffic before it scales to zero, such as 5m.'),
-      usualIdleAfter,
+      defaultIdleAfter,
     ),
     behavior: optional(behaviorShape),
   },
@@ -119,7 +119,7 @@ export function scaleCauses(scale: JobScale | undefined, path: string): Cause[] 
       `${path}.idleAfter`,
       idleMs === undefined
         ? durationError(idleAfter)
-        : idleMs < leastIdleMs && `must be at least ${leastIdleMs / 1000}s`,
+        : idleMs < minIdleMs && `must be at least ${minIdleMs / 1000}s`,
     ),
     ...Object.entries(perReplica).flatMap(([name, amount]): Cause[] => {
       const field = `${path}.perReplica[${name}]`;
@@ -138,7 +138,7 @@ export function scaleWarnings(scale: JobScale | undefined, spec: TemplateSpec, p
   if (!scale) return [];
   const sidecars = (spec.initContainers ?? []).filter(({ restartPolicy }) => restartPolicy === 'Always');
   const containers = [...spec.containers, ...sidecars];
-  const unrequested = Object.entries(scaledShares(scale)).flatMap(([resource, share]) =>
+  const unrequested = Object.entries(utilizationTargets(scale)).flatMap(([resource, share]) =>
     containers
       .filter(({ resources }) => resources.requests?.[resource] === undefined)
       .map(

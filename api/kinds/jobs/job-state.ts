@@ -6,7 +6,7 @@
 import { resolveCount } from '../../../lib/percent.ts';
 import { type Condition, isConditionTrue } from '../../meta/conditions.ts';
 
-interface WantedCounts {
+interface DesiredCounts {
   type: 'Service' | 'PerNode' | 'Batch';
   replicas?: number;
   scale?: { min: number; max: number };
@@ -15,7 +15,7 @@ interface WantedCounts {
   completionMode?: 'Indexed' | 'NonIndexed';
 }
 
-interface BudgetSpec extends WantedCounts {
+interface BudgetSpec extends DesiredCounts {
   suspend?: boolean;
   queue?: string;
   disruption?: { maxUnavailable: number | string };
@@ -34,16 +34,21 @@ interface ScalingMetrics {
 }
 
 /** The CPU utilization target for an autoscaled job that specifies no metric. */
-const usualCpu = '80%';
+const defaultCpuTarget = '80%';
 
 /**
  * Returns the utilization target for each resource, as a percentage of requests. The default CPU target is
  * not applied to a job with at most one task, which does not need it.
  */
-export function scaledShares({ cpu, memory, perReplica = {}, max }: ScalingMetrics): Record<string, string> {
+export function utilizationTargets({
+  cpu,
+  memory,
+  perReplica = {},
+  max,
+}: ScalingMetrics): Record<string, string> {
   const named = { ...(cpu === undefined ? {} : { cpu }), ...(memory === undefined ? {} : { memory }) };
-  const isSilent = Object.keys({ ...named, ...perReplica }).length === 0;
-  return isSilent && max > 1 ? { cpu: usualCpu } : named;
+  const hasNoMetric = Object.keys({ ...named, ...perReplica }).length === 0;
+  return hasNoMetric && max > 1 ? { cpu: defaultCpuTarget } : named;
 }
 
 interface DecidedCounts {
@@ -55,7 +60,7 @@ interface DecidedCounts {
  * Returns the job's desired number of tasks: replicas for a Service, eligible nodes for PerNode, and
  * completions for Batch.
  */
-export function wantedTasks({ spec, status }: { spec: WantedCounts; status?: DecidedCounts }): number {
+export function desiredTaskCount({ spec, status }: { spec: DesiredCounts; status?: DecidedCounts }): number {
   if (spec.type === 'PerNode') return status?.nodes ?? 0;
   if (spec.type === 'Service') {
     const { replicas = 1, scale } = spec;
@@ -72,7 +77,7 @@ export function wantedTasks({ spec, status }: { spec: WantedCounts; status?: Dec
 export function isWorkQueue({
   completionMode,
   completions,
-}: Pick<WantedCounts, 'completionMode' | 'completions'>): boolean {
+}: Pick<DesiredCounts, 'completionMode' | 'completions'>): boolean {
   return completionMode === 'NonIndexed' && completions === undefined;
 }
 
@@ -80,7 +85,7 @@ export function isWorkQueue({
  * Returns the default `backoffLimit` of a batch job. It is effectively unlimited if `backoffLimitPerIndex` is
  * set.
  */
-export function usualBackoffLimit({ backoffLimitPerIndex }: { backoffLimitPerIndex?: number }): number {
+export function defaultBackoffLimit({ backoffLimitPerIndex }: { backoffLimitPerIndex?: number }): number {
   return backoffLimitPerIndex === undefined ? 6 : 2 ** 31 - 1;
 }
 
@@ -94,11 +99,11 @@ export function firstIndex({ spec }: { spec: { identity?: { firstIndex: number }
  * desired number.
  */
 export function readiness(job: {
-  spec: WantedCounts;
+  spec: DesiredCounts;
   status: DecidedCounts & { readyReplicas?: number; succeeded?: number };
 }): string {
   const { readyReplicas = 0, succeeded = 0 } = job.status;
-  return `${job.spec.type === 'Batch' ? succeeded : readyReplicas}/${wantedTasks(job)}`;
+  return `${job.spec.type === 'Batch' ? succeeded : readyReplicas}/${desiredTaskCount(job)}`;
 }
 
 /** Returns whether the job is Complete or Failed. A finished job starts no more tasks. */
@@ -110,7 +115,7 @@ export function isFinished({ status }: { status: { conditions?: Condition[] } })
  * Returns the time at which the job exceeds `activeDeadlineSeconds`, in milliseconds since the epoch. Returns
  * undefined if the job has no deadline or has not started.
  */
-export function deadlineOf({
+export function jobDeadlineMs({
   spec: { activeDeadlineSeconds },
   status: { startTime },
 }: {
@@ -148,15 +153,15 @@ export function admittedTasks({ spec, status }: WithProgress): number {
 }
 
 /** Returns how many of the job's tasks should be running now, limited by what its queue has admitted. */
-export function wantedAtOnce(job: WithProgress): number {
-  return Math.min(neededAtOnce(job), admittedTasks(job));
+export function desiredConcurrency(job: WithProgress): number {
+  return Math.min(concurrencyIgnoringQueue(job), admittedTasks(job));
 }
 
 /** Returns how many of the job's tasks should be running now, ignoring the limits of its queue. */
-export function neededAtOnce(job: WithProgress): number {
+export function concurrencyIgnoringQueue(job: WithProgress): number {
   const { parallelism, suspend, type } = job.spec;
   if (suspend) return 0;
-  const left = wantedTasks(job) - (type === 'Batch' ? (job.status.succeeded ?? 0) : 0);
+  const left = desiredTaskCount(job) - (type === 'Batch' ? (job.status.succeeded ?? 0) : 0);
   return Math.min(left, parallelism ?? left);
 }
 
@@ -167,6 +172,6 @@ export function neededAtOnce(job: WithProgress): number {
 export function disruptionBudget(job: WithProgress): { wanted: number; maxUnavailable: number } | undefined {
   const { disruption, suspend } = job.spec;
   if (!disruption || suspend) return undefined;
-  const wanted = wantedAtOnce(job);
+  const wanted = desiredConcurrency(job);
   return { wanted, maxUnavailable: resolveCount(disruption.maxUnavailable, wanted, 'down') };
 }

@@ -18,7 +18,7 @@ const batchOnly = [
   ...Object.keys(policyFields),
 ];
 
-const meaningless: Readonly<Record<JobType, readonly string[]>> = {
+const disallowedFields: Readonly<Record<JobType, readonly string[]>> = {
   Service: batchOnly,
   PerNode: ['replicas', 'scale', 'identity', 'gang', ...batchOnly],
   Batch: ['replicas', 'scale', 'identity'],
@@ -27,14 +27,14 @@ const meaningless: Readonly<Record<JobType, readonly string[]>> = {
 export function typeCauses({ spec }: { spec: Typed }): Cause[] {
   const { type } = spec;
   const why = type === 'PerNode' ? ', which runs one task on every eligible node' : '';
-  const causes: Cause[] = meaningless[type]
+  const causes: Cause[] = disallowedFields[type]
     .filter((field) => spec[field as keyof Typed] !== undefined)
     .map((field) => ({ field: `spec.${field}`, message: `may not be set in a ${type} job${why}` }));
-  const ends = type === 'Batch';
-  if (ends === (spec.template.spec.restartPolicy === 'Always')) {
+  const isBatch = type === 'Batch';
+  if (isBatch === (spec.template.spec.restartPolicy === 'Always')) {
     causes.push({
       field: 'spec.template.spec.restartPolicy',
-      message: ends
+      message: isBatch
         ? 'must be Never or OnFailure in a Batch job, because its tasks run to completion'
         : `must be Always in a ${type} job`,
       reason: 'FieldValueNotSupported',

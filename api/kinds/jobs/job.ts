@@ -13,12 +13,12 @@ import { dnsLabelError, labelValueError, qualifiedNameError } from '../../meta/n
 import { notificationsShape, notifyShape } from '../alerts/notify.ts';
 import { notifyCauses } from '../alerts/notify-rules.ts';
 import { recommendationShape, resourcesShape } from '../autoscaling/job-sizing.ts';
-import { wholeBehavior } from '../autoscaling/scaling-rules.ts';
+import { withBehaviorDefaults } from '../autoscaling/scaling-rules.ts';
 import { sizingCauses, sizingWarnings } from '../autoscaling/sizing-rules.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
-import { names, usualRunPolicy } from '../names.ts';
+import { names, defaultRunPolicy } from '../names.ts';
 import {
-  alwaysGiven,
+  withComputedDefault,
   closedObject,
   conditionsShape,
   count,
@@ -47,13 +47,13 @@ import {
   reservationLabel,
 } from './job-labels.ts';
 import { scaleCauses, scaleShape, scaleStatusShape, scaleWarnings } from './job-scale.ts';
-import { isFinished, isWorkQueue, readiness, usualBackoffLimit, wantedTasks } from './job-state.ts';
+import { isFinished, isWorkQueue, readiness, defaultBackoffLimit, desiredTaskCount } from './job-state.ts';
 import { typeCauses } from './job-types.ts';
 import { templateShape, templatesOf, updateCauses, updateShape } from './job-update.ts';
 import { identityCauses, identityShape } from './task-identity.ts';
 
 export { jobNameLabel, maxJobNameLength, taskIndexLabel, templateHashLabel } from './job-labels.ts';
-export { isFinished, wantedTasks };
+export { isFinished, desiredTaskCount as wantedTasks };
 
 const disruptionShape = closedObject(
   {
@@ -83,7 +83,7 @@ const disconnectShape = closedObject(
 
 export const jobSpecShape = closedObject(
   {
-    type: alwaysGiven(
+    type: withComputedDefault(
       oneOf(
         ['Service', 'PerNode', 'Batch'],
         'The type of the job. Service keeps `replicas` tasks running. PerNode runs one task on every node that matches the nodeSelector, affinity and tolerations. Batch runs tasks until `completions` of them succeed. Defaults to Batch, or to Service if `scale` is set.',
@@ -139,7 +139,7 @@ export const jobSpecShape = closedObject(
     update: withDefault(updateShape, {}),
     identity: optional(identityShape),
     disconnect: withDefault(disconnectShape, {}),
-    runPolicy: withDefault(runPolicyShape, usualRunPolicy),
+    runPolicy: withDefault(runPolicyShape, defaultRunPolicy),
     resources: optional(resourcesShape),
     notify: optional(notifyShape),
     template: templateShape,
@@ -234,7 +234,7 @@ export const jobKind = defineKind<Job>({
   statusSubresource: true,
   selectableFields: { 'spec.queue': ({ spec }) => spec.queue, 'spec.type': ({ spec }) => spec.type },
   scale: {
-    specReplicas: (job) => job.spec.parallelism ?? wantedTasks(job),
+    specReplicas: (job) => job.spec.parallelism ?? desiredTaskCount(job),
     statusReplicas: ({ status }) => status.replicas ?? 0,
     selector: ({ metadata }) => `${jobNameLabel}=${metadata.name}`,
     refusal: ({ spec: { scale } }) =>
@@ -301,7 +301,7 @@ export const jobKind = defineKind<Job>({
     nameError: (name) => dnsLabelError(name, maxJobNameLength),
     applyDefaults: (job, old) => {
       // When `spec.scale` is removed, the job keeps its current size unless the update sets `replicas`.
-      if (old?.spec.scale && !job.spec.scale) job.spec.replicas ??= wantedTasks(old);
+      if (old?.spec.scale && !job.spec.scale) job.spec.replicas ??= desiredTaskCount(old);
       defaultJob(job);
       // A template change always goes through the canary phase again, even if that template was promoted
       // earlier.
@@ -330,11 +330,11 @@ type WithSpec = Pick<Job, 'spec'>;
 export function defaultJob({ spec }: WithSpec): void {
   spec.type ??= spec.scale ? 'Service' : 'Batch';
   if (spec.type === 'Service' && !spec.scale) spec.replicas ??= 1;
-  if (spec.scale?.behavior) spec.scale.behavior = wholeBehavior(spec.scale.behavior);
+  if (spec.scale?.behavior) spec.scale.behavior = withBehaviorDefaults(spec.scale.behavior);
   if (spec.type === 'Batch') {
     // A NonIndexed job with `parallelism` but no `completions` is a work queue, so `completions` stays unset.
     if (!isWorkQueue(spec) || spec.parallelism === undefined) spec.completions ??= 1;
-    spec.backoffLimit ??= usualBackoffLimit(spec);
+    spec.backoffLimit ??= defaultBackoffLimit(spec);
   }
   for (const { template } of templatesOf(spec)) {
     template.spec.restartPolicy ??= spec.type === 'Batch' ? 'Never' : 'Always';
@@ -374,7 +374,7 @@ function labelCauses(labels: Record<string, string> = {}, path: string): Cause[]
 
 function gangSizeCauses(job: WithSpec): Cause[] {
   const { gang, suspend, parallelism, scale } = job.spec;
-  const wanted = scale ? Math.max(1, scale.min) : wantedTasks(job);
+  const wanted = scale ? Math.max(1, scale.min) : desiredTaskCount(job);
   return suspend || wanted === 0 ? [] : gangCauses(gang, Math.min(wanted, parallelism ?? wanted));
 }
 

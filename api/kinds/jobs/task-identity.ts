@@ -78,7 +78,7 @@ export function identityCauses({ metadata, spec }: Identified, old?: Identified)
   const add = (field: string, message: string): void => {
     causes.push({ field, message });
   };
-  if (old && !isDeepStrictEqual(fixed(identity), fixed(old.spec.identity)))
+  if (old && !isDeepStrictEqual(immutableFields(identity), immutableFields(old.spec.identity)))
     add(
       'spec.identity',
       'only firstIndex, order and claimRetention may be changed; create a new job to change other fields',
@@ -95,7 +95,7 @@ export function identityCauses({ metadata, spec }: Identified, old?: Identified)
   return [...causes, ...claimTemplateCauses(identity.volumeClaimTemplates, 'spec.identity')];
 }
 
-function fixed(identity: Identity | undefined): unknown {
+function immutableFields(identity: Identity | undefined): unknown {
   return identity && [identity.name, identity.volumeClaimTemplates ?? []];
 }
 

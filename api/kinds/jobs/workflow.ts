@@ -173,13 +173,13 @@ function orderCauses(
 ): Cause[] {
   const place = steps.findIndex((step) => step.name === name);
   const earlier = new Set(steps.slice(0, place).map((step) => step.name));
-  return after.flatMap((wanted, index) =>
-    earlier.has(wanted)
+  return after.flatMap((dependency, index) =>
+    earlier.has(dependency)
       ? []
       : [
           {
             field: `${at}.after[${index}]`,
-            message: `${JSON.stringify(wanted)} is not the name of an earlier step; a step may depend only on steps listed before it`,
+            message: `${JSON.stringify(dependency)} is not the name of an earlier step; a step may depend only on steps listed before it`,
           },
         ],
   );

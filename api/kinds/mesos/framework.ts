@@ -6,7 +6,7 @@
 import type { Static } from 'typebox';
 import Type from 'typebox';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
-import { everybodysRole } from '../jobs/job-labels.ts';
+import { defaultMesosRole } from '../jobs/job-labels.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
@@ -27,7 +27,7 @@ const frameworkSpecShape = closedObject(
         Type.String(),
         'The roles for which the framework receives offers. A role is the name of a Queue, or a path below one, such as research/crawl.',
       ),
-      [everybodysRole],
+      [defaultMesosRole],
     ),
     failoverTimeoutSeconds: withDefault(
       count(

@@ -11,7 +11,7 @@ export const defaultIngressClassAnnotation = 'ingressclass.kubernetes.io/is-defa
  * every cluster.
  */
 export const ingressController = 'gantry.dev/ingress';
-export const ownIngressClass = 'gantry';
+export const builtInIngressClass = 'gantry';
 
 /** The name of the ingress proxy job and of its service account. */
 export const ingressProxy = { namespace: systemNamespace, name: 'ingress' } as const;

@@ -10,7 +10,7 @@ import { requiredValue } from '../causes.ts';
 import { certificateStatusAnnotation } from '../certificates/certificate-names.ts';
 import { names } from '../names.ts';
 import { backendsCell, certificateCell, problemsCell } from '../services/way-in-columns.ts';
-import { messageKind, shown } from '../stored-only/message-kind.ts';
+import { messageKind, cellOrNone } from '../stored-only/message-kind.ts';
 import { ingressClassAnnotation } from './ingress-names.ts';
 
 export interface IngressBackend {
@@ -37,7 +37,8 @@ export const ingressKind = messageKind<Ingress>(names.Ingress, {
     [
       'Class',
       'The IngressClass of the Ingress.',
-      ({ metadata, spec }) => shown(spec?.ingressClassName ?? metadata.annotations?.[ingressClassAnnotation]),
+      ({ metadata, spec }) =>
+        cellOrNone(spec?.ingressClassName ?? metadata.annotations?.[ingressClassAnnotation]),
     ],
     [
       'Hosts',

@@ -10,7 +10,7 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
 import { messageKind } from '../stored-only/message-kind.ts';
 
-export const ownServiceRange = 'kubernetes';
+export const defaultServiceCidrName = 'kubernetes';
 
 interface ServiceRange extends KubeObject {
   spec?: { cidrs?: string[] };
@@ -43,7 +43,7 @@ export const serviceRangeKind = messageKind<ServiceRange>(names.ServiceCIDR, {
       : []),
   ],
   warnings: ({ metadata }) =>
-    metadata.name === ownServiceRange
+    metadata.name === defaultServiceCidrName
       ? []
       : [
           "spec.cidrs: has no effect: Service addresses are allocated only from the API server's --service-cidr",

@@ -14,7 +14,7 @@ import {
   conditionsShape,
   count,
   flag,
-  kept,
+  opaqueObject,
   list,
   objectShape,
   oneOf,
@@ -51,7 +51,7 @@ const nodeSpecShape = closedObject(
     ),
     providerID: optional(Type.String()),
     podCIDR: optional(Type.String()),
-    configSource: optional(kept('Accepted for Kubernetes compatibility; not used.')),
+    configSource: optional(opaqueObject('Accepted for Kubernetes compatibility; not used.')),
     externalID: optional(text('Accepted for Kubernetes compatibility; not used.')),
     podCIDRs: optional(Type.Array(Type.String(), { 'x-kubernetes-patch-strategy': 'merge' })),
   },
@@ -97,7 +97,7 @@ const nodeStatusShape = closedObject(
         ...(Object.fromEntries(
           nodeInfoFields.map((field) => [field, withDefault(Type.String(), '')]),
         ) as Record<(typeof nodeInfoFields)[number], Type.TString>),
-        swap: optional(kept('Swap of the node.')),
+        swap: optional(opaqueObject('Swap of the node.')),
       }),
     ),
     devices: optional(
@@ -113,10 +113,10 @@ const nodeStatusShape = closedObject(
     volumeDirectory: optional(
       text('The directory in which the node stores persistent volumes. If unset, the node cannot host them.'),
     ),
-    config: optional(kept('Accepted for Kubernetes compatibility; not used.')),
-    features: optional(kept("The features that the node's container runtime supports.")),
-    runtimeHandlers: optional(list(kept('A runtime.'), 'Runtimes of the node.')),
-    volumesAttached: optional(list(kept('A volume.'), 'The volumes attached to the node.')),
+    config: optional(opaqueObject('Accepted for Kubernetes compatibility; not used.')),
+    features: optional(opaqueObject("The features that the node's container runtime supports.")),
+    runtimeHandlers: optional(list(opaqueObject('A runtime.'), 'Runtimes of the node.')),
+    volumesAttached: optional(list(opaqueObject('A volume.'), 'The volumes attached to the node.')),
     volumesInUse: optional(list(Type.String(), 'The volumes mounted by tasks on the node.')),
     images: optional(
       list(

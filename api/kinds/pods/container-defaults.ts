@@ -26,8 +26,8 @@ export function withContainerDefaults(spec: Json): Json {
 export function withoutContainerDefaults<T extends Json>(spec: T): T {
   return withContainers(spec, (container) => {
     const defaults = defaultsOf(container);
-    const said = Object.entries(container).filter(([field, value]) => defaults[field] !== value);
-    return Object.fromEntries(said);
+    const nonDefault = Object.entries(container).filter(([field, value]) => defaults[field] !== value);
+    return Object.fromEntries(nonDefault);
   });
 }
 

@@ -11,38 +11,38 @@ type Json = Record<string, unknown>;
  * Returns the patch that turns the first value into the second, or undefined if they are equal.
  * `applyDifference` applies the patch.
  */
-export function differenceOf(base: unknown, wanted: unknown): unknown {
-  if (isJsonObject(base) && isJsonObject(wanted)) return objectDifference(base, wanted);
-  if (Array.isArray(base) && Array.isArray(wanted)) {
+export function computeDifference(base: unknown, desired: unknown): unknown {
+  if (isJsonObject(base) && isJsonObject(desired)) return objectDifference(base, desired);
+  if (Array.isArray(base) && Array.isArray(desired)) {
     const names = namesOf(base);
-    if (names && sameNames(names, namesOf(wanted))) return objectDifference(byName(base), byName(wanted));
+    if (names && sameNames(names, namesOf(desired))) return objectDifference(byName(base), byName(desired));
   }
-  return isDeepStrictEqual(base, wanted) ? undefined : wanted;
+  return isDeepStrictEqual(base, desired) ? undefined : desired;
 }
 
-function objectDifference(base: Json, wanted: Json): Json | undefined {
+function objectDifference(base: Json, desired: Json): Json | undefined {
   const patch: Json = {};
-  for (const [field, value] of Object.entries(wanted)) {
-    const difference = differenceOf(base[field], value);
+  for (const [field, value] of Object.entries(desired)) {
+    const difference = computeDifference(base[field], value);
     if (difference !== undefined) patch[field] = difference;
   }
-  for (const field of Object.keys(base)) if (wanted[field] === undefined) patch[field] = null;
+  for (const field of Object.keys(base)) if (desired[field] === undefined) patch[field] = null;
   return Object.keys(patch).length > 0 ? patch : undefined;
 }
 
-export function withDifference(base: unknown, patch: unknown): unknown {
+export function applyDifference(base: unknown, patch: unknown): unknown {
   if (!isJsonObject(patch)) return patch ?? base;
   if (Array.isArray(base)) {
     return base.map((item) => {
       const change = isJsonObject(item) ? patch[String(item['name'])] : undefined;
-      return change === undefined ? item : withDifference(item, change);
+      return change === undefined ? item : applyDifference(item, change);
     });
   }
   if (!isJsonObject(base)) return patch;
   const result: Json = { ...base };
   for (const [field, change] of Object.entries(patch)) {
     if (change === null) delete result[field];
-    else result[field] = withDifference(base[field], change);
+    else result[field] = applyDifference(base[field], change);
   }
   return result;
 }

@@ -13,7 +13,11 @@ type Metadata = Partial<KubeObject['metadata']>;
  * Returns the value of the workload annotation on a workload's tasks: its apiVersion, kind, name and UID,
  * separated by spaces.
  */
-export function workloadText({ apiVersion, kind, metadata: { name, uid = '' } }: KubeObject): string {
+export function workloadAnnotationValue({
+  apiVersion,
+  kind,
+  metadata: { name, uid = '' },
+}: KubeObject): string {
   return [apiVersion, kind, name, uid].join(' ');
 }
 

@@ -23,13 +23,13 @@ interface Rule {
   unless?: (value: unknown) => boolean;
 }
 
-const noRights = 'tasks cannot be given additional privileges on their node';
+const noExtraPrivileges = 'tasks cannot be given additional privileges on their node';
 const isLinux = (value: unknown): boolean => (value as Json)['name'] === 'linux';
-const usualProfile = (value: unknown): boolean => (value as Json)['type'] !== 'Localhost';
+const isBuiltInProfile = (value: unknown): boolean => (value as Json)['type'] !== 'Localhost';
 
 const podRules: readonly Rule[] = [
-  { field: 'hostPID', because: noRights, pod: 'refused' },
-  { field: 'hostIPC', because: noRights, pod: 'refused' },
+  { field: 'hostPID', because: noExtraPrivileges, pod: 'refused' },
+  { field: 'hostIPC', because: noExtraPrivileges, pod: 'refused' },
   { field: 'setHostnameAsFQDN', because: 'fully qualified hostnames are not supported', pod: 'runs' },
   { field: 'hostnameOverride', because: 'use spec.hostname instead', pod: 'runs' },
   {
@@ -60,10 +60,10 @@ const securityRules: readonly Rule[] = [
   {
     field: 'appArmorProfile',
     because: 'Localhost AppArmor profiles are not supported',
-    unless: usualProfile,
+    unless: isBuiltInProfile,
   },
   { field: 'windowsOptions', because: 'only Linux nodes are supported' },
-  { field: 'sysctls', because: noRights, pod: 'runs' },
+  { field: 'sysctls', because: noExtraPrivileges, pod: 'runs' },
 ];
 
 const containerRules: readonly Rule[] = [
@@ -104,7 +104,7 @@ const projectedRules: readonly Rule[] = [
 ];
 
 /** An unsupported field that a spec uses, with its field path. */
-interface Found extends Rule {
+interface UnsupportedField extends Rule {
   path: string;
 }
 
@@ -112,15 +112,15 @@ interface Found extends Rule {
  * Returns a Forbidden cause for each unsupported field that must be rejected. Returns an empty list if the
  * spec is acceptable.
  */
-export function refusedFields(spec: Json): Cause[] {
-  return foreignFields(spec).flatMap(({ path, because, pod }) =>
+export function forbiddenFieldCauses(spec: Json): Cause[] {
+  return unsupportedFields(spec).flatMap(({ path, because, pod }) =>
     pod === 'refused' ? [forbidden(path, because)] : [],
   );
 }
 
 /** Returns an API warning for each unsupported field that is accepted but has no effect. */
 export function fieldsWithoutEffect(spec: Json): string[] {
-  return foreignFields(spec).flatMap((found) => {
+  return unsupportedFields(spec).flatMap((found) => {
     const { path, because, pod } = found;
     if (pod === 'refused') return [];
     const end =
@@ -136,14 +136,16 @@ const gateOf = ({ field }: Rule): string => `unsupported.gantry.dev/${field}`;
 /**
  * Returns the spec with a scheduling gate added for each unsupported field that the pod cannot run without.
  */
-export function withGates<T extends { schedulingGates?: { name: string }[] }>(spec: T): T {
+export function withUnsupportedFieldGates<T extends { schedulingGates?: { name: string }[] }>(spec: T): T {
   const { schedulingGates = [] } = spec;
-  const missing = foreignFields(spec).flatMap((found) => (found.pod === undefined ? [gateOf(found)] : []));
+  const missing = unsupportedFields(spec).flatMap((found) =>
+    found.pod === undefined ? [gateOf(found)] : [],
+  );
   const gates = new Set([...schedulingGates.map(({ name }) => name), ...missing]);
   return missing.length === 0 ? spec : { ...spec, schedulingGates: [...gates].map((name) => ({ name })) };
 }
 
-function foreignFields(spec: Json): Found[] {
+function unsupportedFields(spec: Json): UnsupportedField[] {
   return [
     ...find(spec, podRules, 'spec'),
     ...find(spec['securityContext'], securityRules, 'spec.securityContext'),
@@ -157,12 +159,12 @@ function foreignFields(spec: Json): Found[] {
   ];
 }
 
-function foundInVolume(volume: Json, path: string): Found[] {
+function foundInVolume(volume: Json, path: string): UnsupportedField[] {
   const { sources } = (volume['projected'] ?? {}) as Json;
   return inList(sources, `${path}.projected.sources`, (source, at) => find(source, projectedRules, at));
 }
 
-function foundInContainer(container: Json, path: string): Found[] {
+function foundInContainer(container: Json, path: string): UnsupportedField[] {
   return [
     ...find(container, containerRules, path),
     ...find(container['securityContext'], securityRules, `${path}.securityContext`),
@@ -173,9 +175,9 @@ function foundInContainer(container: Json, path: string): Found[] {
   ];
 }
 
-function find(owner: unknown, rules: readonly Rule[], path: string): Found[] {
+function find(owner: unknown, rules: readonly Rule[], path: string): UnsupportedField[] {
   if (typeof owner !== 'object' || owner === null) return [];
-  return rules.flatMap((rule): Found[] => {
+  return rules.flatMap((rule): UnsupportedField[] => {
     const value = (owner as Json)[rule.field];
     if (isEmpty(value) || (rule.unless ? rule.unless(value) : value === false)) return [];
     return [{ ...rule, path: `${path}.${rule.field}` }];
@@ -187,6 +189,10 @@ function isEmpty(value: unknown): boolean {
   return typeof value === 'object' && Object.keys(value).length === 0;
 }
 
-function inList(list: unknown, path: string, findIn: (item: Json, path: string) => Found[]): Found[] {
+function inList(
+  list: unknown,
+  path: string,
+  findIn: (item: Json, path: string) => UnsupportedField[],
+): UnsupportedField[] {
   return Array.isArray(list) ? list.flatMap((item: Json, index) => findIn(item, `${path}[${index}]`)) : [];
 }

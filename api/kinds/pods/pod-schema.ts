@@ -7,7 +7,7 @@ import type { Condition } from '../../meta/conditions.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
 import { absentMeans, objectShape, withDefault } from '../shapes.ts';
-import { foreignVolumeSources } from '../tasks/foreign-volumes.ts';
+import { unsupportedVolumeTypes } from '../tasks/foreign-volumes.ts';
 import {
   type ContainerStatus,
   type TaskSpec,
@@ -160,7 +160,7 @@ const container = closed('A container in the pod.', {
 });
 
 /** The Pod volume types that Gantry's nodes do not support. */
-export const foreignPodSources = [...foreignVolumeSources, 'ephemeral', 'gitRepo', 'image'];
+export const unsupportedPodVolumeTypes = [...unsupportedVolumeTypes, 'ephemeral', 'gitRepo', 'image'];
 const openSources = (sources: readonly string[]): Record<string, Schema> =>
   Object.fromEntries(
     sources.map((source) => [
@@ -171,7 +171,7 @@ const openSources = (sources: readonly string[]): Record<string, Schema> =>
     ]),
   );
 const volume = closed('A volume that containers of the pod can mount.', {
-  ...openSources(foreignPodSources),
+  ...openSources(unsupportedPodVolumeTypes),
   projected: closed('Combines several volume sources in one directory.', {
     sources: listOf(
       closed('One source of the projected volume.', {
@@ -283,10 +283,10 @@ export const taskOnlyFields = [
 export const podSchema: TSchema = objectShape(
   names.Pod,
   {
-    spec: asShape(without(both(taskSpecShape, spec), taskOnlyFields)),
+    spec: asShape(without(mergeSchemas(taskSpecShape, spec), taskOnlyFields)),
     // `hostIPs` is a list of strings in a Task, but a list of objects in a Pod.
     status: withDefault(
-      asShape(both(without(taskStatusShape as unknown as Schema, ['hostIPs']), status)),
+      asShape(mergeSchemas(without(taskStatusShape as unknown as Schema, ['hostIPs']), status)),
       {},
     ),
   },
@@ -297,7 +297,7 @@ export const podSchema: TSchema = objectShape(
 export const taskSpecSchema: Schema = taskSpecShape as unknown as Schema;
 
 /** Recursively merges two schemas. Where both define a keyword, `known` takes precedence over `more`. */
-function both(known: Schema | TSchema, more: Schema): Schema {
+function mergeSchemas(known: Schema | TSchema, more: Schema): Schema {
   const { properties, items, ...rest } = known as Schema;
   return {
     ...more,
@@ -305,7 +305,7 @@ function both(known: Schema | TSchema, more: Schema): Schema {
     ...patchedBy(rest),
     ...(more[absentMeans] ? { [absentMeans]: more[absentMeans] } : {}),
     ...(properties ? { properties: allProperties(properties, more.properties ?? {}) } : {}),
-    ...(items ? { items: more.items ? both(items, more.items) : items } : {}),
+    ...(items ? { items: more.items ? mergeSchemas(items, more.items) : items } : {}),
   };
 }
 
@@ -322,7 +322,7 @@ function patchedBy(schema: Schema): Schema {
 function allProperties(known: Record<string, Schema>, more: Record<string, Schema>): Record<string, Schema> {
   const shared = Object.entries(known).map(([name, schema]): [string, Schema] => [
     name,
-    more[name] ? both(schema, more[name]) : schema,
+    more[name] ? mergeSchemas(schema, more[name]) : schema,
   ]);
   return { ...more, ...Object.fromEntries(shared) };
 }

@@ -86,7 +86,7 @@ function renamed(condition: Json, from: 0 | 1): Json {
 export function taskStatus(status: Json, before: Json = {}): Json {
   const shown = podStatus(before);
   const changes = Object.entries(status).filter(
-    ([field, value]) => !isDeepStrictEqual(saidIn(value), saidIn(shown[field])),
+    ([field, value]) => !isDeepStrictEqual(withoutEmptyValues(value), withoutEmptyValues(shown[field])),
   );
   const removed = Object.keys(shown).filter((field) => status[field] === undefined);
   const changed: Json = { ...before };
@@ -95,7 +95,7 @@ export function taskStatus(status: Json, before: Json = {}): Json {
     if (derivedFields.has(field)) continue;
     if (field === 'conditions') changed[field] = (value as Json[]).map((condition) => renamed(condition, 1));
     else if (statusLists.includes(field))
-      changed[field] = (value as Json[]).map((each) => withOwnFields(each, before[field]));
+      changed[field] = (value as Json[]).map((each) => withTaskOnlyFields(each, before[field]));
     else changed[field] = value;
   }
   return changed;
@@ -105,10 +105,10 @@ export function taskStatus(status: Json, before: Json = {}): Json {
  * Returns the value without empty strings, objects and lists. Clients omit empty fields, which must not count
  * as a change.
  */
-function saidIn(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(saidIn);
+function withoutEmptyValues(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withoutEmptyValues);
   if (typeof value !== 'object' || value === null) return value;
-  const members = Object.entries(value).map(([name, member]) => [name, saidIn(member)] as const);
+  const members = Object.entries(value).map(([name, member]) => [name, withoutEmptyValues(member)] as const);
   return Object.fromEntries(members.filter(([, member]) => !isEmpty(member)));
 }
 
@@ -121,7 +121,7 @@ const derivedFields: ReadonlySet<string> = new Set(['podIP', 'podIPs', 'hostIPs'
  * Returns the container status with the task-only fields `pid` and `failedProbe` restored from the stored
  * status.
  */
-function withOwnFields(status: Json, before: unknown): Json {
+function withTaskOnlyFields(status: Json, before: unknown): Json {
   const known = Array.isArray(before) ? before.find(({ name }: Json) => name === status['name']) : undefined;
   const { pid, failedProbe } = known ?? {};
   return {

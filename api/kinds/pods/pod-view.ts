@@ -11,9 +11,9 @@ import type { View } from '../define-kind.ts';
 import { apiVersionOf, names, podAnnotation } from '../names.ts';
 import { withApiAccess, withoutApiAccess } from './api-access.ts';
 import { withContainerDefaults, withoutContainerDefaults } from './container-defaults.ts';
-import { differenceOf, withDifference } from './difference.ts';
+import { computeDifference, applyDifference } from './difference.ts';
 import { shownOwners, storedOwners } from './pod-owner.ts';
-import { foreignPodSources, taskOnlyFields, taskSpecSchema } from './pod-schema.ts';
+import { unsupportedPodVolumeTypes, taskOnlyFields, taskSpecSchema } from './pod-schema.ts';
 import { podStatus, taskStatus } from './pod-status.ts';
 
 type Json = Record<string, unknown>;
@@ -28,13 +28,13 @@ export const podView: View = {
       apiVersion: apiVersionOf(names.Pod),
       kind: names.Pod.kind,
       metadata: { ...others, ...shownOwners(metadata), ...(isKept ? { annotations: kept } : {}) },
-      spec: asShown(withDifference(asPodSpec(spec), JSON.parse(more ?? '{}')) as Json),
+      spec: withPodViewDefaults(applyDifference(asPodSpec(spec), JSON.parse(more ?? '{}')) as Json),
       status: podStatus(status),
     };
   },
 
   store({ metadata, spec: shown = {}, status = {}, ...rest }, before) {
-    const spec = asSaid(shown);
+    const spec = withoutPodViewDefaults(shown);
     const kept = taskOnlyFields.flatMap((field) => {
       const value = before?.spec?.[field];
       return value === undefined ? [] : [[field, value]];
@@ -47,7 +47,7 @@ export const podView: View = {
       metadata: {
         ...metadata,
         ...storedOwners(metadata, before?.metadata),
-        ...annotationsWith(metadata, differenceOf(asPodSpec(taskSpec), spec)),
+        ...annotationsWith(metadata, computeDifference(asPodSpec(taskSpec), spec)),
       },
       spec: taskSpec,
       status: taskStatus(status, before?.status),
@@ -55,12 +55,12 @@ export const podView: View = {
   },
 };
 
-export function asShown(spec: Json): Json {
+export function withPodViewDefaults(spec: Json): Json {
   return withContainerDefaults(withApiAccess(spec));
 }
 
 /** Returns the Pod spec without the defaults that are added to every Pod when it is read. */
-export function asSaid<T extends Json>(spec: T): T {
+export function withoutPodViewDefaults<T extends Json>(spec: T): T {
   return withoutContainerDefaults(withoutApiAccess(spec));
 }
 
@@ -69,7 +69,7 @@ function annotationsWith(
   more: unknown,
 ): Pick<AnyObject['metadata'], 'annotations'> {
   const { [podAnnotation]: _own, ...others } = annotations ?? {};
-  if (more !== undefined) return { annotations: { ...others, [podAnnotation]: inOneOrder(more) } };
+  if (more !== undefined) return { annotations: { ...others, [podAnnotation]: canonicalJson(more) } };
   return annotations ? { annotations: others } : {};
 }
 
@@ -77,7 +77,7 @@ function annotationsWith(
  * Serializes a value as JSON with sorted keys, so that rewriting an unchanged Pod does not change the
  * annotation.
  */
-function inOneOrder(value: unknown): string {
+function canonicalJson(value: unknown): string {
   return JSON.stringify(value, (_field, member: unknown) =>
     typeof member === 'object' && member !== null && !Array.isArray(member)
       ? Object.fromEntries(Object.entries(member).sort(([left], [right]) => (left < right ? -1 : 1)))
@@ -100,14 +100,14 @@ function asPodSpec(spec: Json): Json {
 
 /** Returns the part of a Pod spec that a Task spec can represent. */
 export function asTaskSpec(spec: Json): Json {
-  const { securityContext, dnsPolicy, volumes, ...rest } = known(spec, taskSpecSchema) as Json;
+  const { securityContext, dnsPolicy, volumes, ...rest } = pruneUnknownFields(spec, taskSpecSchema) as Json;
   // Every Pod shows an empty securityContext and the default dnsPolicy, so do not store those values in the
   // task.
-  const isSaid = Object.keys((securityContext ?? {}) as Json).length > 0;
+  const hasSecurityContext = Object.keys((securityContext ?? {}) as Json).length > 0;
   return {
     ...rest,
     ...(volumes ? { volumes: withForeign(volumes as Json[], spec['volumes'] as Json[]) } : {}),
-    ...(isSaid ? { securityContext } : {}),
+    ...(hasSecurityContext ? { securityContext } : {}),
     ...(dnsPolicy === undefined || dnsPolicy === 'ClusterFirst' ? {} : { dnsPolicy }),
   };
 }
@@ -118,7 +118,7 @@ export function asTaskSpec(spec: Json): Json {
  */
 function withForeign(volumes: readonly Json[], written: readonly Json[]): Json[] {
   return volumes.map((volume, at) => {
-    const foreign = foreignPodSources.find((source) => written[at]?.[source] !== undefined);
+    const foreign = unsupportedPodVolumeTypes.find((source) => written[at]?.[source] !== undefined);
     return foreign === undefined ? volume : { ...volume, foreign };
   });
 }
@@ -126,12 +126,12 @@ function withForeign(volumes: readonly Json[], written: readonly Json[]): Json[]
 type Schema = typeof taskSpecSchema;
 
 /** Returns the value without the fields that the schema does not define. */
-function known(value: unknown, { properties, items }: Schema): unknown {
-  if (Array.isArray(value)) return items ? value.map((item) => known(item, items)) : value;
+function pruneUnknownFields(value: unknown, { properties, items }: Schema): unknown {
+  if (Array.isArray(value)) return items ? value.map((item) => pruneUnknownFields(item, items)) : value;
   if (!properties || typeof value !== 'object' || value === null) return value;
   const fields = Object.entries(value).flatMap(([name, member]) => {
     const schema = Object.hasOwn(properties, name) ? properties[name] : undefined;
-    return schema ? [[name, known(member, schema)]] : [];
+    return schema ? [[name, pruneUnknownFields(member, schema)]] : [];
   });
   return Object.fromEntries(fields);
 }

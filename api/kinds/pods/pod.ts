@@ -10,15 +10,15 @@ import { names } from '../names.ts';
 import { rateWarnings } from '../tasks/bandwidth.ts';
 import { type Task, type TaskSpec, taskKind } from '../tasks/task.ts';
 import { taskAddress } from '../tasks/task-address.ts';
-import { fixedSpec } from '../tasks/task-changes.ts';
+import { immutableSpec } from '../tasks/task-changes.ts';
 import { validateEphemeral } from '../tasks/task-ephemeral.ts';
 import { addedGateCauses, validateTemplateSpec } from '../tasks/task-spec.ts';
 import { specWarnings } from '../tasks/task-warnings.ts';
 import { podColumns } from './pod-columns.ts';
 import { defaultPodSpec } from './pod-defaults.ts';
-import { fieldsWithoutEffect, refusedFields } from './pod-refusals.ts';
+import { fieldsWithoutEffect, forbiddenFieldCauses } from './pod-refusals.ts';
 import { type Pod, podSchema } from './pod-schema.ts';
-import { asSaid, asShown, asTaskSpec, podView } from './pod-view.ts';
+import { withoutPodViewDefaults, withPodViewDefaults, asTaskSpec, podView } from './pod-view.ts';
 
 /** The cast is safe because the Task strategy reads only fields that are the same in a Task and a Pod. */
 const { strategy } = taskKind as KindDefinition<Pod>;
@@ -49,7 +49,7 @@ export const podKind = defineKind<Pod>({
       defaultPodSpec(pod.spec);
       // Restore the defaults that every Pod shows, so that an update that omits them does not count as a
       // change.
-      if (old) pod.spec = asShown(asSaid(pod.spec)) as Pod['spec'];
+      if (old) pod.spec = withPodViewDefaults(withoutPodViewDefaults(pod.spec)) as Pod['spec'];
     },
     validate: validatePod,
     warnings: ({ metadata, spec }) => {
@@ -64,7 +64,7 @@ export const podKind = defineKind<Pod>({
 });
 
 function fixedPodSpec(spec: Pod['spec']): unknown {
-  return fixedSpec(asSaid(spec));
+  return immutableSpec(withoutPodViewDefaults(spec));
 }
 
 /**
@@ -76,7 +76,7 @@ function asNetworkedSpec(spec: Pod['spec']): TaskSpec {
 }
 
 function validatePod({ spec }: Pod, old?: Pod): Cause[] {
-  const refused = refusedFields(spec);
+  const refused = forbiddenFieldCauses(spec);
   if (refused.length > 0) return refused;
   const taskSpec = asNetworkedSpec(spec);
   const causes = [...validateTemplateSpec(taskSpec, 'spec'), ...validateEphemeral(taskSpec)];

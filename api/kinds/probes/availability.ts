@@ -27,7 +27,7 @@ const series = [
   { name: 'days', sizeMs: dayMs, count: 31 },
 ] as const;
 
-export function withAnswerIn(history: History, isGood: boolean, nowMs: number): History {
+export function recordCheckResult(history: History, isGood: boolean, nowMs: number): History {
   return Object.fromEntries(
     series.map(({ name, sizeMs, count }) => {
       const from = timestamp(Math.floor(nowMs / sizeMs) * sizeMs);
@@ -42,7 +42,7 @@ export function withAnswerIn(history: History, isGood: boolean, nowMs: number): 
   );
 }
 
-export interface Answers {
+export interface CheckCounts {
   good: number;
   bad: number;
 }
@@ -51,7 +51,7 @@ export interface Answers {
  * Returns the number of successful and failed checks in the last `windowMs`. The result may include up to one
  * extra bucket.
  */
-export function answersIn(history: History, windowMs: number, nowMs: number): Answers {
+export function countChecks(history: History, windowMs: number, nowMs: number): CheckCounts {
   const { name, sizeMs } = series.find((each) => windowMs <= each.sizeMs * (each.count - 1)) ?? series[2];
   const buckets = (history[name] ?? []).filter(({ from }) => {
     const fromMs = Date.parse(from);
@@ -68,7 +68,7 @@ export function answersIn(history: History, windowMs: number, nowMs: number): An
  * were no checks.
  */
 export function availabilityIn(history: History, windowMs: number, nowMs: number): number | undefined {
-  const { good, bad } = answersIn(history, windowMs, nowMs);
+  const { good, bad } = countChecks(history, windowMs, nowMs);
   return good + bad === 0 ? undefined : good / (good + bad);
 }
 
@@ -95,7 +95,7 @@ export function budgetLeft(
 ): number | undefined {
   if (objective === undefined) return undefined;
   const allowed = (allowedShare(objective) * objectiveMs) / (periodSeconds * 1000);
-  return 1 - answersIn(history, objectiveMs, nowMs).bad / allowed;
+  return 1 - countChecks(history, objectiveMs, nowMs).bad / allowed;
 }
 
 /**
@@ -111,7 +111,7 @@ const burnAlerts = [
  * The minimum number of checks in a window before it can trigger an alert. One failure among only a few
  * checks is not significant.
  */
-const fewestAnswers = 10;
+const minChecks = 10;
 
 /**
  * Returns how many times faster than allowed the error budget is being spent, or undefined if the rate is too
@@ -119,8 +119,8 @@ const fewestAnswers = 10;
  */
 export function burnRate(history: History, objective: string, nowMs: number): number | undefined {
   const rateIn = (windowMs: number): number => {
-    const { good, bad } = answersIn(history, windowMs, nowMs);
-    return good + bad < fewestAnswers ? 0 : bad / (good + bad) / allowedShare(objective);
+    const { good, bad } = countChecks(history, windowMs, nowMs);
+    return good + bad < minChecks ? 0 : bad / (good + bad) / allowedShare(objective);
   };
   const alert = burnAlerts.find(
     ({ longMs, shortMs, rate }) => rateIn(longMs) > rate && rateIn(shortMs) > rate,

@@ -4,7 +4,7 @@ import { isIP } from 'node:net';
 /**
  * Parses `10.0.0.2`, `10.0.0.2:5353`, `fd12::2` or `[fd12::2]:5353`. Returns undefined for any other format.
  */
-export function dnsServerOf(text: string): { address: string; port: number } | undefined {
+export function parseDnsServer(text: string): { address: string; port: number } | undefined {
   if (isIP(text) !== 0) return { address: text, port: 53 };
   const [, inBrackets, bare, digits = '53'] = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5}))?$/.exec(text) ?? [];
   const address = inBrackets ?? bare ?? '';

@@ -2,20 +2,20 @@
  * Derives the current state of a Probe from its status. Separate from probe.ts, so that clients need not load
  * the Probe schema.
  */
-interface Asked {
+interface ProbeTiming {
   spec: { periodSeconds: number; timeoutSeconds: number };
   status: { state?: 'Up' | 'Down'; lastProbeTime?: string };
 }
 
 /** While a Probe is being checked, its status is written at least this often. */
-const writtenMs = 60_000;
+const statusWriteIntervalMs = 60_000;
 
 /**
  * Returns the state of the Probe, or `Unknown` if it has not been checked recently, regardless of its last
  * recorded state.
  */
-export function stateOf({ spec, status }: Asked, nowMs: number): 'Up' | 'Down' | 'Unknown' {
+export function currentProbeState({ spec, status }: ProbeTiming, nowMs: number): 'Up' | 'Down' | 'Unknown' {
   const { state, lastProbeTime = '' } = status;
-  const staleMs = 2 * writtenMs + 2 * (spec.periodSeconds + spec.timeoutSeconds) * 1000;
+  const staleMs = 2 * statusWriteIntervalMs + 2 * (spec.periodSeconds + spec.timeoutSeconds) * 1000;
   return state === undefined || !(nowMs - Date.parse(lastProbeTime) < staleMs) ? 'Unknown' : state;
 }

@@ -22,8 +22,8 @@ import {
   withDefault,
 } from '../shapes.ts';
 import { availabilityIn, budgetLeft, dayMs, hourMs, percent } from './availability.ts';
-import { dnsServerOf } from './dns-server.ts';
-import { stateOf } from './probe-state.ts';
+import { parseDnsServer } from './dns-server.ts';
+import { currentProbeState } from './probe-state.ts';
 
 const host = text(
   'The hostname or IP address of the target. A Service in the cluster can be addressed by the same DNS names that tasks use.',
@@ -216,7 +216,7 @@ export const probeKind = defineKind<Probe>({
       name: 'State',
       type: 'string',
       description: 'Up, Down, or Unknown if no check has run recently.',
-      cell: stateOf,
+      cell: currentProbeState,
     },
     {
       name: 'Since',
@@ -257,14 +257,14 @@ export const probeKind = defineKind<Probe>({
 
 function probeCauses({ spec }: Probe): Cause[] {
   const { http, tcp, grpc, dns, timeoutSeconds, periodSeconds, notify } = spec;
-  const asked = [http, tcp, grpc, dns].filter((each) => each !== undefined).length;
+  const checkTypeCount = [http, tcp, grpc, dns].filter((each) => each !== undefined).length;
   const problem = http && urlProblem(http.url);
   return [
-    ...(asked === 1
+    ...(checkTypeCount === 1
       ? []
       : [{ field: 'spec', message: 'must specify exactly one of http, tcp, grpc and dns' }]),
     ...(problem ? [{ field: 'spec.http.url', message: `${JSON.stringify(http.url)} ${problem}` }] : []),
-    ...(dns?.server === undefined || dnsServerOf(dns.server)
+    ...(dns?.server === undefined || parseDnsServer(dns.server)
       ? []
       : [
           {

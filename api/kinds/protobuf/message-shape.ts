@@ -4,7 +4,7 @@ import type { KindNames } from '../names.ts';
 import {
   closedObject,
   conditionsShape,
-  kept,
+  opaqueObject,
   labelSelectorShape,
   list,
   objectMetaShape,
@@ -43,8 +43,8 @@ const knownShapes: Readonly<Record<string, TSchema>> = {
   ObjectReference: objectReferenceShape,
   Condition: (conditionsShape as unknown as { items: TSchema }).items,
   NodeSelector: closedObject({ nodeSelectorTerms: nodeSelectorTermsShape }),
-  Toleration: kept('A toleration for a node taint.'),
-  PersistentVolumeSpec: kept('The specification of a persistent volume.'),
+  Toleration: opaqueObject('A toleration for a node taint.'),
+  PersistentVolumeSpec: opaqueObject('The specification of a persistent volume.'),
   TypedLocalObjectReference: closedObject({
     apiGroup: optional(Type.String()),
     kind: Type.String(),
@@ -64,7 +64,7 @@ const scalarShapes: Readonly<Record<ScalarType, TSchema>> = {
     anyOf: [{ type: 'integer' }, { type: 'string' }],
     'x-kubernetes-int-or-string': true,
   }),
-  json: kept('Arbitrary JSON, interpreted by its consumer.'),
+  json: opaqueObject('Arbitrary JSON, interpreted by its consumer.'),
 };
 
 /** Builds a kind's schema from its protobuf message. Pass `message` if its name differs from the kind's. */

@@ -5,7 +5,7 @@
 
 import { gpuMilli } from '../tasks/devices.ts';
 import { claimKeysOf } from '../tasks/task-references.ts';
-import { taskRequests, wantsAnyPort } from '../tasks/task-request.ts';
+import { taskRequests, requestsDynamicPort } from '../tasks/task-request.ts';
 import type { Task } from '../tasks/task-schema.ts';
 import { reservationFor } from './reservation-units.ts';
 
@@ -22,7 +22,7 @@ export function whyBoundLater(task: Pick<Task, 'metadata' | 'spec'>): string | u
     return 'the task uses PersistentVolumeClaims, which are resolved during binding';
   if ((taskRequests(task.spec)[gpuMilli] ?? 0) > 0)
     return 'the task requests GPUs, which are assigned during binding';
-  if ([...containers, ...initContainers].some(({ ports = [] }) => ports.some(wantsAnyPort)))
+  if ([...containers, ...initContainers].some(({ ports = [] }) => ports.some(requestsDynamicPort)))
     return 'the task requests dynamic host ports, which are allocated during binding';
   return undefined;
 }

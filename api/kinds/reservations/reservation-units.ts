@@ -9,13 +9,13 @@ import type { Task } from '../tasks/task.ts';
 import { taskRequests } from '../tasks/task-request.ts';
 
 /** Annotation on a reservation unit: the unit waits for free capacity and does not preempt other tasks. */
-export const patientAnnotation = 'gantry.dev/patient';
+export const nonPreemptingAnnotation = 'gantry.dev/patient';
 
 /**
  * Annotation on a task: it uses whatever capacity remains in a reservation unit, and takes the rest from the
  * node.
  */
-export const partlyAnnotation = 'gantry.dev/partly-reserved';
+export const partlyReservedAnnotation = 'gantry.dev/partly-reserved';
 
 /** The Reservation condition that reports whether its capacity is reserved, or will be by its start time. */
 export const acceptedCondition = 'Accepted';
@@ -42,7 +42,7 @@ export function reservationOf({ metadata, spec }: Labelled): string | undefined 
   return spec.reservation === undefined ? undefined : `${metadata.namespace}/${spec.reservation}`;
 }
 
-export interface UnitRoom {
+export interface UnitCapacity {
   /** `namespace/name` of the placeholder task that represents the unit. */
   key: string;
   size: ResourceAmounts;
@@ -54,8 +54,8 @@ export interface UnitRoom {
  * Finds the reservation units among `tasks`, and returns the size and usage of each, keyed by
  * `namespace/name`.
  */
-export function unitRooms(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]): Map<string, UnitRoom> {
-  const units = new Map<string, UnitRoom>();
+export function unitCapacities(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]): Map<string, UnitCapacity> {
+  const units = new Map<string, UnitCapacity>();
   for (const { metadata, spec } of tasks) {
     if (spec.reservation === undefined) continue;
     const key = `${metadata.namespace}/${metadata.name}`;
@@ -70,9 +70,9 @@ export function unitRooms(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]): Ma
 
 /** Returns the reservation unit that the task is bound to, if it is in `units`. */
 export function unitIn(
-  units: ReadonlyMap<string, UnitRoom>,
+  units: ReadonlyMap<string, UnitCapacity>,
   { metadata, spec }: Pick<Task, 'metadata' | 'spec'>,
-): UnitRoom | undefined {
+): UnitCapacity | undefined {
   return spec.unit === undefined ? undefined : units.get(`${metadata.namespace}/${spec.unit}`);
 }
 
@@ -80,7 +80,7 @@ export function unitIn(
  * Returns the resources that a task in a unit still takes from the node itself. This is only its `pods` slot,
  * which units do not reserve.
  */
-export function takenBesideUnit({ pods = 0 }: ResourceAmounts): ResourceAmounts {
+export function requestsOutsideUnit({ pods = 0 }: ResourceAmounts): ResourceAmounts {
   return pods === 0 ? {} : { pods };
 }
 
@@ -88,7 +88,7 @@ export function takenBesideUnit({ pods = 0 }: ResourceAmounts): ResourceAmounts 
  * Returns how much of one resource is free in the unit. The result is negative if its tasks were resized
  * beyond the unit's size.
  */
-export function leftIn({ size, inside }: UnitRoom, resource: string): number {
+export function freeInUnit({ size, inside }: UnitCapacity, resource: string): number {
   return (size[resource] ?? 0) - (inside[resource] ?? 0);
 }
 
@@ -96,18 +96,18 @@ export function leftIn({ size, inside }: UnitRoom, resource: string): number {
  * Returns by how much the unit's tasks exceed its size. They fitted when they were bound, but may have been
  * resized since.
  */
-export function takenBeyond(unit: UnitRoom): ResourceAmounts {
+export function unitOverflow(unit: UnitCapacity): ResourceAmounts {
   const beyond: ResourceAmounts = {};
   for (const resource in unit.inside) {
-    const left = leftIn(unit, resource);
+    const left = freeInUnit(unit, resource);
     if (resource !== 'pods' && left < 0) beyond[resource] = -left;
   }
   return beyond;
 }
 
-export function hasRoomFor(unit: UnitRoom, requests: ResourceAmounts): boolean {
+export function fitsInUnit(unit: UnitCapacity, requests: ResourceAmounts): boolean {
   for (const resource in requests)
-    if (resource !== 'pods' && requests[resource]! > 0 && requests[resource]! > leftIn(unit, resource))
+    if (resource !== 'pods' && requests[resource]! > 0 && requests[resource]! > freeInUnit(unit, resource))
       return false;
   return true;
 }
@@ -116,16 +116,19 @@ export function hasRoomFor(unit: UnitRoom, requests: ResourceAmounts): boolean {
  * Returns the best-fitting unit: the one with the least free capacity that still fits `requests`, which keeps
  * other units empty. Ties are broken by name.
  */
-export function chooseUnit(units: Iterable<UnitRoom>, requests: ResourceAmounts): UnitRoom | undefined {
-  let best: UnitRoom | undefined;
+export function chooseUnit(
+  units: Iterable<UnitCapacity>,
+  requests: ResourceAmounts,
+): UnitCapacity | undefined {
+  let best: UnitCapacity | undefined;
   for (const unit of units)
-    if (hasRoomFor(unit, requests) && (!best || isTighter(unit, best, requests))) best = unit;
+    if (fitsInUnit(unit, requests) && (!best || isTighter(unit, best, requests))) best = unit;
   return best;
 }
 
-function isTighter(unit: UnitRoom, best: UnitRoom, requests: ResourceAmounts): boolean {
+function isTighter(unit: UnitCapacity, best: UnitCapacity, requests: ResourceAmounts): boolean {
   for (const resource of Object.keys(requests).sort()) {
-    const difference = leftIn(unit, resource) - leftIn(best, resource);
+    const difference = freeInUnit(unit, resource) - freeInUnit(best, resource);
     if (resource !== 'pods' && difference !== 0) return difference < 0;
   }
   return unit.key < best.key;

@@ -18,14 +18,14 @@ export interface Window {
 }
 
 const timeOfDay = /^([01]\d|2[0-3]):([0-5]\d)$/;
-const moment = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/i;
+const timestampPattern = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/i;
 const dayMs = 86_400_000;
 
 /**
  * Returns the window that contains `nowMs`, or else the next one. Returns undefined if the last window has
  * passed. A window includes `fromMs` and excludes `untilMs`.
  */
-export function windowOf(spec: WindowSpec, nowMs: number): Window | undefined {
+export function currentOrNextWindow(spec: WindowSpec, nowMs: number): Window | undefined {
   if (isDaily(spec)) return dailyWindow(spec, nowMs);
   const fromMs = spec.from === undefined ? Number.NEGATIVE_INFINITY : Date.parse(spec.from);
   const untilMs = spec.until === undefined ? Number.POSITIVE_INFINITY : Date.parse(spec.until);
@@ -69,7 +69,7 @@ export function windowCauses(spec: WindowSpec): Cause[] {
     if (
       value === undefined ||
       timeOfDay.test(value) ||
-      (moment.test(value) && !Number.isNaN(Date.parse(value)))
+      (timestampPattern.test(value) && !Number.isNaN(Date.parse(value)))
     )
       return [];
     const message = `${JSON.stringify(value)} is not a valid timestamp (such as 2027-01-31T02:00:00Z) or time of day (such as 02:00)`;

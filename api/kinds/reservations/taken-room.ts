@@ -3,21 +3,21 @@
  * not load any schema.
  */
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
-import { requestedRoom } from '../scheduling/reclaimed-resources.ts';
+import { accountedRequests } from '../scheduling/reclaimed-resources.ts';
 import type { Task } from '../tasks/task.ts';
-import { takenBesideUnit, takenBeyond, unitIn, unitRooms } from './reservation-units.ts';
+import { requestsOutsideUnit, unitOverflow, unitIn, unitCapacities } from './reservation-units.ts';
 
 /**
  * Returns the total resources allocated to `tasks`, which must not include terminated tasks. A task in a
  * reservation unit is covered by the unit and is not counted twice.
  */
-export function takenRoom(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]): ResourceAmounts {
+export function sumAllocatedResources(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]): ResourceAmounts {
   const taken: ResourceAmounts = {};
-  const units = unitRooms(tasks);
+  const units = unitCapacities(tasks);
   for (const task of tasks) {
-    const requested = requestedRoom(task);
-    addAmounts(taken, unitIn(units, task) ? takenBesideUnit(requested) : requested);
+    const requested = accountedRequests(task);
+    addAmounts(taken, unitIn(units, task) ? requestsOutsideUnit(requested) : requested);
   }
-  for (const unit of units.values()) addAmounts(taken, takenBeyond(unit));
+  for (const unit of units.values()) addAmounts(taken, unitOverflow(unit));
   return taken;
 }

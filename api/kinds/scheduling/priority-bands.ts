@@ -49,7 +49,7 @@ export function bandOf(priority: number): Band {
  * Returns whether tasks of this priority affect cluster autoscaling. Best-effort tasks use only spare
  * capacity, so they neither trigger a scale-up nor prevent a scale-down.
  */
-export function isWorthMachines(priority: number): boolean {
+export function affectsClusterAutoscaling(priority: number): boolean {
   return bandOf(priority) !== 'best-effort';
 }
 
@@ -71,7 +71,7 @@ export function victimLimit(priority: number): number {
  * When all tasks on a node must stop within a deadline, the time is divided among the bands present according
  * to these weights.
  */
-const partsOfTime: Readonly<Record<Band, number>> = {
+const deadlineWeights: Readonly<Record<Band, number>> = {
   monitoring: 3,
   production: 4,
   batch: 2,
@@ -82,7 +82,7 @@ const partsOfTime: Readonly<Record<Band, number>> = {
  * Returns the tasks to stop first, which are those of the lowest band present, and their share (0 to 1) of
  * the remaining time. Returns undefined if there are no tasks.
  */
-export function firstToGo<T>(
+export function nextBandToEvict<T>(
   tasks: readonly T[],
   priorityOf: (task: T) => number,
 ): { band: Band; tasks: T[]; share: number } | undefined {
@@ -90,10 +90,10 @@ export function firstToGo<T>(
   const present = bands.map(({ name }) => name).filter((name) => bandsOfTasks.has(name));
   const band = present.at(-1);
   if (band === undefined) return undefined;
-  const parts = present.reduce((sum, name) => sum + partsOfTime[name], 0);
+  const parts = present.reduce((sum, name) => sum + deadlineWeights[name], 0);
   return {
     band,
     tasks: tasks.filter((task) => bandOf(priorityOf(task)) === band),
-    share: partsOfTime[band] / parts,
+    share: deadlineWeights[band] / parts,
   };
 }

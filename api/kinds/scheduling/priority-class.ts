@@ -54,15 +54,15 @@ const requireUseAnnotation = 'gantry.dev/require-use';
  */
 export function needsPermission({ metadata, value, globalDefault }: PriorityClass): boolean {
   if (globalDefault) return false;
-  const said = metadata.annotations?.[requireUseAnnotation];
-  return said === undefined ? bandOf(value) === 'monitoring' : said !== 'false';
+  const annotationValue = metadata.annotations?.[requireUseAnnotation];
+  return annotationValue === undefined ? bandOf(value) === 'monitoring' : annotationValue !== 'false';
 }
 
 function annotationCauses({ metadata, globalDefault }: PriorityClass): Cause[] {
-  const said = metadata.annotations?.[requireUseAnnotation];
+  const annotationValue = metadata.annotations?.[requireUseAnnotation];
   const field = `metadata.annotations[${requireUseAnnotation}]`;
-  if (said === undefined || said === 'false') return [];
-  if (said !== 'true') return [unsupported(field, said, ['true', 'false'])];
+  if (annotationValue === undefined || annotationValue === 'false') return [];
+  if (annotationValue !== 'true') return [unsupported(field, annotationValue, ['true', 'false'])];
   return globalDefault
     ? [forbidden(field, 'cannot be "true" for the global default class, which all users must be able to use')]
     : [];

@@ -75,19 +75,19 @@ export const queueKind = defineKind<Queue>({
       name: 'Used',
       type: 'string',
       description: 'The resources that the jobs in the queue use.',
-      cell: (queue) => textOf(queue.status.used),
+      cell: (queue) => resourcesCell(queue.status.used),
     },
     {
       name: 'Guaranteed',
       type: 'string',
       description: 'The resources that are guaranteed to the queue.',
-      cell: ({ spec }) => textOf(spec.guaranteed),
+      cell: ({ spec }) => resourcesCell(spec.guaranteed),
     },
     {
       name: 'Limit',
       type: 'string',
       description: 'The maximum resources that the queue may use.',
-      cell: ({ spec }) => textOf(spec.limit),
+      cell: ({ spec }) => resourcesCell(spec.limit),
     },
     {
       name: 'Tasks',
@@ -117,7 +117,7 @@ export const queueKind = defineKind<Queue>({
   },
 });
 
-function textOf(resources: ResourceList): string {
+function resourcesCell(resources: ResourceList): string {
   return Object.entries(resources)
     .map(([name, amount]) => `${name} ${amount}`)
     .join(', ');

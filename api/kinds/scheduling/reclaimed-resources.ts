@@ -15,18 +15,18 @@ import { taskRequests } from '../tasks/task-request.ts';
 import { bandOf } from './priority-bands.ts';
 
 /** The resources that can be reclaimed, and the names under which the reclaimed amounts are counted. */
-export const lentNames = { cpu: 'lent cpu', memory: 'lent memory' } as const;
-const lendable = Object.keys(lentNames) as (keyof typeof lentNames)[];
+export const reclaimedResourceNames = { cpu: 'lent cpu', memory: 'lent memory' } as const;
+const reclaimableNames = Object.keys(reclaimedResourceNames) as (keyof typeof reclaimedResourceNames)[];
 
 /**
  * Returns the requests of a task that runs on reclaimed resources: cpu and memory move to their reclaimed
  * names. All other resources still come from the node's allocatable amounts.
  */
-export function asLent(requests: ResourceAmounts): ResourceAmounts {
+export function asReclaimedRequests(requests: ResourceAmounts): ResourceAmounts {
   const taken = { ...requests };
-  for (const name of lendable) {
+  for (const name of reclaimableNames) {
     if (requests[name] === undefined) continue;
-    taken[lentNames[name]] = requests[name];
+    taken[reclaimedResourceNames[name]] = requests[name];
     delete taken[name];
   }
   return taken;
@@ -36,19 +36,22 @@ export function asLent(requests: ResourceAmounts): ResourceAmounts {
  * Returns the total schedulable capacity of a node: its allocatable resources, plus the reclaimable resources
  * that its agent reports.
  */
-export function roomOf(status: Pick<NodeStatus, 'allocatable' | 'devices' | 'reclaimable'>): ResourceAmounts {
-  const room = allocatableOf(status);
-  if (!status.reclaimable) return room;
+export function schedulableCapacity(
+  status: Pick<NodeStatus, 'allocatable' | 'devices' | 'reclaimable'>,
+): ResourceAmounts {
+  const capacity = allocatableOf(status);
+  if (!status.reclaimable) return capacity;
   const reclaimable = resourceAmounts(status.reclaimable);
-  for (const name of lendable) if (reclaimable[name]) room[lentNames[name]] = reclaimable[name];
-  return room;
+  for (const name of reclaimableNames)
+    if (reclaimable[name]) capacity[reclaimedResourceNames[name]] = reclaimable[name];
+  return capacity;
 }
 
 /**
  * Returns whether the task is in the production or monitoring band. Such tasks always get dedicated capacity
  * and never run on reclaimed resources.
  */
-export function ownsItsRoom({ priority = 0 }: { priority?: number }): boolean {
+export function hasDedicatedCapacity({ priority = 0 }: { priority?: number }): boolean {
   const band = bandOf(priority);
   return band === 'production' || band === 'monitoring';
 }
@@ -63,24 +66,27 @@ export function mayBorrow(task: {
   lentRoom?: 'Allowed' | 'Never';
 }): boolean {
   const { job, lentRoom = job === undefined ? 'Never' : 'Allowed' } = task;
-  return lentRoom === 'Allowed' && !ownsItsRoom(task);
+  return lentRoom === 'Allowed' && !hasDedicatedCapacity(task);
 }
 
 /**
  * Returns the task's requests. If the task runs on reclaimed resources, cpu and memory appear under their
  * reclaimed names.
  */
-export function requestedRoom({ spec }: Pick<Task, 'spec'>): ResourceAmounts {
+export function accountedRequests({ spec }: Pick<Task, 'spec'>): ResourceAmounts {
   const requests = taskRequests(spec);
-  return spec.lent ? asLent(requests) : requests;
+  return spec.lent ? asReclaimedRequests(requests) : requests;
 }
 
 /**
  * Returns the expected cpu and memory usage of a node: the allocated amounts `taken`, minus what its agent
  * reports as reclaimable.
  */
-export function expectedUseOf(taken: ResourceAmounts, { reclaimable }: NodeStatus): ResourceAmounts {
+export function expectedNodeUsage(taken: ResourceAmounts, { reclaimable }: NodeStatus): ResourceAmounts {
   const idle = resourceAmounts(reclaimable);
-  const expected = lendable.map((name) => [name, Math.max(0, (taken[name] ?? 0) - (idle[name] ?? 0))]);
+  const expected = reclaimableNames.map((name) => [
+    name,
+    Math.max(0, (taken[name] ?? 0) - (idle[name] ?? 0)),
+  ]);
   return Object.fromEntries(expected);
 }

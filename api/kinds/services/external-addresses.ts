@@ -40,7 +40,7 @@ export function externalClaims(service: Service): Claim[] {
 }
 
 /** Unspecified, loopback and link-local ranges, which are never routed to other machines. */
-const unled = [
+const unroutableRanges = [
   '0.0.0.0/32',
   '127.0.0.0/8',
   '169.254.0.0/16',
@@ -61,7 +61,7 @@ export function validateExternalAddresses({ externalIPs = [] }: Service['spec'],
       { field: `spec.externalIPs[${index}]`, message: `Invalid value: ${JSON.stringify(address)}: ${why}` },
     ];
     if (familyOf(address) === undefined) return invalid('must be a valid IP address');
-    const isUnled = unled.some((range) => isInRange(range, address));
-    return isUnled ? invalid('must not be an unspecified, loopback or link-local address') : [];
+    const isUnroutable = unroutableRanges.some((range) => isInRange(range, address));
+    return isUnroutable ? invalid('must not be an unspecified, loopback or link-local address') : [];
   });
 }

@@ -30,8 +30,8 @@ export function withFamiliesBefore(spec: Spec, before: Spec): Spec {
     clusterIPs: kept(clusterIPs, before.clusterIPs),
     ipFamilies: kept(ipFamilies, before.ipFamilies),
   };
-  const said = Object.entries(families).filter(([, value]) => value !== undefined);
-  return { ...spec, ...Object.fromEntries(said) };
+  const definedFields = Object.entries(families).filter(([, value]) => value !== undefined);
+  return { ...spec, ...Object.fromEntries(definedFields) };
 }
 
 /** Validates the IP family fields, independently of which families the cluster supports. */
@@ -100,7 +100,7 @@ function changes({ ipFamilies = [], clusterIPs = [], ipFamilyPolicy }: Spec, bef
  * Resolves a Service's IP families and policy, or returns errors if the cluster cannot provide them.
  * `cluster` lists the cluster's families, with the default first.
  */
-export function settleFamilies(
+export function resolveIpFamilies(
   spec: Spec,
   before: Spec | undefined,
   cluster: readonly FamilyName[],
@@ -112,8 +112,8 @@ export function settleFamilies(
   if (spec.ipFamilies?.length && before && isDeepStrictEqual(factsOf(spec), factsOf(before)))
     return { ipFamilies: spec.ipFamilies, ipFamilyPolicy };
   const given = clusterIPs.flatMap((address) => nameOf(address) ?? []);
-  const asked = [...(spec.ipFamilies ?? []), ...given.slice(spec.ipFamilies?.length ?? 0)];
-  const families = asked.length > 0 ? asked : cluster.slice(0, 1);
+  const requested = [...(spec.ipFamilies ?? []), ...given.slice(spec.ipFamilies?.length ?? 0)];
+  const families = requested.length > 0 ? requested : cluster.slice(0, 1);
   const isDual = ipFamilyPolicy !== 'SingleStack';
   const others = (['IPv4', 'IPv6'] as const).filter((family) => !families.includes(family));
   // A headless Service without a selector has user-managed endpoints, so it may use both families on any

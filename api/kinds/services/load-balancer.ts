@@ -17,28 +17,28 @@ import type { Service } from './service-schema.ts';
 export const poolRecord = { namespace: systemNamespace, name: 'gantry-load-balancer' } as const;
 
 /** Condition of a service whose address in `status.loadBalancer` is from the cluster's own pool. */
-export const allottedCondition = 'gantry.dev/AddressAllotted';
+export const addressAllocatedCondition = 'gantry.dev/AddressAllotted';
 
 /** The condition of a Service that is still waiting for an address. Its message explains why. */
 export const pendingCondition = 'gantry.dev/AddressPending';
 
 /** The Service annotation that names the node announcing the Service's addresses on the local network. */
-export const answeringNodeAnnotation = 'gantry.dev/answering-node';
+export const announcingNodeAnnotation = 'gantry.dev/answering-node';
 
 /**
  * The `spec.loadBalancerClass` of the built-in load balancer, which also handles Services without a class.
  */
-export const ownBalancerClass = 'gantry.dev/load-balancer';
+export const builtInLoadBalancerClass = 'gantry.dev/load-balancer';
 
 /**
  * Annotations on a node's Lease: its directly connected networks (`10.0.0.0/24,192.168.1.0/24`), and whether
  * it is currently announcing addresses.
  */
 export const linksAnnotation = 'gantry.dev/links';
-export const answersAnnotation = 'gantry.dev/answers';
+export const announcingAnnotation = 'gantry.dev/answers';
 
 /** Another node may take over announcing an address after its node has not reported for this many seconds. */
-export const answersForSeconds = 5;
+export const announcerTimeoutSeconds = 5;
 
 type Balanced = Pick<Service, 'status'>;
 
@@ -46,8 +46,8 @@ type Balanced = Pick<Service, 'status'>;
  * Returns the addresses allocated from the cluster's pool, at most one per IP family. Empty if another load
  * balancer assigned them.
  */
-export function allottedAddresses({ status }: Balanced): string[] {
-  const isOwn = status.conditions?.some(({ type }) => type === allottedCondition);
+export function allocatedAddresses({ status }: Balanced): string[] {
+  const isOwn = status.conditions?.some(({ type }) => type === addressAllocatedCondition);
   const ingress = isOwn ? (status.loadBalancer?.ingress ?? []) : [];
   return ingress.slice(0, 2).flatMap(({ ip }) => (ip ? [canonicalAddress(ip)] : []));
 }
@@ -68,8 +68,8 @@ export function balancedAddresses({ spec, status }: Pick<Service, 'spec' | 'stat
  * Returns exclusive claims for addresses from the cluster's pool only, since other load balancers may share
  * an address between Services.
  */
-export function allottedClaims(service: Partial<Balanced>): Claim[] {
-  const addresses = service.status ? allottedAddresses({ status: service.status }) : [];
+export function allocatedAddressClaims(service: Partial<Balanced>): Claim[] {
+  const addresses = service.status ? allocatedAddresses({ status: service.status }) : [];
   return addresses.map((address, index) => ({
     key: `load-balancer-addresses/${address}`,
     field: `status.loadBalancer.ingress[${index}].ip`,
@@ -100,21 +100,21 @@ export function validateBalancer({ spec }: Pick<Service, 'spec'>, old?: Service)
  * Returns the Service with these load balancer addresses in its status. `node` is the node that announces
  * them, if any.
  */
-export function balanced(
+export function withLoadBalancerAddresses(
   service: Service,
   { addresses, node }: { addresses: readonly string[]; node: string | undefined },
   nowMs: number,
 ): Service {
   const { conditions, ...status } = service.status;
   const condition = {
-    type: allottedCondition,
+    type: addressAllocatedCondition,
     status: 'True',
     reason: 'FromPool',
     message: `${addresses.join(' and ')} ${addresses.length > 1 ? 'are' : 'is'} allocated from the cluster's address pool`,
   } as const;
   return {
     ...service,
-    metadata: withAnswering(service, node),
+    metadata: withAnnouncingNode(service, node),
     status: {
       ...status,
       loadBalancer: { ingress: addresses.map((ip) => ({ ip, ipMode: 'VIP' })) },
@@ -124,12 +124,12 @@ export function balanced(
 }
 
 /** Returns the Service without the addresses allocated from the cluster's pool. */
-export function released(service: Service): Service {
+export function withoutLoadBalancerAddresses(service: Service): Service {
   const { conditions = [], ...status } = service.status;
-  const others = conditions.filter(({ type }) => type !== allottedCondition);
+  const others = conditions.filter(({ type }) => type !== addressAllocatedCondition);
   return {
     ...service,
-    metadata: withAnswering(service, undefined),
+    metadata: withAnnouncingNode(service, undefined),
     status: { ...status, loadBalancer: {}, ...(others.length > 0 ? { conditions: others } : {}) },
   };
 }
@@ -138,7 +138,7 @@ export function released(service: Service): Service {
  * Returns the Service with the AddressPending condition set to `message`, or removed if `message` is
  * undefined.
  */
-export function explained(service: Service, message: string | undefined, nowMs: number): Service {
+export function withPendingCondition(service: Service, message: string | undefined, nowMs: number): Service {
   const { conditions = [], ...status } = service.status;
   const next =
     message === undefined
@@ -151,7 +151,7 @@ export function explained(service: Service, message: string | undefined, nowMs: 
   return { ...service, status: { ...status, ...(next.length > 0 ? { conditions: next } : {}) } };
 }
 
-function withAnswering({ metadata }: Service, node: string | undefined): Service['metadata'] {
-  const { [answeringNodeAnnotation]: _before, ...others } = metadata.annotations ?? {};
-  return { ...metadata, annotations: node ? { ...others, [answeringNodeAnnotation]: node } : others };
+function withAnnouncingNode({ metadata }: Service, node: string | undefined): Service['metadata'] {
+  const { [announcingNodeAnnotation]: _before, ...others } = metadata.annotations ?? {};
+  return { ...metadata, annotations: node ? { ...others, [announcingNodeAnnotation]: node } : others };
 }

@@ -34,4 +34,5 @@ export function wokenJobs({ namespace, annotations }: ObjectMeta): string[] {
 const endpointsManagerLabel = 'endpoints.kubernetes.io/managed-by';
 /** The labels of Endpoints that are computed rather than written by a user. */
 export const computedLabels = { [endpointsManagerLabel]: 'endpoint-controller' };
-export const isWritten = ({ labels }: ObjectMeta): boolean => labels?.[endpointsManagerLabel] === undefined;
+export const isUserManaged = ({ labels }: ObjectMeta): boolean =>
+  labels?.[endpointsManagerLabel] === undefined;

@@ -8,7 +8,7 @@ import {
   conditionsShape,
   count,
   flag,
-  kept,
+  opaqueObject,
   list,
   objectShape,
   oneOf,
@@ -171,7 +171,7 @@ const serviceStatusShape = closedObject({
             hostname: optional(text('Name.')),
             ipMode: optional(text('VIP or Proxy.')),
             ports: optional(
-              list(kept('The status of one port.'), 'The status of each port of the load balancer.'),
+              list(opaqueObject('The status of one port.'), 'The status of each port of the load balancer.'),
             ),
           }),
           'The addresses at which the load balancer accepts connections.',

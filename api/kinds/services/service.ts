@@ -17,7 +17,7 @@ import { names } from '../names.ts';
 import { duplicates } from '../tasks/task-container.ts';
 import { externalAddresses, externalClaims, validateExternalAddresses } from './external-addresses.ts';
 import { validateFamilies, withFamiliesBefore } from './ip-families.ts';
-import { allottedClaims, validateBalancer } from './load-balancer.ts';
+import { allocatedAddressClaims, validateBalancer } from './load-balancer.ts';
 import { isExternal, nodePortClaims, validateNodePorts } from './node-ports.ts';
 import { type Service, serviceShape } from './service-schema.ts';
 
@@ -83,7 +83,7 @@ export const serviceKind = defineKind<Service>({
         field: 'spec.clusterIPs',
       })),
       ...nodePortClaims(service.spec),
-      ...allottedClaims(service),
+      ...allocatedAddressClaims(service),
       ...externalClaims(service),
     ],
   },

@@ -7,7 +7,7 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 /** The number of backend Service ports that have a ready task, out of the total, such as `1/2`. */
 export const readyBackendsAnnotation = 'gantry.dev/ready-backends';
 /** The date on which the first TLS certificate expires, such as `2027-03-24`. */
-export const certificateEndAnnotation = 'gantry.dev/certificate-end';
+export const certificateExpiryAnnotation = 'gantry.dev/certificate-end';
 /**
  * The problems of an Ingress, whose status has no conditions. One per line, such as `HostTaken: host
  * shop.example: …`.
@@ -23,6 +23,6 @@ export const backendsCell = ({ metadata }: KubeObject): string =>
   metadata.annotations?.[readyBackendsAnnotation] ?? '';
 
 export function certificateCell({ metadata }: KubeObject): string {
-  const day = metadata.annotations?.[certificateEndAnnotation];
+  const day = metadata.annotations?.[certificateExpiryAnnotation];
   return day === undefined ? '' : `until ${day}`;
 }

@@ -13,7 +13,7 @@ import { names } from '../names.ts';
 import {
   closedObject,
   conditionsShape,
-  kept,
+  opaqueObject,
   labelSelectorShape,
   list,
   objectShape,
@@ -22,7 +22,7 @@ import {
   quantities,
   stringMap,
   text,
-  unlessAbsent,
+  unsetDiffersFromEmpty,
   withDefault,
 } from '../shapes.ts';
 import { claimProtection } from './volume-names.ts';
@@ -54,18 +54,18 @@ export const claimSpecShape = closedObject({
   }),
   selector: optional(labelSelectorShape),
   storageClassName: optional(
-    unlessAbsent(
+    unsetDiffersFromEmpty(
       text('The StorageClass of the volume. Defaults to the class that is marked as the default.'),
     ),
   ),
   volumeMode: volumeModeShape,
   volumeName: optional(text('The PersistentVolume that the claim is bound to.')),
   dataSource: optional(
-    kept(
+    opaqueObject(
       'The source to populate the volume from. The local provisioner does not support this, so the claim stays Pending.',
     ),
   ),
-  dataSourceRef: optional(kept('Like dataSource, and also not supported by the local provisioner.')),
+  dataSourceRef: optional(opaqueObject('Like dataSource, and also not supported by the local provisioner.')),
   volumeAttributesClassName: optional(text('Stored for external provisioners.')),
 });
 
@@ -80,7 +80,7 @@ export const claimStatusShape = withDefault(
     allocatedResources: optional(quantities('The size that the volume is being expanded to.')),
     allocatedResourceStatuses: optional(stringMap('The progress of the volume expansion.')),
     currentVolumeAttributesClassName: optional(text('Stored for external provisioners.')),
-    modifyVolumeStatus: optional(kept('Stored for external provisioners.')),
+    modifyVolumeStatus: optional(opaqueObject('Stored for external provisioners.')),
     conditions: optional(conditionsShape),
   }),
   {},

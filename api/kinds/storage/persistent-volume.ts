@@ -13,7 +13,7 @@ import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
-  kept,
+  opaqueObject,
   list,
   objectReferenceShape,
   objectShape,
@@ -24,7 +24,7 @@ import {
   time,
   withDefault,
 } from '../shapes.ts';
-import { foreignVolumeSources } from '../tasks/foreign-volumes.ts';
+import { unsupportedVolumeTypes } from '../tasks/foreign-volumes.ts';
 import { nodeSelectorTermsShape } from '../tasks/task-affinity.ts';
 import { accessModesShape, shortModes, storageCauses, volumeModeShape } from './persistent-volume-claim.ts';
 import { nodeOfVolume, volumeProtection } from './volume-names.ts';
@@ -36,12 +36,12 @@ export const reclaimPolicyShape = oneOf(
 
 /** Volume sources that the API accepts but that tasks cannot mount. */
 const foreignSources = Object.fromEntries(
-  ['hostPath', ...foreignVolumeSources].map((source) => [
+  ['hostPath', ...unsupportedVolumeTypes].map((source) => [
     source,
-    optional(kept('A volume source that Gantry nodes cannot mount.')),
+    optional(opaqueObject('A volume source that Gantry nodes cannot mount.')),
   ]),
-) as Record<ForeignSource, ReturnType<typeof optional<ReturnType<typeof kept>>>>;
-type ForeignSource = 'hostPath' | (typeof foreignVolumeSources)[number];
+) as Record<ForeignSource, ReturnType<typeof optional<ReturnType<typeof opaqueObject>>>>;
+type ForeignSource = 'hostPath' | (typeof unsupportedVolumeTypes)[number];
 
 const volumeShape = objectShape(
   names.PersistentVolume,

@@ -4,7 +4,17 @@ import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { flag, kept, list, objectShape, oneOf, optional, stringMap, text, withDefault } from '../shapes.ts';
+import {
+  flag,
+  opaqueObject,
+  list,
+  objectShape,
+  oneOf,
+  optional,
+  stringMap,
+  text,
+  withDefault,
+} from '../shapes.ts';
 import { reclaimPolicyShape } from './persistent-volume.ts';
 import { defaultClassAnnotation, localProvisioner } from './volume-names.ts';
 
@@ -29,7 +39,7 @@ const storageClassShape = objectShape(
     ),
     allowedTopologies: optional(
       list(
-        kept('A selector on node labels.'),
+        opaqueObject('A selector on node labels.'),
         'The topologies in which volumes may be provisioned. Stored for external provisioners.',
       ),
     ),

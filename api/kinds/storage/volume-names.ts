@@ -95,7 +95,7 @@ export function volumeWithClaim({ metadata, spec: { claimRef }, status }: Placed
 }
 
 /** Returns why an empty local directory cannot satisfy the claim, or undefined if it can. */
-export function wantsMore({
+export function unsupportedClaimReason({
   spec,
 }: {
   spec: { dataSource?: unknown; dataSourceRef?: unknown; volumeMode: string };

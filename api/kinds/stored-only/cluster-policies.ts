@@ -5,7 +5,7 @@
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
-import { messageKind, shown } from './message-kind.ts';
+import { messageKind, cellOrNone } from './message-kind.ts';
 
 interface FlowSchema extends KubeObject {
   spec: {
@@ -32,7 +32,7 @@ export const flowSchemaKind = messageKind<FlowSchema>(names.FlowSchema, {
     [
       'DistinguisherMethod',
       'How requests are divided into flows.',
-      ({ spec }) => shown(spec.distinguisherMethod?.type),
+      ({ spec }) => cellOrNone(spec.distinguisherMethod?.type),
     ],
     [
       'MissingPL',
@@ -61,18 +61,18 @@ export const priorityLevelKind = messageKind<PriorityLevel>(names.PriorityLevelC
     [
       'NominalConcurrencyShares',
       "The level's share of the API server's concurrency.",
-      ({ spec }) => shown(spec.limited?.nominalConcurrencyShares),
+      ({ spec }) => cellOrNone(spec.limited?.nominalConcurrencyShares),
     ],
-    ['Queues', 'The number of queues.', (level) => shown(queuing(level)?.queues)],
+    ['Queues', 'The number of queues.', (level) => cellOrNone(queuing(level)?.queues)],
     [
       'HandSize',
       'The number of queues that each flow can choose from.',
-      (level) => shown(queuing(level)?.handSize),
+      (level) => cellOrNone(queuing(level)?.handSize),
     ],
     [
       'QueueLengthLimit',
       'The maximum number of requests in each queue.',
-      (level) => shown(queuing(level)?.queueLengthLimit),
+      (level) => cellOrNone(queuing(level)?.queueLengthLimit),
     ],
   ],
 });

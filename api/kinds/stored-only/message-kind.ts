@@ -47,5 +47,5 @@ export function messageKind<T extends KubeObject>(
 }
 
 /** Formats a table cell, showing `<none>` for an empty value as kubectl does. */
-export const shown = (value: unknown): string =>
+export const cellOrNone = (value: unknown): string =>
   value === undefined || value === '' ? '<none>' : String(value);

@@ -26,27 +26,27 @@ export const rateAnnotations = {
 export type NetworkRates = Partial<Record<keyof typeof rateAnnotations, number>>;
 
 /** The range of rates that Kubernetes accepts. A value outside it was probably given in the wrong unit. */
-const [least, most] = ['1k', '1P'].map(wholeUnits) as [number, number];
+const [minRate, maxRate] = ['1k', '1P'].map(wholeUnits) as [number, number];
 
-interface Parts extends NetworkChoice {
+interface BandwidthSpec extends NetworkChoice {
   containers: Container[];
   initContainers?: InitContainer[];
 }
 
 interface Limited {
   metadata: { annotations?: Record<string, string> };
-  spec: Parts;
+  spec: BandwidthSpec;
 }
 
 /** Returns why `amount` is not a valid bandwidth limit, or undefined if it is valid. */
 export function rateProblem(amount: string): string | undefined {
   if (!isQuantity(amount)) return 'must be a quantity, such as 10M';
   const rate = parseQuantity(amount).nano / 1_000_000_000n;
-  return rate >= least && rate <= most ? undefined : 'must be between 1k and 1P';
+  return rate >= minRate && rate <= maxRate ? undefined : 'must be between 1k and 1P';
 }
 
 /** Validates the network and disk bandwidth limits of all containers. */
-export function bandwidthCauses({ containers, initContainers = [] }: Parts, path: string): Cause[] {
+export function bandwidthCauses({ containers, initContainers = [] }: BandwidthSpec, path: string): Cause[] {
   const causesOf = (list: readonly Container[], field: string): Cause[] =>
     list.flatMap(({ resources: { limits = {} } }, index) =>
       [networkBandwidth, diskBandwidth].flatMap((name): Cause[] => {
@@ -70,14 +70,17 @@ export function networkRates({ metadata: { annotations = {} }, spec }: Limited):
   const own = isLimited ? limitOfAll(spec) : undefined;
   const rates: NetworkRates = {};
   for (const direction of ['ingress', 'egress'] as const) {
-    const said = annotations[rateAnnotations[direction]];
-    const given = said === undefined ? own : Math.min(wholeUnits(said), own ?? Number.POSITIVE_INFINITY);
+    const annotationValue = annotations[rateAnnotations[direction]];
+    const given =
+      annotationValue === undefined
+        ? own
+        : Math.min(wholeUnits(annotationValue), own ?? Number.POSITIVE_INFINITY);
     if (given !== undefined) rates[direction] = given;
   }
   return rates;
 }
 
-function limitOfAll({ containers, initContainers = [] }: Parts): number | undefined {
+function limitOfAll({ containers, initContainers = [] }: BandwidthSpec): number | undefined {
   const limited = <C extends Container>(container: C): C => {
     const amount = container.resources.limits?.[networkBandwidth];
     return { ...container, resources: { requests: amount ? { [networkBandwidth]: amount } : {} } };
@@ -100,7 +103,7 @@ export function diskRate({ resources: { limits = {} } }: Pick<Container, 'resour
 
 /** Warns about network bandwidth limits that cannot be enforced because the task uses host networking. */
 export function bandwidthWarnings(
-  { containers, hostNetwork = true }: Pick<Parts, 'containers' | 'hostNetwork'>,
+  { containers, hostNetwork = true }: Pick<BandwidthSpec, 'containers' | 'hostNetwork'>,
   path: string,
 ): string[] {
   if (!hostNetwork) return [];
@@ -123,10 +126,11 @@ export function rateWarnings(
   { hostNetwork = true }: NetworkChoice,
 ): string[] {
   return Object.values(rateAnnotations).flatMap((name) => {
-    const said = annotations[name];
-    if (said === undefined) return [];
+    const annotationValue = annotations[name];
+    if (annotationValue === undefined) return [];
     const problem =
-      rateProblem(said) ?? (hostNetwork ? 'has no effect because the task uses host networking' : undefined);
+      rateProblem(annotationValue) ??
+      (hostNetwork ? 'has no effect because the task uses host networking' : undefined);
     return problem === undefined ? [] : [`${path}.annotations[${name}]: ${problem}`];
   });
 }

@@ -47,7 +47,11 @@ export function chooseDevices(free: readonly number[], milli: number): number[] 
 }
 
 /** Returns the milli-GPUs that the request takes on each chosen device. */
-export function sharesOf(names: readonly string[], chosen: readonly number[], milli: number): DeviceShares {
+export function chosenDeviceShares(
+  names: readonly string[],
+  chosen: readonly number[],
+  milli: number,
+): DeviceShares {
   return Object.fromEntries(chosen.map((at) => [names[at] ?? '', Math.min(milli, wholeDevice)]));
 }
 
@@ -55,7 +59,7 @@ export function sharesOf(names: readonly string[], chosen: readonly number[], mi
  * Returns the free milli-GPUs of each device in `names`, never less than zero. Allocations on devices that no
  * longer exist are ignored.
  */
-export function freeOf(names: readonly string[], shares: Iterable<DeviceShares>): number[] {
+export function freeDeviceCapacity(names: readonly string[], shares: Iterable<DeviceShares>): number[] {
   const used: Record<string, number> = {};
   for (const one of shares) for (const name in one) used[name] = (used[name] ?? 0) + one[name]!;
   return names.map((name) => Math.max(0, wholeDevice - (used[name] ?? 0)));

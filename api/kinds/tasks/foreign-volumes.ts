@@ -1,5 +1,5 @@
 /** The Kubernetes volume types that Gantry's nodes cannot mount, by their field name in a volume. */
-export const foreignVolumeSources = [
+export const unsupportedVolumeTypes = [
   'awsElasticBlockStore',
   'azureDisk',
   'azureFile',

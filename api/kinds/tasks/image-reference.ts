@@ -51,15 +51,15 @@ export function parseReference(text: string): ImageName | undefined {
 /** Returns the normal form of an image reference, or undefined if it is invalid. */
 export function normalReference(text: string): string | undefined {
   const name = parseReference(text);
-  return name && normalText(name);
+  return name && formatReference(name);
 }
 
-export function normalText(name: ImageName): string {
-  return name.digest === undefined ? `${shortName(name)}:${name.tag}` : pinned(name, name.digest);
+export function formatReference(name: ImageName): string {
+  return name.digest === undefined ? `${shortName(name)}:${name.tag}` : pinToDigest(name, name.digest);
 }
 
 /** Returns the normalized reference to the image with this digest in the repository of `name`. */
-export function pinned(name: ImageName, digest: string): string {
+export function pinToDigest(name: ImageName, digest: string): string {
   return `${shortName(name)}@${digest}`;
 }
 

@@ -30,7 +30,7 @@ export function serviceHosts({ metadata }: Identified, services: readonly Select
     .sort();
 }
 
-export function identityOf({
+export function taskSpiffeId({
   metadata,
   spec,
 }: Identified & { spec: { serviceAccountName?: string } }): string {

@@ -10,7 +10,7 @@ interface Amounts {
 }
 
 /** Returns the task's requests and, if it has been measured, its median usage. */
-export function accountOf({ spec, status }: Task): { reserved: Amounts; used?: Amounts } {
+export function accountedResources({ spec, status }: Task): { reserved: Amounts; used?: Amounts } {
   const { cpu = 0, memory = 0 } = taskRequests(spec);
   const used = status.usage && resourceAmounts(status.usage.p50);
   return {

@@ -8,7 +8,7 @@ import { listeningPort } from './task-request.ts';
 import type { Task } from './task-schema.ts';
 import type { TemplateSpec } from './task-spec.ts';
 
-type Parts = Pick<TemplateSpec, 'containers' | 'initContainers' | 'hostNetwork'>;
+type PortSpec = Pick<TemplateSpec, 'containers' | 'initContainers' | 'hostNetwork'>;
 
 /**
  * Returns the task's IP addresses, at most one per IP family. The list is empty until a node has accepted the
@@ -34,7 +34,7 @@ export function hostAddresses({ status }: Pick<Task, 'status'>): readonly string
  * number or name. An undeclared number is returned as is. An undeclared name resolves to undefined.
  */
 export function targetPortNumber(
-  spec: Parts,
+  spec: PortSpec,
   { targetPort, protocol }: { targetPort: number | string; protocol: string },
 ): number | undefined {
   const ports = [...spec.containers, ...(spec.initContainers ?? [])].flatMap(

@@ -16,7 +16,7 @@ type Changeable = Pick<
  * Returns the immutable part of a task spec. An image may change, but whether a container has an image may
  * not.
  */
-export function fixedSpec(spec: Changeable): unknown {
+export function immutableSpec(spec: Changeable): unknown {
   const { containers, initContainers, ...others } = spec;
   const {
     tolerations: _tolerations,
@@ -32,7 +32,7 @@ export function fixedSpec(spec: Changeable): unknown {
  * Preserves readiness gate conditions across a status update. A node reports the conditions that it last
  * observed, which must not overwrite newer ones set by other controllers. Mutates `next`.
  */
-export function carryGates(next: Task, old: Task): void {
+export function preserveReadinessGates(next: Task, old: Task): void {
   for (const { conditionType } of next.spec.readinessGates ?? []) {
     const known = conditionOf(old.status.conditions, conditionType);
     const given = conditionOf(next.status.conditions, conditionType);
@@ -58,7 +58,7 @@ export function commonSpec(spec: TaskSpec): object {
  * Preserves the Leaving condition across a status update. Only the API server may set or remove it, never a
  * node. Mutates `next`.
  */
-export function carryLeaving(next: Task, old: Task): void {
+export function preserveLeavingCondition(next: Task, old: Task): void {
   const own = conditionOf(old.status.conditions, leavingCondition);
   const { conditions } = next.status;
   if (!own && !isConditionTrue(conditions, leavingCondition)) return;

@@ -16,7 +16,7 @@ import {
   protocolField,
   quantities,
   text,
-  unlessAbsent,
+  unsetDiffersFromEmpty,
   withDefault,
 } from '../shapes.ts';
 import { containerSecurityShape, validateContainerSecurity } from './security-context.ts';
@@ -71,7 +71,7 @@ const containerFields = {
   // An empty image is a mistake. It must not be treated as unset, which would run the container on the host's
   // filesystem.
   image: optional(
-    unlessAbsent(
+    unsetDiffersFromEmpty(
       text(
         "The container image, either loaded on the node or pulled from a registry. If unset, the container runs on a read-only view of the node's /usr.",
         {

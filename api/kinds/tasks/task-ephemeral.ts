@@ -27,7 +27,7 @@ type DebuggedSpec = Pick<TemplateSpec, 'containers' | 'initContainers' | 'volume
 /**
  * The fields that an ephemeral container may not set, because it provides no service and has no guarantees.
  */
-const foreignFields = [
+const forbiddenFields = [
   'ports',
   'startupProbe',
   'livenessProbe',
@@ -48,15 +48,15 @@ export function validateEphemeral(spec: DebuggedSpec): Cause[] {
       return [
         ...validateContainer(container, at),
         ...validateContainerFiles(container, volumes, at),
-        ...foreignCauses(container, at),
+        ...forbiddenFieldCauses(container, at),
         ...nameCauses(container, others, at),
       ];
     }),
   ];
 }
 
-function foreignCauses(container: EphemeralContainer, path: string): Cause[] {
-  const fields: string[] = foreignFields.filter((field) => container[field] !== undefined);
+function forbiddenFieldCauses(container: EphemeralContainer, path: string): Cause[] {
+  const fields: string[] = forbiddenFields.filter((field) => container[field] !== undefined);
   if (Object.keys(container.resources).length > 0) fields.push('resources');
   return fields.map((field) => ({
     field: `${path}.${field}`,

@@ -10,7 +10,7 @@ import type { Container, ContainerPort, InitContainer } from './task-container.t
 export interface NetworkChoice {
   hostNetwork?: boolean;
 }
-interface Parts extends NetworkChoice {
+interface RequestSpec extends NetworkChoice {
   containers: Container[];
   initContainers?: InitContainer[];
 }
@@ -18,7 +18,7 @@ interface Parts extends NetworkChoice {
 /**
  * The range of dynamic host ports, which are allocated to tasks that request any free port (`hostPort: 0`).
  */
-export const allottedPorts = { first: 20_000, count: 10_000 };
+export const dynamicHostPorts = { first: 20_000, count: 10_000 };
 
 const allAddresses: ReadonlySet<string> = new Set(['', '0.0.0.0', '::']);
 
@@ -41,7 +41,7 @@ export function withoutAddress(key: string): string {
  * Returns whether two host port keys conflict: they have the same port, and either the same address or one
  * that covers all addresses.
  */
-export function areSamePort(left: string, right: string): boolean {
+export function hostPortsConflict(left: string, right: string): boolean {
   return left === right || withoutAddress(left) === right || left === withoutAddress(right);
 }
 
@@ -64,12 +64,12 @@ export function isNodePort({ hostPort }: ContainerPort, { hostNetwork = true }: 
 }
 
 /** Returns whether the port requests a dynamic host port, which is allocated when the task is bound. */
-export function wantsAnyPort({ hostPort }: ContainerPort): boolean {
+export function requestsDynamicPort({ hostPort }: ContainerPort): boolean {
   return hostPort === 0;
 }
 
-export function isAllottedPort(number: number): boolean {
-  return number >= allottedPorts.first && number < allottedPorts.first + allottedPorts.count;
+export function isDynamicHostPort(number: number): boolean {
+  return number >= dynamicHostPorts.first && number < dynamicHostPorts.first + dynamicHostPorts.count;
 }
 
 /**
@@ -77,7 +77,7 @@ export function isAllottedPort(number: number): boolean {
  * sums (KEP-753): all regular containers and sidecars, or any init container and the sidecars started before
  * it. cpu is in millicores, and all other resources are in whole units.
  */
-export function taskRequests({ containers, initContainers = [] }: Parts): ResourceAmounts {
+export function taskRequests({ containers, initContainers = [] }: RequestSpec): ResourceAmounts {
   const sidecars: ResourceAmounts = {};
   const initial: ResourceAmounts = {};
   for (const { resources, restartPolicy } of initContainers) {
@@ -99,9 +99,15 @@ export function taskRequests({ containers, initContainers = [] }: Parts): Resour
  * Returns the host ports of all the task's containers, except dynamic ports that are not allocated yet.
  * Duplicates are removed, because an init container may use the same port as another container.
  */
-export function taskHostPorts({ containers, initContainers = [], hostNetwork = true }: Parts): string[] {
+export function taskHostPorts({
+  containers,
+  initContainers = [],
+  hostNetwork = true,
+}: RequestSpec): string[] {
   const all = [...containers, ...initContainers].flatMap(({ ports }) =>
-    (ports ?? []).filter((port) => isNodePort(port, { hostNetwork }) && !wantsAnyPort(port)).map(hostPortKey),
+    (ports ?? [])
+      .filter((port) => isNodePort(port, { hostNetwork }) && !requestsDynamicPort(port))
+      .map(hostPortKey),
   );
   return [...new Set(all)];
 }

@@ -121,7 +121,7 @@ export function admittedSpec(task: Pick<Task, 'spec' | 'status'>): TaskSpec {
  * Preserves the resize conditions across a status update. Only the API server may change PodResizePending. A
  * node agent may clear PodResizeInProgress only after it has observed the current generation. Mutates `next`.
  */
-export function carryResize(next: Task, old: Task): void {
+export function preserveResizeConditions(next: Task, old: Task): void {
   const { observedGeneration = 0 } = next.status;
   const isStale = observedGeneration < (old.metadata.generation ?? 0);
   const kept = isStale ? [resizePending, resizeInProgress] : [resizePending];

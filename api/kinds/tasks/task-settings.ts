@@ -27,7 +27,10 @@ interface Annotated {
 }
 
 /** Parses the pinned versions from an annotation. Malformed entries are ignored. */
-export function pinsOf({ annotations = {} }: Annotated, annotation = settingsAnnotation): Map<string, Pin> {
+export function parseConfigPins(
+  { annotations = {} }: Annotated,
+  annotation = settingsAnnotation,
+): Map<string, Pin> {
   const text = annotations[annotation];
   if (!text) return new Map();
   const words = text.split(' ').map((word) => word.split('@'));
@@ -38,7 +41,7 @@ export function pinsOf({ annotations = {} }: Annotated, annotation = settingsAnn
   );
 }
 
-export function textOfPins(pins: Pins): string {
+export function formatConfigPins(pins: Pins): string {
   const words = [...pins].map(([name, { revision, time }]) => `${name}@${revision}@${time}`);
   return words.sort().join(' ');
 }
@@ -47,7 +50,7 @@ export function textOfPins(pins: Pins): string {
  * Returns the ConfigMaps and Secrets whose changes trigger a rollout, as `configmap/NAME` and `secret/NAME`.
  * Image pull secrets are excluded.
  */
-export function settingsOf(spec: TemplateSpec): string[] {
+export function followedConfigObjects(spec: TemplateSpec): string[] {
   const { configMaps, secrets } = taskReferences({ ...spec, imagePullSecrets: [] });
   return [
     ...[...configMaps].map((name) => `configmap/${name}`),

@@ -36,7 +36,13 @@ import {
 } from './task-container.ts';
 import type { ResourceFieldRef } from './task-downward.ts';
 import { taskNameFields, validateTaskNames } from './task-names.ts';
-import { areSamePort, hostPortKey, isNodePort, taskRequests, wantsAnyPort } from './task-request.ts';
+import {
+  hostPortsConflict,
+  hostPortKey,
+  isNodePort,
+  taskRequests,
+  requestsDynamicPort,
+} from './task-request.ts';
 import { validateContainerFiles, validateVolumes, volumeShape } from './task-volumes.ts';
 import { type SpreadConstraint, spreadConstraintsShape, validateSpread } from './topology-spread.ts';
 
@@ -326,10 +332,11 @@ function hostPortClashes(spec: TemplateSpec, path: string): Cause[] {
   const taken: { key: string; by: Container }[] = [];
   return spec.containers.flatMap((container, c) =>
     (container.ports ?? []).flatMap((port, p): Cause[] => {
-      if (wantsAnyPort(port) || !isNodePort(port, spec)) return [];
+      if (requestsDynamicPort(port) || !isNodePort(port, spec)) return [];
       const key = hostPortKey(port);
       const isTaken = taken.some(
-        (other) => areSamePort(key, other.key) && (other.by !== container || port.hostPort !== undefined),
+        (other) =>
+          hostPortsConflict(key, other.key) && (other.by !== container || port.hostPort !== undefined),
       );
       taken.push({ key, by: container });
       const field = `${path}.containers[${c}].ports[${p}]`;

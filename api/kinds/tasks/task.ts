@@ -11,11 +11,16 @@ import { isConditionTrue } from '../../meta/conditions.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names, podAnnotation } from '../names.ts';
 import { rateWarnings } from './bandwidth.ts';
-import { carryGates, carryLeaving, commonSpec, fixedSpec } from './task-changes.ts';
+import {
+  preserveReadinessGates,
+  preserveLeavingCondition,
+  commonSpec,
+  immutableSpec,
+} from './task-changes.ts';
 import { validateEphemeral } from './task-ephemeral.ts';
 import { isTerminal, type TaskPhase, taskPhases, taskTransitions, whyNotRunning } from './task-phase.ts';
 import { qosClass } from './task-qos.ts';
-import { carryResize } from './task-resize.ts';
+import { preserveResizeConditions } from './task-resize.ts';
 import { type Task, type TaskSpec, taskShape } from './task-schema.ts';
 import { addedGateCauses, defaultTemplateSpec, validateTemplateSpec } from './task-spec.ts';
 import { specWarnings } from './task-warnings.ts';
@@ -91,7 +96,7 @@ export const taskKind = defineKind<Task>({
       defaultTemplateSpec(spec);
       spec.restartPolicy ??= 'Always';
       if (task.metadata.uid === undefined) task.status.qosClass = qosClass(spec);
-      carryPodAnnotation(task, old);
+      preservePodAnnotation(task, old);
     },
     validate: validateTask,
     warnings: ({ metadata, spec }) => [
@@ -99,9 +104,9 @@ export const taskKind = defineKind<Task>({
       ...rateWarnings(metadata.annotations, 'metadata', spec),
     ],
     validateStatus: (task, old) => {
-      carryResize(task, old);
-      carryGates(task, old);
-      carryLeaving(task, old);
+      preserveResizeConditions(task, old);
+      preserveReadinessGates(task, old);
+      preserveLeavingCondition(task, old);
       return phaseTransitionCauses(task.status.phase, old.status.phase);
     },
     gracePeriodSeconds: ({ spec, status }) =>
@@ -116,7 +121,7 @@ export const taskKind = defineKind<Task>({
  * Preserves the annotation that stores Pod-only fields. Only writes through the Pod API may set or remove it,
  * never writes to the Task.
  */
-function carryPodAnnotation({ metadata }: Task, old: Task | undefined): void {
+function preservePodAnnotation({ metadata }: Task, old: Task | undefined): void {
   const own = old?.metadata.annotations?.[podAnnotation];
   if (own !== undefined) metadata.annotations = { ...metadata.annotations, [podAnnotation]: own };
   else if (old || metadata.uid === undefined) delete metadata.annotations?.[podAnnotation];
@@ -176,7 +181,7 @@ function validateTask(task: Task, old?: Task): Cause[] {
     ...templateCauses.get(commonSpec(spec), () => validateTemplateSpec(spec, 'spec')),
     ...validateEphemeral(spec),
   ];
-  if (old && !isDeepStrictEqual(fixedSpec(spec), fixedSpec(old.spec))) {
+  if (old && !isDeepStrictEqual(immutableSpec(spec), immutableSpec(old.spec))) {
     causes.push({
       field: 'spec',
       message:

@@ -6,6 +6,6 @@ import type { Task } from './task.ts';
 
 export const nodeIndex = 'node';
 
-export function nodesOf({ spec }: Task): string[] {
+export function nodeIndexKeys({ spec }: Task): string[] {
   return spec.nodeName === undefined ? [] : [spec.nodeName];
 }

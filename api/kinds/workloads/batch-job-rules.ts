@@ -54,7 +54,10 @@ function changeCauses({ spec }: BatchJob, { spec: old, status }: BatchJob): Caus
   // A queueing controller may set the placement of a suspended Job that has not started, and then resume it.
   const isOpen = old.suspend === true && status.startTime === undefined;
   if (
-    !isDeepStrictEqual(isOpen ? withoutPlace(spec) : spec.template, isOpen ? withoutPlace(old) : old.template)
+    !isDeepStrictEqual(
+      isOpen ? withoutPlacement(spec) : spec.template,
+      isOpen ? withoutPlacement(old) : old.template,
+    )
   )
     changed.push('template');
   return changed.map((field) => ({ field: `spec.${field}`, message: 'field is immutable' }));
@@ -64,7 +67,7 @@ function changeCauses({ spec }: BatchJob, { spec: old, status }: BatchJob): Caus
  * Returns the pod template without its metadata and node placement fields, which may change before a
  * suspended Job starts.
  */
-function withoutPlace({ template }: BatchJobSpec): object {
+function withoutPlacement({ template }: BatchJobSpec): object {
   const {
     nodeSelector: _selector,
     tolerations: _tolerations,

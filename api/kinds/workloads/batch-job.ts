@@ -3,13 +3,13 @@
  * Batch in sync with it. Its labels and selector are generated from its UID, as Kubernetes clients expect.
  */
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
-import { usualBackoffLimit } from '../jobs/job-state.ts';
+import { defaultBackoffLimit } from '../jobs/job-state.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
   conditionsShape,
   count,
-  kept,
+  opaqueObject,
   objectShape,
   optional,
   text,
@@ -38,7 +38,7 @@ const statusShape = closedObject({
   startTime: optional(time('When the Job started or was last resumed.')),
   completionTime: optional(time('When the Job completed.')),
   uncountedTerminatedPods: optional(
-    kept('Always empty, because pods are counted as soon as they terminate.'),
+    opaqueObject('Always empty, because pods are counted as soon as they terminate.'),
   ),
   conditions: optional(conditionsShape),
 });
@@ -83,7 +83,7 @@ function defaultBatchJob(spec: BatchJobSpec): void {
   if (spec.parallelism === undefined) spec.completions ??= 1;
   spec.parallelism ??= 1;
   spec.completionMode ??= 'NonIndexed';
-  spec.backoffLimit ??= usualBackoffLimit(spec);
+  spec.backoffLimit ??= defaultBackoffLimit(spec);
   spec.suspend ??= false;
   spec.manualSelector ??= false;
   spec.podReplacementPolicy ??= spec.podFailurePolicy ? 'Failed' : 'TerminatingOrFailed';

@@ -8,14 +8,14 @@ import type { Cause } from '../../meta/api-error.ts';
 import { controllerOf } from '../../meta/object-meta.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { count, kept, objectShape, optional } from '../shapes.ts';
+import { count, opaqueObject, objectShape, optional } from '../shapes.ts';
 
 const description = 'A ControllerRevision is a revision of a workload, retained for rollback.';
 
 const controllerRevisionShape = objectShape(
   names.ControllerRevision,
   {
-    data: optional(kept('The serialized state of the revision. Immutable.')),
+    data: optional(opaqueObject('The serialized state of the revision. Immutable.')),
     revision: count('The revision number. The newest revision has the highest.', {
       maximum: Number.MAX_SAFE_INTEGER,
     }),

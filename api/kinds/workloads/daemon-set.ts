@@ -11,7 +11,7 @@ import { names } from '../names.ts';
 import { closedObject, count, intOrPercent, objectShape, optional, withDefault } from '../shapes.ts';
 import { availabilityFields, conditionsOfWorkload, podColumnsOf, updateTypeShape } from './columns.ts';
 import {
-  alwaysRestarts,
+  restartPolicyCauses,
   defaultPodTemplate,
   type PodTemplate,
   podTemplateCauses,
@@ -149,7 +149,7 @@ export const daemonSetKind = defineKind<DaemonSet>({
     },
     validate: (set, old) => [
       ...selectorCauses(set, old),
-      ...alwaysRestarts(set),
+      ...restartPolicyCauses(set),
       ...podTemplateCauses(set, old),
       ...deadlineCauses(set),
       ...updateCauses(set),

@@ -19,7 +19,7 @@ import {
 } from '../shapes.ts';
 import { availabilityFields, conditionsOfWorkload, podColumnsOf } from './columns.ts';
 import {
-  alwaysRestarts,
+  restartPolicyCauses,
   defaultPodTemplate,
   type PodTemplate,
   podTemplateCauses,
@@ -159,7 +159,7 @@ export const deploymentKind = defineKind<Deployment>({
     },
     validate: (deployment, old) => [
       ...selectorCauses(deployment, old),
-      ...alwaysRestarts(deployment),
+      ...restartPolicyCauses(deployment),
       ...podTemplateCauses(deployment, old),
       ...strategyCauses(deployment),
     ],

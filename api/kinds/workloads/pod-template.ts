@@ -84,7 +84,9 @@ export function templateCauses({
 export function podTemplateCauses(workload: Templated, old?: Templated): Cause[] {
   const { template } = workload.spec;
   if (old && isDeepStrictEqual(template, old.spec.template)) return [];
-  return templateCauses({ spec: { template: { ...template, spec: withoutOwnRules(template.spec) } } });
+  return templateCauses({
+    spec: { template: { ...template, spec: withoutGantryOnlyChecks(template.spec) } },
+  });
 }
 
 interface Templated {
@@ -92,7 +94,7 @@ interface Templated {
 }
 
 /** Returns a copy of the spec without the values that could fail Gantry-specific validation. */
-function withoutOwnRules(spec: Pod['spec']): Pod['spec'] {
+function withoutGantryOnlyChecks(spec: Pod['spec']): Pod['spec'] {
   const lenient = ({
     workingDir: _,
     image,
@@ -125,7 +127,7 @@ interface Container {
 }
 
 /** Requires restartPolicy Always, as Kubernetes does for long-running workloads. */
-export function alwaysRestarts({ spec }: { spec: { template: PodTemplate } }): Cause[] {
+export function restartPolicyCauses({ spec }: { spec: { template: PodTemplate } }): Cause[] {
   const { restartPolicy } = spec.template.spec;
   return restartPolicy === 'Always'
     ? []

@@ -10,7 +10,7 @@ import { names } from '../names.ts';
 import { closedObject, objectShape } from '../shapes.ts';
 import { podColumnsOf } from './columns.ts';
 import {
-  alwaysRestarts,
+  restartPolicyCauses,
   defaultPodTemplate,
   type PodTemplate,
   podTemplateCauses,
@@ -55,7 +55,7 @@ export const replicaSetKind = defineKind<ReplicaSet>({
     applyDefaults: ({ spec }) => defaultPodTemplate(spec.template),
     validate: (set, old) => [
       ...selectorCauses(set, old),
-      ...alwaysRestarts(set),
+      ...restartPolicyCauses(set),
       ...podTemplateCauses(set, old),
     ],
   },

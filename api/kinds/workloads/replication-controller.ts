@@ -7,7 +7,7 @@ import { names } from '../names.ts';
 import { atomic, closedObject, objectShape, optional, stringMap } from '../shapes.ts';
 import { containerColumns, selectorColumn } from './columns.ts';
 import {
-  alwaysRestarts,
+  restartPolicyCauses,
   defaultPodTemplate,
   labelCauses,
   type PodTemplate,
@@ -72,7 +72,7 @@ export const replicationControllerKind = defineKind<ReplicationController>({
     },
     validate: (controller, old) => [
       ...selectorCauses(controller),
-      ...alwaysRestarts(controller),
+      ...restartPolicyCauses(controller),
       ...podTemplateCauses(controller, old),
     ],
   },

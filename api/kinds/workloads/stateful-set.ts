@@ -12,7 +12,7 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 import { forbidden, unsupported } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { claimRetentionFields, claimTemplateCauses, type Identity } from '../jobs/task-identity.ts';
-import { names, runPolicyAnnotation, usualRunPolicy } from '../names.ts';
+import { names, runPolicyAnnotation, defaultRunPolicy } from '../names.ts';
 import {
   closedObject,
   count,
@@ -29,7 +29,7 @@ import { claimSpecShape, claimStatusShape } from '../storage/persistent-volume-c
 import { runPolicies } from '../tasks/run-policy.ts';
 import { availabilityFields, conditionsOfWorkload, podColumnsOf, updateTypeShape } from './columns.ts';
 import {
-  alwaysRestarts,
+  restartPolicyCauses,
   defaultPodTemplate,
   type PodTemplate,
   podTemplateShape,
@@ -173,7 +173,7 @@ export const statefulSetKind = defineKind<StatefulSet>({
     },
     validate: (set, old) => [
       ...selectorCauses(set),
-      ...alwaysRestarts(set),
+      ...restartPolicyCauses(set),
       ...templateCauses(set),
       ...ownCauses(set),
       ...runPolicyCauses(set, old),
@@ -205,7 +205,7 @@ function ownCauses({ spec: { updateStrategy, serviceName, template } }: Stateful
 /** Validates the run policy annotation, which is immutable like a Job's runPolicy. */
 function runPolicyCauses({ metadata }: StatefulSet, old: StatefulSet | undefined): Cause[] {
   const policyOf = (annotations: Record<string, string> = {}) =>
-    annotations[runPolicyAnnotation] ?? usualRunPolicy;
+    annotations[runPolicyAnnotation] ?? defaultRunPolicy;
   const field = `metadata.annotations[${runPolicyAnnotation}]`;
   const policy = policyOf(metadata.annotations);
   if (old && policy !== policyOf(old.metadata.annotations))

@@ -68,12 +68,12 @@ export function renewalMs({ fromMs, untilMs }: Validity): number {
 }
 
 /** Reports whether renewal is overdue: less than a fifth of the lifetime, and less than 30 days, remain. */
-export function isEnding({ fromMs, untilMs }: Validity, nowMs: number): boolean {
+export function isExpiringSoon({ fromMs, untilMs }: Validity, nowMs: number): boolean {
   return untilMs - nowMs < Math.min(30 * dayMs, (untilMs - fromMs) / 5);
 }
 
 /** Formats the expiry as `expires on 2031-12-22T19:00:00Z` or `expired on …`. */
-export function describeEnd({ untilMs }: Validity, nowMs: number): string {
+export function describeExpiry({ untilMs }: Validity, nowMs: number): string {
   return `${untilMs > nowMs ? 'expires' : 'expired'} on ${timestamp(untilMs)}`;
 }
 

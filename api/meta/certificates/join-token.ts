@@ -53,7 +53,7 @@ export function readJoinToken(text: string): JoinToken {
   const given = text.replace(/\s+/g, '');
   const [id = '', secret = '', hash = '', ...more] = given.split('.');
   const token = readBootstrapToken(`${id}.${secret}`);
-  if (!token || more.length > 0) throw new ApiError('BadRequest', whatElse(given));
+  if (!token || more.length > 0) throw new ApiError('BadRequest', describeInvalidToken(given));
   if (hash === '')
     throw new ApiError(
       'BadRequest',
@@ -69,7 +69,7 @@ export function readJoinToken(text: string): JoinToken {
   return { ...token, hash };
 }
 
-function whatElse(given: string): string {
+function describeInvalidToken(given: string): string {
   if (given === '') return `the join token is empty; ${advice}`;
   if (/^K10[0-9a-f]+::/.test(given)) return `this is a k3s token, not a join token; ${advice}`;
   if (given.startsWith('SWMTKN-')) return `this is a Docker Swarm token, not a join token; ${advice}`;
@@ -86,7 +86,7 @@ export function keyHashOf(certificatePem: string): string {
  * Returns the certificates in `bundle` whose key matches the token's hash, or undefined if none does. Only
  * these may be trusted.
  */
-export function vouchedFor({ hash }: Pick<JoinToken, 'hash'>, bundle: string): string | undefined {
+export function certificatesPinnedBy({ hash }: Pick<JoinToken, 'hash'>, bundle: string): string | undefined {
   const known = certificatesIn(bundle).filter((pem) => keyHashOf(pem) === hash);
   return known.length === 0 ? undefined : `${known.join('\n')}\n`;
 }

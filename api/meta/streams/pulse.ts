@@ -5,7 +5,7 @@
  */
 import { type Clock, sleep, type Timer } from '../../../lib/clock.ts';
 
-export interface PulseOptions {
+export interface LivenessMonitorOptions {
   clock: Clock;
   /**
    * Probes the peer, and rejects if it is unreachable. The signal aborts when the result is no longer needed.
@@ -22,20 +22,20 @@ export interface PulseOptions {
 /** The maximum interval between idle checks. A check runs earlier if the idle limit is reached sooner. */
 const checkEveryMs = 1_000;
 /** The extra time allowed on a busy machine to read a response that has already arrived. */
-const lookMs = 1_000;
+const stallGraceMs = 1_000;
 
-export class Pulse {
-  readonly #options: PulseOptions;
-  #underWay = 0;
+export class LivenessMonitor {
+  readonly #options: LivenessMonitorOptions;
+  #inFlight = 0;
   #heardMs = 0;
   #timer: Timer | undefined;
 
-  constructor(options: PulseOptions) {
+  constructor(options: LivenessMonitorOptions) {
     this.#options = options;
   }
 
   begin(): void {
-    if (this.#underWay++ === 0) this.heard();
+    if (this.#inFlight++ === 0) this.heard();
     this.#timer ??= this.#nextCheck();
   }
 
@@ -44,14 +44,14 @@ export class Pulse {
   }
 
   end(): void {
-    this.#underWay--;
+    this.#inFlight--;
   }
 
   readonly #check = (): void => {
     const { clock, quietMs } = this.#options;
-    const isDue = this.#underWay > 0 && clock.monotonicMs() - this.#heardMs >= quietMs();
-    void (isDue ? this.#ask() : Promise.resolve()).then(() => {
-      this.#timer = this.#underWay > 0 ? this.#nextCheck() : undefined;
+    const isDue = this.#inFlight > 0 && clock.monotonicMs() - this.#heardMs >= quietMs();
+    void (isDue ? this.#probe() : Promise.resolve()).then(() => {
+      this.#timer = this.#inFlight > 0 ? this.#nextCheck() : undefined;
     });
   };
 
@@ -61,7 +61,7 @@ export class Pulse {
     return clock.after(leftMs > 0 ? Math.min(leftMs, checkEveryMs) : checkEveryMs, this.#check);
   }
 
-  async #ask(): Promise<void> {
+  async #probe(): Promise<void> {
     const { clock, ask, onSilent } = this.#options;
     const askedMs = clock.monotonicMs();
     const asking = new AbortController();
@@ -84,6 +84,6 @@ export class Pulse {
     const timeoutMs = typeof timeout === 'number' ? timeout : timeout();
     const dueMs = clock.monotonicMs() + timeoutMs;
     await sleep(clock, timeoutMs, signal);
-    if (clock.monotonicMs() - dueMs > lookMs / 4) await sleep(clock, lookMs, signal);
+    if (clock.monotonicMs() - dueMs > stallGraceMs / 4) await sleep(clock, stallGraceMs, signal);
   }
 }

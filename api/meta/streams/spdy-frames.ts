@@ -104,8 +104,9 @@ function decodeHead(bytes: Buffer): FrameHead {
   const control = first > maxStreamId;
   const head = { control, flags: bytes.readUInt8(4), bytes: bytes.readUIntBE(5, 3) };
   if (!control) return { ...head, number: first };
-  if (((first >>> 16) & 0x7fff) !== version) throw broken('the protocol version is not 3');
-  if (head.bytes > maxControlBytes) throw broken(`a control frame of ${head.bytes} bytes is too large`);
+  if (((first >>> 16) & 0x7fff) !== version) throw spdyProtocolError('the protocol version is not 3');
+  if (head.bytes > maxControlBytes)
+    throw spdyProtocolError(`a control frame of ${head.bytes} bytes is too large`);
   return { ...head, number: first & 0xffff };
 }
 
@@ -172,10 +173,10 @@ function idAt(payload: Buffer, at: number): number {
 }
 
 function need(payload: Buffer, bytes: number): void {
-  if (payload.length < bytes) throw broken('a control frame is too short');
+  if (payload.length < bytes) throw spdyProtocolError('a control frame is too short');
 }
 
-export function broken(why: string): ApiError {
+export function spdyProtocolError(why: string): ApiError {
   return new ApiError('BadRequest', `the SPDY connection is broken: ${why}`);
 }
 

@@ -17,17 +17,17 @@ export interface ExecRequest extends AttachRequest {
   command: string[];
 }
 
-const maxWords = 1000;
+const maxArguments = 1000;
 
 /** Parses the query of an exec request. Throws ApiError BadRequest if it is invalid. */
 export function execRequestOf(query: URLSearchParams): ExecRequest {
   const command = query.getAll('command');
   if (command.length === 0 || command[0] === '')
     throw new ApiError('BadRequest', 'the parameter command is missing; specify the command to run');
-  if (command.length > maxWords)
+  if (command.length > maxArguments)
     throw new ApiError(
       'BadRequest',
-      `a command may have at most ${maxWords} arguments, but this one has ${command.length}`,
+      `a command may have at most ${maxArguments} arguments, but this one has ${command.length}`,
     );
   if (command.some((word) => word.includes('\0')))
     throw new ApiError('BadRequest', 'a command may not contain NUL');
@@ -94,7 +94,7 @@ export function agreedProtocol<T extends string>(
 }
 
 /** Returns the raw HTTP response that rejects an upgrade request with the error and closes the connection. */
-export function refusalText(error: ApiError): string {
+export function upgradeErrorResponse(error: ApiError): string {
   const body = JSON.stringify(error.toStatus());
   return [
     `HTTP/1.1 ${error.status} ${error.reason}`,

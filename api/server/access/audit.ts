@@ -107,7 +107,7 @@ export function fileAuditLog(file: string, { maxBytes, backups, onError }: Audit
   function rotate(): void {
     bytes = 0;
     try {
-      putAside(file, backups);
+      rotateFiles(file, backups);
       const next = open();
       // The old stream flushes its buffered records to the rotated file: its descriptor is unaffected by the
       // rename.
@@ -142,7 +142,7 @@ function endsWithinLine(fd: number): boolean {
   return size > 0 && readSync(fd, last, 0, 1, size - 1) === 1 && last.toString() !== '\n';
 }
 
-function putAside(file: string, backups: number): void {
+function rotateFiles(file: string, backups: number): void {
   const named = (index: number): string => (index === 0 ? file : `${file}.${index}`);
   for (let index = backups; index > 0; index--)
     if (existsSync(named(index - 1))) renameSync(named(index - 1), named(index));

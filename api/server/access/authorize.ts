@@ -9,7 +9,7 @@
 import { bootstrapGroup } from '../../kinds/access/bootstrap-secret.ts';
 import { credentialsRecord } from '../../kinds/access/credentials-record.ts';
 import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
-import { ownAuthority, serviceAuthority } from '../../kinds/certificates/certificate-names.ts';
+import { ingressCaConfigMap, serviceCaConfigMap } from '../../kinds/certificates/certificate-names.ts';
 import { names, nodeLeaseNamespace, systemNamespace } from '../../kinds/names.ts';
 import { nodeRanges } from '../../kinds/nodes/node-ranges.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -88,8 +88,8 @@ const commonRules: readonly Rule[] = [
   },
   { verbs: ['create'], group: 'gantry.dev', resources: ['transactions'] },
   // Any ingress client may need these CA certificates to verify the TLS certificates that the cluster issues.
-  { verbs: ['get'], group: '', resources: ['configmaps'], ...ownAuthority },
-  { verbs: ['get'], group: '', resources: ['configmaps'], ...serviceAuthority },
+  { verbs: ['get'], group: '', resources: ['configmaps'], ...ingressCaConfigMap },
+  { verbs: ['get'], group: '', resources: ['configmaps'], ...serviceCaConfigMap },
 ];
 
 /** Event recorders need `get` because they read an existing Event to increment its count. */
@@ -263,7 +263,7 @@ export function authorize(attributes: RequestAttributes, grants?: Pick<Grants, '
 
 /** Returns whether RBAC allows the request, ignoring the built-in rules. */
 export function isGranted(attributes: RequestAttributes, grants: Pick<Grants, 'of'>): boolean {
-  const rules = grants.of(attributes.user, 'path' in attributes ? undefined : placeOf(attributes));
+  const rules = grants.of(attributes.user, 'path' in attributes ? undefined : bindingNamespaceOf(attributes));
   return rules.some((rule) =>
     'path' in attributes ? grantsPath(rule, attributes) : grantsResource(rule, attributes),
   );
@@ -319,7 +319,7 @@ function authorizeResource(attributes: ResourceAttributes): Decision {
     return { allowed: false, reason: '' };
   const node = nodeNameOf(attributes.user);
   const reason =
-    node === undefined || isAdmin(attributes.user) ? undefined : collectionRefusal(node, attributes);
+    node === undefined || isAdmin(attributes.user) ? undefined : nodeListDenialReason(node, attributes);
   return reason === undefined ? { allowed: true } : { allowed: false, reason };
 }
 
@@ -347,7 +347,7 @@ function grantsPath({ verbs, nonResourceURLs = [] }: PolicyRule, { verb, path }:
  * Returns the namespace whose RoleBindings apply. A request for a Namespace object counts as a request in
  * that namespace.
  */
-function placeOf({ namespace, group, resource, name }: ResourceAttributes): string | undefined {
+function bindingNamespaceOf({ namespace, group, resource, name }: ResourceAttributes): string | undefined {
   return namespace ?? (resource === names.Namespace.plural && group === '' ? name : undefined);
 }
 
@@ -357,7 +357,7 @@ function grantsResource(
 ): boolean {
   // A collection request with a `metadata.name` field selector counts as a request for the object with that
   // name.
-  const isAsked = (one: string): boolean =>
+  const isRequested = (one: string): boolean =>
     one === name ||
     (collectionVerbs.includes(verb) && termsOf(fieldSelector).includes(`metadata.name=${one}`));
   return (
@@ -365,7 +365,7 @@ function grantsResource(
     matches(apiGroups, group) &&
     (matches(resources, subresource ? `${resource}/${subresource}` : resource) ||
       (subresource !== undefined && resources.includes(`*/${subresource}`))) &&
-    (resourceNames.length === 0 || resourceNames.some(isAsked))
+    (resourceNames.length === 0 || resourceNames.some(isRequested))
   );
 }
 
@@ -377,7 +377,7 @@ function matches(allowed: readonly string[], asked: string): boolean {
  * Returns the reason to deny a node's list or watch, or undefined if it is allowed. For most resources, a
  * node must use a field selector that matches only its own objects.
  */
-function collectionRefusal(
+function nodeListDenialReason(
   node: string,
   { verb, resource, fieldSelector }: ResourceAttributes,
 ): string | undefined {

@@ -3,7 +3,7 @@ import type { Clock } from '../../../lib/clock.ts';
 import { isSameSecret } from '../../../lib/same-secret.ts';
 import {
   bootstrapSecretName,
-  hasEnded,
+  isTokenExpired,
   type StoredToken,
   storedToken,
 } from '../../kinds/access/bootstrap-secret.ts';
@@ -27,7 +27,7 @@ export function bootstrapUser(
     .kind(names.Secret)
     .get(`${systemNamespace}/${bootstrapSecretName(given.id)}`)
     ?.fact(tokenIn);
-  if (!stored || !isSameSecret(stored.secret, given.secret) || hasEnded(stored, clock.now()))
+  if (!stored || !isSameSecret(stored.secret, given.secret) || isTokenExpired(stored, clock.now()))
     return undefined;
   if (stored.groups.length === 0) return undefined;
   return { name: `system:bootstrap:${given.id}`, groups: [...stored.groups, groupNames.authenticated] };

@@ -6,8 +6,8 @@
 import { isIP } from 'node:net';
 import type { Clock } from '../../../lib/clock.ts';
 import {
-  describeEnd,
-  isEnding,
+  describeExpiry,
+  isExpiringSoon,
   readCertificate,
   type Validity,
   validityOf,
@@ -18,7 +18,7 @@ import {
  */
 const maxClients = 10_000;
 
-export class CertificateEnds {
+export class CertificateExpiryTracker {
   readonly #clock: Clock;
   readonly #own: () => Readonly<Record<string, string>>;
   /** The validity period of the certificate that each user presented most recently, keyed by user name. */
@@ -59,7 +59,7 @@ export class CertificateEnds {
   ending(): { name: string; message: string }[] {
     const nowMs = this.#clock.now();
     return [...this.all()]
-      .filter(([, validity]) => isEnding(validity, nowMs))
-      .map(([name, validity]) => ({ name, message: `${name} ${describeEnd(validity, nowMs)}` }));
+      .filter(([, validity]) => isExpiringSoon(validity, nowMs))
+      .map(([name, validity]) => ({ name, message: `${name} ${describeExpiry(validity, nowMs)}` }));
   }
 }

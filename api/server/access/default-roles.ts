@@ -20,8 +20,16 @@ const write = ['create', 'update', 'patch', 'delete', 'deletecollection'];
  */
 const ofTasks = (plural: string, subresources: readonly string[]): string[] =>
   subresources.map((subresource) => `${plural}/${subresource}`);
-const seen = ['log', 'status'];
-const used = ['attach', 'ephemeralcontainers', 'eviction', 'exec', 'portforward', 'proxy', 'resize'];
+const readSubresources = ['log', 'status'];
+const writeSubresources = [
+  'attach',
+  'ephemeralcontainers',
+  'eviction',
+  'exec',
+  'portforward',
+  'proxy',
+  'resize',
+];
 
 /** The workload resources of the apps/v1 API. */
 const workloads = ['daemonsets', 'deployments', 'replicasets', 'statefulsets'];
@@ -32,7 +40,7 @@ const gatewayKinds = ['gateways', 'grpcroutes', 'httproutes', 'referencegrants',
 /** The resources of the batch/v1 API. */
 const batchKinds = ['cronjobs', 'jobs'];
 
-const viewed: readonly PolicyRule[] = [
+const viewRules: readonly PolicyRule[] = [
   {
     verbs: read,
     apiGroups: [''],
@@ -48,7 +56,7 @@ const viewed: readonly PolicyRule[] = [
       'resourcequotas',
       'resourcequotas/status',
       'serviceaccounts',
-      ...ofTasks('pods', seen),
+      ...ofTasks('pods', readSubresources),
       'replicationcontrollers',
       'replicationcontrollers/scale',
       'replicationcontrollers/status',
@@ -75,7 +83,7 @@ const viewed: readonly PolicyRule[] = [
       'offers',
       'probes',
       'probes/status',
-      ...ofTasks('tasks', seen),
+      ...ofTasks('tasks', readSubresources),
     ],
   },
   {
@@ -121,8 +129,8 @@ const viewed: readonly PolicyRule[] = [
  * The rules of the `edit` role. They include Secrets and service account tokens, because a user who can run
  * tasks in a namespace can already obtain both through those tasks.
  */
-const edited: readonly PolicyRule[] = [
-  ...viewed,
+const editRules: readonly PolicyRule[] = [
+  ...viewRules,
   { verbs: read, apiGroups: [''], resources: ['pods/proxy', 'secrets', 'services/proxy'] },
   { verbs: read, apiGroups: ['gantry.dev'], resources: ['tasks/messages', 'tasks/proxy'] },
   {
@@ -137,7 +145,7 @@ const edited: readonly PolicyRule[] = [
       'services',
       'serviceaccounts/token',
       'services/proxy',
-      ...ofTasks('pods', used),
+      ...ofTasks('pods', writeSubresources),
       'replicationcontrollers',
       'replicationcontrollers/scale',
     ],
@@ -155,7 +163,7 @@ const edited: readonly PolicyRule[] = [
       'reservations',
       'tasks',
       'workflows',
-      ...ofTasks('tasks', ['messages', ...used]),
+      ...ofTasks('tasks', ['messages', ...writeSubresources]),
     ],
   },
   { verbs: write, apiGroups: ['apps'], resources: workloads.flatMap((kind) => [kind, `${kind}/scale`]) },
@@ -167,8 +175,8 @@ const edited: readonly PolicyRule[] = [
   { verbs: write, apiGroups: ['resource.k8s.io'], resources: ['resourceclaims', 'resourceclaimtemplates'] },
 ];
 
-const administered: readonly PolicyRule[] = [
-  ...edited,
+const adminRules: readonly PolicyRule[] = [
+  ...editRules,
   { verbs: [...read, ...write], apiGroups: [names.Role.group], resources: ['rolebindings', 'roles'] },
 ];
 
@@ -187,7 +195,7 @@ const delegated: readonly PolicyRule[] = [
  * `aggregate-to-<name>` label. It also aggregates the ClusterRoles that are labelled for the less privileged
  * roles in `lesser`.
  */
-const withLabelled = (name: string, rules: readonly PolicyRule[], lesser: readonly string[] = []) => ({
+const aggregatedRole = (name: string, rules: readonly PolicyRule[], lesser: readonly string[] = []) => ({
   metadata: { name },
   rules,
   aggregationRule: {
@@ -198,9 +206,9 @@ const withLabelled = (name: string, rules: readonly PolicyRule[], lesser: readon
 });
 
 export const defaultRoles = [
-  withLabelled('view', viewed),
-  withLabelled('edit', edited, ['view']),
-  withLabelled('admin', administered, ['view', 'edit']),
+  aggregatedRole('view', viewRules),
+  aggregatedRole('edit', editRules, ['view']),
+  aggregatedRole('admin', adminRules, ['view', 'edit']),
   { metadata: { name: 'cluster-admin' }, rules: everything },
   { metadata: { name: 'system:auth-delegator' }, rules: delegated },
 ];
@@ -215,13 +223,13 @@ export const defaultRoleBinding = {
  * Allows reading the cluster-info ConfigMap, from which a joining machine obtains the cluster CA before it
  * has authenticated or verified the server.
  */
-export const strangersRole = {
+export const clusterInfoRole = {
   metadata: { name: 'gantry:cluster-info', namespace: publicNamespace },
   rules: [{ verbs: ['get'], apiGroups: [''], resources: ['configmaps'], resourceNames: [clusterInfo] }],
 };
 
-export const strangersBinding = {
-  metadata: strangersRole.metadata,
+export const clusterInfoBinding = {
+  metadata: clusterInfoRole.metadata,
   subjects: [{ kind: 'User', name: anonymousUser.name }],
-  roleRef: { kind: names.Role.kind, name: strangersRole.metadata.name },
+  roleRef: { kind: names.Role.kind, name: clusterInfoRole.metadata.name },
 };

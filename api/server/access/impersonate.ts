@@ -27,10 +27,10 @@ export function actingUser(
   headers: Readonly<Record<string, string | undefined>>,
   grants: Pick<Grants, 'of'>,
 ): User {
-  const wishes = Object.keys(headers).filter((name) => name.startsWith(prefix));
-  if (wishes.length === 0) return caller;
+  const headerNames = Object.keys(headers).filter((name) => name.startsWith(prefix));
+  if (headerNames.length === 0) return caller;
   const { 'impersonate-user': name, 'impersonate-group': groupList, 'impersonate-uid': uid } = headers;
-  const other = wishes.find((wish) => !/^impersonate-(user|uid|group|extra-.+)$/.test(wish));
+  const other = headerNames.find((headerName) => !/^impersonate-(user|uid|group|extra-.+)$/.test(headerName));
   if (other) throw new ApiError('Forbidden', `the impersonation header ${other} is not supported`);
   if (!name)
     throw new ApiError(
@@ -39,9 +39,9 @@ export function actingUser(
     );
   const groups = listOf(groupList);
   const extra = Object.fromEntries(
-    wishes
-      .filter((wish) => wish.startsWith(extraPrefix))
-      .map((wish) => [keyOf(wish.slice(extraPrefix.length)), listOf(headers[wish])]),
+    headerNames
+      .filter((headerName) => headerName.startsWith(extraPrefix))
+      .map((headerName) => [keyOf(headerName.slice(extraPrefix.length)), listOf(headers[headerName])]),
   );
   const account = parseServiceAccountName(name);
   const who = account ? { resource: 'serviceaccounts', ...account } : { resource: 'users', name };

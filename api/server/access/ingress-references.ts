@@ -17,7 +17,7 @@ export function isNamedByIngress(cache: WatchCache, namespace: string | undefine
   if (namespace === undefined) return false;
   const classes = cache.kind(names.IngressClass);
   for (const ingress of cache.kind(names.Ingress).list({ namespace })) {
-    const { className, secrets } = ingress.fact(whatItNames);
+    const { className, secrets } = ingress.fact(ingressReferences);
     const isOwn = classes.get(className)?.fact(controllerOf) === ingressController;
     if (isOwn && secrets.includes(secret)) return true;
   }
@@ -26,7 +26,7 @@ export function isNamedByIngress(cache: WatchCache, namespace: string | undefine
 
 /** Whether Gantry's proxies serve the class of this Ingress. */
 export function isOwnIngress(cache: WatchCache, ingress: AnyObject): boolean {
-  const { className } = whatItNames(ingress);
+  const { className } = ingressReferences(ingress);
   return cache.kind(names.IngressClass).get(className)?.fact(controllerOf) === ingressController;
 }
 
@@ -34,7 +34,7 @@ export function isProxyMetricsSecret(namespace: string | undefined, name: string
   return namespace === proxyMetricsSecret.namespace && name === proxyMetricsSecret.name;
 }
 
-function whatItNames(object: AnyObject): { className: string; secrets: (string | undefined)[] } {
+function ingressReferences(object: AnyObject): { className: string; secrets: (string | undefined)[] } {
   const { metadata, spec } = object as Ingress;
   return {
     className: spec?.ingressClassName ?? metadata.annotations?.[ingressClassAnnotation] ?? '',

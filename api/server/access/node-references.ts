@@ -9,7 +9,7 @@ import { systemNamespace } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal, type TaskPhase } from '../../kinds/tasks/task-phase.ts';
 import { taskReferences } from '../../kinds/tasks/task-references.ts';
-import { pinsOf } from '../../kinds/tasks/task-settings.ts';
+import { parseConfigPins } from '../../kinds/tasks/task-settings.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 
@@ -44,7 +44,8 @@ export function isReferencedFrom(
     const { metadata, spec } = cached.parse<Task>();
     const { configMaps, secrets } = taskReferences(spec);
     if (!(plural === 'secrets' ? secrets : configMaps).has(name)) continue;
-    const pin = asOf === undefined ? undefined : pinsOf(metadata).get(`${plural.slice(0, -1)}/${name}`);
+    const pin =
+      asOf === undefined ? undefined : parseConfigPins(metadata).get(`${plural.slice(0, -1)}/${name}`);
     if (asOf === undefined || pin?.revision === String(asOf)) return true;
   }
   return false;

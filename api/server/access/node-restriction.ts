@@ -54,22 +54,22 @@ const eventVerbs: readonly Verb[] = ['get', 'create', 'update', 'patch'];
  * Returns the reason to deny a node's request, or undefined if the request is allowed or the user is not a
  * node.
  */
-export function nodeRefusal(user: User, kind: AnyKind, change: Change): string | undefined {
+export function nodeDenialReason(user: User, kind: AnyKind, change: Change): string | undefined {
   const node = nodeNameOf(user);
   if (node === undefined || isAdmin(user)) return undefined;
   switch (`${kind.group}/${kind.plural}`) {
     case 'gantry.dev/tasks':
-      return taskRefusal(node, change);
+      return taskDenialReason(node, change);
     case 'gantry.dev/jobs':
       return change.verb === 'create' && change.subresource === 'demand'
         ? undefined
         : 'a node may only access jobs to report incoming traffic (create jobs/demand)';
     case '/persistentvolumes':
-      return volumeRefusal(node, change);
+      return volumeDenialReason(node, change);
     case '/nodes':
-      return nodeObjectRefusal(node, change);
+      return nodeObjectDenialReason(node, change);
     case 'coordination.k8s.io/leases':
-      return leaseRefusal(node, change);
+      return leaseDenialReason(node, change);
     case '/configmaps':
     case '/secrets':
       return change.verb === 'get' && change.isReferenced?.(node)
@@ -86,23 +86,23 @@ export function nodeRefusal(user: User, kind: AnyKind, change: Change): string |
         ? undefined
         : `a node may only read ${kind.plural}`;
     case 'certificates.k8s.io/certificatesigningrequests':
-      return signingRefusal(node, change);
+      return csrDenialReason(node, change);
     case '/events':
-      return eventRefusal(node, change);
+      return eventDenialReason(node, change);
     default:
       return `a node may not access ${kind.plural}`;
   }
 }
 
 /** Restricts a node to its own Events. Its event recorder reads and updates them to increment their count. */
-function eventRefusal(node: string, { verb, old }: Change): string | undefined {
+function eventDenialReason(node: string, { verb, old }: Change): string | undefined {
   if (!eventVerbs.includes(verb)) return 'a node may only record events';
   return !old || (old as Event).source?.host === node
     ? undefined
     : 'a node may only read and change events whose source.host is its own name';
 }
 
-function taskRefusal(node: string, { verb, object, old, subresource }: Change): string | undefined {
+function taskDenialReason(node: string, { verb, object, old, subresource }: Change): string | undefined {
   const touched = [old, object].filter((task) => task !== undefined);
   if (touched.length === 0 || touched.some((task) => boundTo(task) !== node))
     return 'the task is not bound to this node';
@@ -120,7 +120,7 @@ function taskRefusal(node: string, { verb, object, old, subresource }: Change): 
  * Restricts a node to creating CertificateSigningRequests for the node and service signers, and to reading
  * its own requests. The approver checks which identity the node may obtain a certificate for.
  */
-function signingRefusal(node: string, { verb, object, old }: Change): string | undefined {
+function csrDenialReason(node: string, { verb, object, old }: Change): string | undefined {
   const { nodeClient, nodeServer } = kubernetesSigners;
   const isForNodes = [nodeClient, nodeServer, serviceSigner].some(
     (signer) => signer === object?.spec?.['signerName'],
@@ -130,17 +130,17 @@ function signingRefusal(node: string, { verb, object, old }: Change): string | u
   return 'a node may only request certificates for itself and its tasks, and read its own requests';
 }
 
-function volumeRefusal(node: string, { verb, object, old, subresource }: Change): string | undefined {
+function volumeDenialReason(node: string, { verb, object, old, subresource }: Change): string | undefined {
   const touched = [old, object].filter((volume) => volume !== undefined);
   const own = touched.every((volume) => nodeOfVolume(volume as PersistentVolume) === node);
   if (!own || touched.length === 0) return 'the volume is not on this node';
-  const [next, previous] = [object, old].map(withoutDataNote);
+  const [next, previous] = [object, old].map(withoutDataAnnotations);
   if (verb !== 'patch' || (subresource === undefined && onlyFinalizersDiffer(next, previous)))
     return undefined;
   return `a node may only change the finalizers of its volumes, and the annotations ${hasDataAnnotation} and ${dataMissingAnnotation}`;
 }
 
-function withoutDataNote(volume?: AnyObject): AnyObject | undefined {
+function withoutDataAnnotations(volume?: AnyObject): AnyObject | undefined {
   const {
     [hasDataAnnotation]: _note,
     [dataMissingAnnotation]: _missing,
@@ -162,7 +162,10 @@ function onlyFinalizersDiffer(object?: AnyObject, old?: AnyObject): boolean {
   return rest(object) === rest(old);
 }
 
-function nodeObjectRefusal(node: string, { verb, object, old, subresource }: Change): string | undefined {
+function nodeObjectDenialReason(
+  node: string,
+  { verb, object, old, subresource }: Change,
+): string | undefined {
   const name = (object ?? old)?.metadata.name;
   if (name !== node || (old && old.metadata.name !== node))
     return 'a node may only access its own Node object';
@@ -172,14 +175,14 @@ function nodeObjectRefusal(node: string, { verb, object, old, subresource }: Cha
   // with different labels.
   if (!isDeepStrictEqual(object.metadata.ownerReferences ?? [], old?.metadata.ownerReferences ?? []))
     return 'a node may not change its own metadata.ownerReferences';
-  return labelRefusal(object, old) ?? (old ? specRefusal(object, old) : undefined);
+  return labelDenialReason(object, old) ?? (old ? specDenialReason(object, old) : undefined);
 }
 
 /**
  * Returns the reason to deny a label change. When it creates its Node, an agent may set any labels
  * (`--labels`) except those with a restricted prefix. Later it may change only `ownLabels`.
  */
-function labelRefusal(object: AnyObject, old?: AnyObject): string | undefined {
+function labelDenialReason(object: AnyObject, old?: AnyObject): string | undefined {
   const [next, previous] = [object.metadata.labels ?? {}, old?.metadata.labels ?? {}];
   const changed = [...new Set([...Object.keys(next), ...Object.keys(previous)])].filter(
     (key) => next[key] !== previous[key],
@@ -196,7 +199,7 @@ function labelRefusal(object: AnyObject, old?: AnyObject): string | undefined {
  * Returns the reason to deny a change to a Node's spec. A node may add taints, but may not remove taints or
  * uncordon itself. It may set its pod CIDR only once, because other nodes derive their routes from it.
  */
-function specRefusal(object: AnyObject, old: AnyObject): string | undefined {
+function specDenialReason(object: AnyObject, old: AnyObject): string | undefined {
   const { taints: next = [], ...spec } = object.spec ?? {};
   const { taints: previous = [], ...oldSpec } = old.spec ?? {};
   if (oldSpec['podCIDR'] === undefined) for (const range of ['podCIDR', 'podCIDRs']) delete spec[range];
@@ -207,7 +210,7 @@ function specRefusal(object: AnyObject, old: AnyObject): string | undefined {
     : 'a node may not change its own spec (remove taints, uncordon)';
 }
 
-function leaseRefusal(node: string, { object, old }: Change): string | undefined {
+function leaseDenialReason(node: string, { object, old }: Change): string | undefined {
   const touched = [old, object].filter((lease) => lease !== undefined);
   const own = touched.every(
     ({ metadata }) => metadata.name === node && metadata.namespace === nodeLeaseNamespace,

@@ -70,7 +70,7 @@ export function reviewKindOf(
   return Boolean(found?.namespaced) === (namespace !== undefined) ? found : undefined;
 }
 
-interface Asker {
+interface ReviewContext {
   user: User;
   grants: Pick<Grants, 'of'>;
   /** The namespace of the request. Set only for a namespaced review. */
@@ -81,10 +81,10 @@ interface Asker {
  * Evaluates a review and returns it with its status filled in, as the body of a 201 response. `body` is
  * decoded JSON. Throws ApiError BadRequest.
  */
-export function answerReview(
+export function evaluateReview(
   review: ReviewKind,
   body: unknown,
-  { user, authenticator, grants, namespace }: Asker & { authenticator: Authenticator },
+  { user, authenticator, grants, namespace }: ReviewContext & { authenticator: Authenticator },
 ): JsonObject {
   if (!isJsonObject(body)) throw new ApiError('BadRequest', 'the body of a review must be a JSON object');
   const spec = isJsonObject(body['spec']) ? body['spec'] : {};
@@ -100,17 +100,17 @@ export function answerReview(
   };
 }
 
-function statusOf({ kind }: ReviewKind, spec: JsonObject, asker: Asker): JsonObject {
-  const { user } = asker;
+function statusOf({ kind }: ReviewKind, spec: JsonObject, context: ReviewContext): JsonObject {
+  const { user } = context;
   if (kind === 'SelfSubjectReview') {
     const { name: username, ...known } = user;
     return { userInfo: { username, ...known } };
   }
-  if (kind === 'SelfSubjectRulesReview') return rulesStatus(spec, asker);
-  if (kind === 'LocalSubjectAccessReview') requireNamespace(spec, asker.namespace);
+  if (kind === 'SelfSubjectRulesReview') return rulesStatus(spec, context);
+  if (kind === 'LocalSubjectAccessReview') requireNamespace(spec, context.namespace);
   const decision = decideAccess(
     spec,
-    kind === 'SelfSubjectAccessReview' ? asker : { ...asker, user: namedIn(spec) },
+    kind === 'SelfSubjectAccessReview' ? context : { ...context, user: userInSpec(spec) },
   );
   return decision.allowed
     ? { allowed: true }
@@ -129,7 +129,7 @@ function requireNamespace({ resourceAttributes }: JsonObject, namespace: string 
     );
 }
 
-function namedIn({ user: name = '', groups = [] }: JsonObject): User {
+function userInSpec({ user: name = '', groups = [] }: JsonObject): User {
   const isListOfNames = Array.isArray(groups) && groups.every((group) => typeof group === 'string');
   if (typeof name !== 'string' || !isListOfNames)
     throw new ApiError('BadRequest', 'spec.user must be a string, and spec.groups must be a list of strings');
@@ -153,11 +153,11 @@ export function tokenIn(body: unknown): string | undefined {
  * valid. It does not reveal why a token is invalid.
  */
 function tokenStatus({ token, audiences }: JsonObject, authenticator: Authenticator): JsonObject {
-  const asked = audiences ?? [];
-  if (!isAudiences(asked))
+  const requested = audiences ?? [];
+  if (!isAudiences(requested))
     throw new ApiError('BadRequest', `spec.audiences must be a list of at most ${maxAudiences} names`);
   const authorization = `Bearer ${String(token)}`;
-  const known = (asked.length > 0 ? asked : [tokenAudience]).flatMap((audience) => {
+  const known = (requested.length > 0 ? requested : [tokenAudience]).flatMap((audience) => {
     const user = userOf({ authorization, audience }, authenticator);
     return user ? [{ user, audience }] : [];
   });
@@ -179,7 +179,7 @@ function userOf(credentials: Credentials, authenticator: Authenticator): User | 
   }
 }
 
-function decideAccess(spec: JsonObject, { user, grants }: Asker): Decision {
+function decideAccess(spec: JsonObject, { user, grants }: ReviewContext): Decision {
   const { resourceAttributes, nonResourceAttributes } = spec;
   if (isJsonObject(resourceAttributes)) {
     const { verb = '', group = '', resource = '', subresource, namespace, name } = resourceAttributes;
@@ -201,7 +201,7 @@ function decideAccess(spec: JsonObject, { user, grants }: Asker): Decision {
   throw new ApiError('BadRequest', 'spec must have resourceAttributes or nonResourceAttributes');
 }
 
-function rulesStatus({ namespace }: JsonObject, { user, grants }: Asker): JsonObject {
+function rulesStatus({ namespace }: JsonObject, { user, grants }: ReviewContext): JsonObject {
   const granted = grants.of(user, typeof namespace === 'string' ? namespace : undefined);
   return {
     resourceRules: [

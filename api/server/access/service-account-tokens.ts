@@ -39,7 +39,7 @@ export interface Account {
  * The object that a token is bound to: the task that uses the token, or the Secret that stores it. The object
  * is in the ServiceAccount's namespace, and deleting it revokes the token.
  */
-export interface BoundTask {
+export interface BoundObject {
   name: string;
   uid: string;
 }
@@ -47,8 +47,8 @@ export interface BoundTask {
 export interface TokenTerms {
   seconds: number;
   audiences: readonly string[];
-  task?: BoundTask;
-  secret?: BoundTask;
+  task?: BoundObject;
+  secret?: BoundObject;
 }
 
 export interface IssuedToken {
@@ -175,7 +175,7 @@ export class ServiceAccountTokens {
   userOf(token: string, audience = tokenAudience): User | undefined {
     const claims = this.#claimsOf(token);
     const account = claims && accountOf(claims);
-    if (!account || !this.#isTimely(claims) || !isFor(claims, audience)) return undefined;
+    if (!account || !this.#isCurrentlyValid(claims) || !isFor(claims, audience)) return undefined;
     return this.#ownersExist(claims, account)
       ? serviceAccountUser(account.namespace, account.name)
       : undefined;
@@ -199,14 +199,14 @@ export class ServiceAccountTokens {
 
   #ownersExist(claims: Record<string, unknown>, { namespace, name, uid }: Account): boolean {
     const live = this.#cache.kind(names.ServiceAccount).get(`${namespace}/${name}`);
-    return live?.fact(uidOf) === uid && this.#isBoundThere(claims, namespace);
+    return live?.fact(uidOf) === uid && this.#boundObjectsExist(claims, namespace);
   }
 
   /**
    * Returns whether the task or Secret that the token is bound to still exists. Always true for an unbound
    * token.
    */
-  #isBoundThere({ 'kubernetes.io': claim }: Record<string, unknown>, namespace: string): boolean {
+  #boundObjectsExist({ 'kubernetes.io': claim }: Record<string, unknown>, namespace: string): boolean {
     if (!isJsonObject(claim)) return true;
     return Object.entries(boundKinds).every(([field, kind]) => {
       const bound = claim[field];
@@ -231,7 +231,7 @@ export class ServiceAccountTokens {
     return JSON.parse(Buffer.from(payload, 'base64url').toString()) as Record<string, unknown>;
   }
 
-  #isTimely({ iss, nbf, exp }: Record<string, unknown>): boolean {
+  #isCurrentlyValid({ iss, nbf, exp }: Record<string, unknown>): boolean {
     const now = this.#seconds();
     return iss === issuer && Number(nbf) <= now + skewSeconds && Number(exp) > now;
   }

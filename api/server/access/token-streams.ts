@@ -12,7 +12,7 @@ import type { ServiceAccountTokens } from './service-account-tokens.ts';
 
 const intervalMs = 5000;
 
-interface Parts {
+interface Dependencies {
   tokens: ServiceAccountTokens;
   clock: Clock;
   logger: Logger;
@@ -25,7 +25,7 @@ export class TokenStreams {
   readonly #open = new Map<ApiRequest, () => boolean>();
   readonly #loop: Loop;
 
-  constructor({ tokens, clock, logger }: Parts, authenticator: Authenticator) {
+  constructor({ tokens, clock, logger }: Dependencies, authenticator: Authenticator) {
     this.#tokens = tokens;
     this.#authenticator = authenticator;
     const step = async (): Promise<void> => {

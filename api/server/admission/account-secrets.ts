@@ -17,7 +17,7 @@ const accountUid = 'kubernetes.io/service-account.uid';
 const seconds = 100 * 365 * 24 * 3600;
 
 /** Adds a service account token to the Secret in place. The Secret must already have its UID. */
-export function fillAccountSecret(call: Call, object: AnyObject): void {
+export function populateServiceAccountSecret(call: Call, object: AnyObject): void {
   const secret = object as Secret;
   const { namespace = '', uid = '', name: secretName, annotations = {} } = secret.metadata;
   const name = annotations[accountName];
@@ -25,10 +25,10 @@ export function fillAccountSecret(call: Call, object: AnyObject): void {
   const { backend, user } = call;
   const account = backend.cache.kind(names.ServiceAccount).get(`${namespace}/${name}`)?.parse().metadata;
   const { group, plural: resource } = names.ServiceAccount;
-  const asked = { user, verb: 'create', group, resource, subresource: 'token', namespace, name };
+  const attributes = { user, verb: 'create', group, resource, subresource: 'token', namespace, name };
   const problem = !account
     ? 'does not exist; create it, then update the Secret'
-    : authorize(asked, backend.grants).allowed
+    : authorize(attributes, backend.grants).allowed
       ? undefined
       : 'requires permission to create serviceaccounts/token, which you do not have';
   if (problem !== undefined || !account?.uid) {

@@ -17,13 +17,13 @@ import { defaultPriorityClassName } from '../../kinds/scheduling/priority-bands.
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { authorize } from '../access/authorize.ts';
-import { nodeRefusal } from '../access/node-restriction.ts';
+import { nodeDenialReason } from '../access/node-restriction.ts';
 import { type Call, forbiddenToNode } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { kindId } from '../objects/keys.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { componentNames } from '../user.ts';
-import { fillAccountSecret } from './account-secrets.ts';
+import { populateServiceAccountSecret } from './account-secrets.ts';
 import { admitBootstrapToken } from './bootstrap-token.ts';
 import { admitCredentialRecord, guardCredentialRecord } from './credential-records.ts';
 import { admitClaim, admitIngress } from './default-class.ts';
@@ -34,7 +34,7 @@ import { admitImages } from './image-names.ts';
 import { warnOfIngressAnnotations } from './ingress-annotations.ts';
 import { admitLimits } from './limit-ranges.ts';
 import { admitOwners } from './owner-admission.ts';
-import { admitPastSettings } from './past-settings-use.ts';
+import { admitPinnedRevisions } from './past-settings-use.ts';
 import { admitPod } from './pod-defaults.ts';
 import { admitSecurity } from './pod-security.ts';
 import { admitPriority } from './priority-use.ts';
@@ -52,7 +52,7 @@ const limited = [names.Task, names.PersistentVolumeClaim].map(kindId);
  */
 export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   const { user, served, verb, path } = call;
-  const refusal = nodeRefusal(user, served.kind, {
+  const refusal = nodeDenialReason(user, served.kind, {
     verb,
     object,
     ...(old ? { old } : {}),
@@ -63,11 +63,11 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
   if (path.subresource === undefined) {
     admitOwners(call, object, old);
     admitQueue(call, object, old);
-    admitPastSettings(call, object, old);
+    admitPinnedRevisions(call, object, old);
     admitImages(call, object, old);
   }
   admitPriority(call, object, old);
-  if (kindId(served.kind) === kindId(names.Namespace)) keepContent(call, object, old);
+  if (kindId(served.kind) === kindId(names.Namespace)) preserveNamespaceFinalizer(call, object, old);
   if (old && kindId(served.kind) === kindId(names.CustomResourceDefinition))
     warnOfDataLoss(call, object, old);
   if (served.kind.group === names.Role.group) admitGrants(call, object, old);
@@ -80,7 +80,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
     if (old) admitRequestChange(call, object, old);
     else admitSigningRequest(call, object);
   }
-  if (old && kindId(served.kind) === kindId(names.Secret)) fillAccountSecret(call, object);
+  if (old && kindId(served.kind) === kindId(names.Secret)) populateServiceAccountSecret(call, object);
   if (kindId(served.kind) === kindId(names.Secret)) admitBootstrapToken(call, object);
   if (!old && kindId(served.kind) === kindId(names.PersistentVolumeClaim)) admitClaim(call, object);
   if (!old && kindId(served.kind) === kindId(names.Ingress)) admitIngress(call, object);
@@ -98,7 +98,7 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
  * Restores the namespace finalizer if any user other than the controllers removes it. Otherwise leftover
  * objects would appear in the next namespace that is created with the same name.
  */
-function keepContent({ user }: Call, { metadata }: AnyObject, old?: AnyObject): void {
+function preserveNamespaceFinalizer({ user }: Call, { metadata }: AnyObject, old?: AnyObject): void {
   const { finalizers = [] } = metadata;
   const isHeld = old?.metadata.finalizers?.includes(namespaceFinalizer);
   if (isHeld && !finalizers.includes(namespaceFinalizer) && user.name !== componentNames.controllers)
@@ -178,14 +178,14 @@ function admitTask(call: Call, task: AnyObject): void {
 
 function mayBind({ user, backend }: Call, { metadata }: AnyObject): boolean {
   const { group, plural: resource } = names.Task;
-  const asked = {
+  const requested = {
     verb: 'create',
     group,
     resource,
     subresource: 'binding',
     namespace: metadata.namespace ?? '',
   };
-  return authorize({ user, ...asked }, backend.grants).allowed;
+  return authorize({ user, ...requested }, backend.grants).allowed;
 }
 
 /** Defaults the task's `imagePullSecrets` and `automountServiceAccountToken` from its ServiceAccount. */
@@ -194,8 +194,8 @@ function admitAccount({ backend }: Call, { metadata, spec = {} }: AnyObject): vo
   const key = `${metadata.namespace}/${name ?? defaultAccount}`;
   const account: Partial<ServiceAccount> = backend.cache.kind(names.ServiceAccount).get(key)?.parse() ?? {};
   const { automountServiceAccountToken: mounts, imagePullSecrets = [] } = account;
-  const asked = spec['imagePullSecrets'] as unknown[] | undefined;
-  if (!asked?.length && imagePullSecrets.length > 0) spec['imagePullSecrets'] = imagePullSecrets;
+  const requested = spec['imagePullSecrets'] as unknown[] | undefined;
+  if (!requested?.length && imagePullSecrets.length > 0) spec['imagePullSecrets'] = imagePullSecrets;
   if (name !== undefined && mounts === false) spec['automountServiceAccountToken'] ??= false;
 }
 

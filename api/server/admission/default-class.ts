@@ -7,7 +7,7 @@ import { type KindNames, names } from '../../kinds/names.ts';
 import {
   defaultIngressClassAnnotation,
   ingressClassAnnotation,
-  ownIngressClass,
+  builtInIngressClass,
 } from '../../kinds/networking/ingress-names.ts';
 import type { Ingress } from '../../kinds/resources.ts';
 import type { PersistentVolumeClaim } from '../../kinds/storage/persistent-volume-claim.ts';
@@ -31,7 +31,7 @@ export function admitIngress({ backend: { cache } }: Call, object: AnyObject): v
   const { metadata, spec } = object as Ingress;
   if (!spec || spec.ingressClassName !== undefined || metadata.annotations?.[ingressClassAnnotation]) return;
   const classes = newestDefault(cache, names.IngressClass, defaultIngressClassAnnotation);
-  const name = classes.find((each) => each !== ownIngressClass) ?? classes[0];
+  const name = classes.find((each) => each !== builtInIngressClass) ?? classes[0];
   if (name !== undefined) spec.ingressClassName = name;
 }
 

@@ -15,7 +15,7 @@ import { sameJson } from '../objects/object-bytes.ts';
 import type { JsonSchema } from '../schema/json-schema.ts';
 import { unknownFields } from '../schema/unknown-fields.ts';
 
-const namedAtMost = 3;
+const maxListedNames = 3;
 
 export function warnOfDataLoss({ backend, warnings }: Call, object: AnyObject, before: AnyObject): void {
   const [next, old] = [object, before] as [CustomResourceDefinition, CustomResourceDefinition];
@@ -89,6 +89,6 @@ function pruning(definition: CustomResourceDefinition): (object: CachedObject) =
 }
 
 function some(names: readonly string[]): string {
-  const more = names.length > namedAtMost ? ` and ${names.length - namedAtMost} more` : '';
-  return `${names.slice(0, namedAtMost).join(', ')}${more}`;
+  const more = names.length > maxListedNames ? ` and ${names.length - maxListedNames} more` : '';
+  return `${names.slice(0, maxListedNames).join(', ')}${more}`;
 }

@@ -21,12 +21,12 @@ const all: PolicyRule = { verbs: ['*'], apiGroups: ['*'], resources: ['*'] };
  * The maximum number of individual permissions (verb, resource and name combinations) in a role. Each one
  * needs a separate authorization check of the user.
  */
-const maxParts = 10_000;
+const maxPermissions = 10_000;
 
 /** Throws ApiError Forbidden if a role or binding would grant permissions that the user does not hold. */
 export function admitGrants(call: Call, object: AnyObject, old?: AnyObject): void {
   const { kind } = call.served.kind;
-  if (old && sameJson(withoutUpkeep(old), withoutUpkeep(object))) return;
+  if (old && sameJson(withoutGcMetadata(old), withoutGcMetadata(object))) return;
   if (roles.includes(kind)) admitRole(call, object as ClusterRole, old as ClusterRole);
   if (bindings.includes(kind)) admitBinding(call, object as RoleBinding);
 }
@@ -35,7 +35,7 @@ export function admitGrants(call: Call, object: AnyObject, old?: AnyObject): voi
  * Returns the object without the metadata that the garbage collector changes. Labels are retained because
  * they determine role aggregation.
  */
-function withoutUpkeep({ metadata, ...fields }: AnyObject): unknown {
+function withoutGcMetadata({ metadata, ...fields }: AnyObject): unknown {
   const { finalizers, ownerReferences, managedFields, resourceVersion, ...others } = metadata;
   return { ...fields, others };
 }
@@ -52,7 +52,8 @@ function admitBinding(call: Call, binding: RoleBinding): void {
   const { plural } = roleRef.kind === names.Role.kind ? names.Role : names.ClusterRole;
   if (mayUse(call, 'bind', plural, roleRef.name)) return;
   const rules = call.backend.grants.rulesOf({ role: roleRef, namespace: metadata.namespace });
-  if (!rules) throw refusal(call, binding, `${roleRef.kind} ${JSON.stringify(roleRef.name)} not found`);
+  if (!rules)
+    throw forbiddenError(call, binding, `${roleRef.kind} ${JSON.stringify(roleRef.name)} not found`);
   requireAll(call, binding, rules);
 }
 
@@ -68,20 +69,20 @@ function mayUse(
 
 function requireAll(call: Call, object: Pick<AnyObject, 'metadata'>, rules: readonly PolicyRule[]): void {
   const { user, backend } = call;
-  if (rules.reduce((sum, rule) => sum + countOf(rule), 0) > maxParts)
-    throw refusal(
+  if (rules.reduce((sum, rule) => sum + countOf(rule), 0) > maxPermissions)
+    throw forbiddenError(
       call,
       object,
-      `the role grants more than ${maxParts} individual permissions; split it into several roles`,
+      `the role grants more than ${maxPermissions} individual permissions; split it into several roles`,
     );
   const lacking = rules.filter((rule) =>
-    partsOf(rule, object.metadata.namespace).some(
+    permissionsOf(rule, object.metadata.namespace).some(
       (part) => !authorize({ ...part, user }, backend.grants).allowed,
     ),
   );
   if (lacking.length === 0) return;
   const list = lacking.map((rule) => JSON.stringify(rule)).join(', ');
-  throw refusal(
+  throw forbiddenError(
     call,
     object,
     `user ${JSON.stringify(user.name)} is attempting to grant RBAC permissions not currently held: ${list}`,
@@ -100,13 +101,13 @@ function countOf({
   return verbs.length * (objects + nonResourceURLs.length);
 }
 
-type Part = Omit<ResourceAttributes, 'user'> | Omit<PathAttributes, 'user'>;
+type Permission = Omit<ResourceAttributes, 'user'> | Omit<PathAttributes, 'user'>;
 
 /** Expands a rule into its individual permissions, one per combination of verb and target. */
-function partsOf(rule: PolicyRule, namespace: string | undefined): Part[] {
+function permissionsOf(rule: PolicyRule, namespace: string | undefined): Permission[] {
   const { verbs, apiGroups = [], resources = [], resourceNames = [], nonResourceURLs = [] } = rule;
   const objects = resourceNames.length === 0 ? [undefined] : resourceNames;
-  return verbs.flatMap((verb): Part[] => [
+  return verbs.flatMap((verb): Permission[] => [
     ...nonResourceURLs.map((path) => ({ verb, path })),
     ...apiGroups.flatMap((group) =>
       resources.flatMap((full) => {
@@ -117,7 +118,7 @@ function partsOf(rule: PolicyRule, namespace: string | undefined): Part[] {
   ]);
 }
 
-function refusal(
+function forbiddenError(
   { served: { kind } }: Call,
   { metadata: { name } }: Pick<AnyObject, 'metadata'>,
   why: string,

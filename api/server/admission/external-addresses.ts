@@ -25,7 +25,7 @@ export function admitExternalAddresses(call: Call, object: AnyObject, old?: AnyO
   const admitted = before ? externalAddresses(before) : [];
   const lacking = wanted.filter((address) => !admitted.includes(address) && !mayUse(call, object, address));
   const refused = lacking.find((address) => !known.includes(address));
-  if (refused !== undefined) throw refusal(call, object, refused);
+  if (refused !== undefined) throw forbiddenError(call, object, refused);
   if (lacking.length > 0)
     call.warnings.push(
       `spec.externalIPs: traffic to ${lacking.join(', ')} is not routed to this Service until a user with the verb "use" on services/externalips updates it`,
@@ -50,11 +50,15 @@ const writtenIn = (spec: Service['spec'] | undefined): string[] =>
   (spec?.externalIPs ?? []).map(canonicalAddress);
 
 function mayUse({ user, backend }: Call, { metadata: { namespace } }: AnyObject, name: string): boolean {
-  const asked = { verb: 'use', group: '', resource: 'services', subresource: 'externalips' };
-  return authorize({ ...asked, user, name, namespace }, backend.grants).allowed;
+  const attributes = { verb: 'use', group: '', resource: 'services', subresource: 'externalips' };
+  return authorize({ ...attributes, user, name, namespace }, backend.grants).allowed;
 }
 
-function refusal({ user, served }: Call, { metadata: { name } }: AnyObject, address: string): ApiError {
+function forbiddenError(
+  { user, served }: Call,
+  { metadata: { name } }: AnyObject,
+  address: string,
+): ApiError {
   const { group, plural: kind } = served.kind;
   const why = `spec.externalIPs: user ${JSON.stringify(user.name)} may not use ${address}, because the Service would receive all traffic that nodes and tasks send to that address. An administrator can allow it with a role that grants the verb "use" on services/externalips and lists the address in resourceNames`;
   return new ApiError('Forbidden', `${kind} ${JSON.stringify(name)} is forbidden: ${why}`, {

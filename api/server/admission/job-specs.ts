@@ -35,7 +35,7 @@ export function jobSpecsOf(kind: string, { spec = {} }: AnyObject): JobSpec[] {
 }
 
 /** A task spec within an object, and its field path. */
-export interface TaskPlace {
+export interface TaskSpecLocation {
   spec: TaskSpec;
   path: string;
 }
@@ -44,7 +44,7 @@ export interface TaskPlace {
  * Returns the spec of a Task, or the task templates of a Job, CronJob or Workflow. `kind` is a value returned
  * by `kindId`.
  */
-export function taskSpecsOf(kind: string, object: AnyObject): TaskPlace[] {
+export function taskSpecsOf(kind: string, object: AnyObject): TaskSpecLocation[] {
   if (kind === kindId(names.Task)) return [{ spec: object.spec as TaskSpec, path: 'spec' }];
   return jobSpecsOf(kind, object).map(({ spec, path }) => ({
     spec: spec.template.spec as TaskSpec,
@@ -65,8 +65,8 @@ const templatedKinds = [
  * Returns the pod template of a Kubernetes workload, such as a Deployment, from which a controller creates a
  * Gantry job. `kind` is a value returned by `kindId`.
  */
-export function workloadSpecsOf(kind: string, { spec }: AnyObject): TaskPlace[] {
-  const placeIn = (holder: unknown, path: string): TaskPlace[] => [
+export function workloadSpecsOf(kind: string, { spec }: AnyObject): TaskSpecLocation[] {
+  const placeIn = (holder: unknown, path: string): TaskSpecLocation[] => [
     { spec: (holder as { template: { spec: TaskSpec } }).template.spec, path: `${path}.template.spec` },
   ];
   if (kind === kindId(names.BatchCronJob))

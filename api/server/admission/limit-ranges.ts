@@ -54,10 +54,10 @@ export function admitLimits({ backend, served: { kind } }: Call, object: AnyObje
 
 function podProblems(object: AnyObject, items: readonly LimitRangeItem[]): string[] {
   const { containers, initContainers = [] } = object.spec as Task['spec'];
-  const usual = items.filter(({ type }) => type === 'Container');
+  const defaults = items.filter(({ type }) => type === 'Container');
   const set = [
-    ...containers.flatMap((container) => fill(container, 'container', usual)),
-    ...initContainers.flatMap((container) => fill(container, 'init container', usual)),
+    ...containers.flatMap((container) => fill(container, 'container', defaults)),
+    ...initContainers.flatMap((container) => fill(container, 'init container', defaults)),
   ];
   if (set.length > 0)
     object.metadata.annotations = {
@@ -90,12 +90,12 @@ function fill(container: Container, what: string, items: readonly LimitRangeItem
       ['limits', 'default', 'limit'],
     ] as const
   ).flatMap(([part, source, word]) => {
-    const usual: ResourceList = Object.assign({}, ...items.map((item) => item[source]).reverse());
-    const missing = Object.keys(usual)
+    const defaults: ResourceList = Object.assign({}, ...items.map((item) => item[source]).reverse());
+    const missing = Object.keys(defaults)
       .filter((name) => resources[part]?.[name] === undefined)
       .sort();
     if (missing.length === 0) return [];
-    resources[part] = { ...usual, ...resources[part] };
+    resources[part] = { ...defaults, ...resources[part] };
     return [`${missing.join(', ')} ${word} for ${what} ${container.name}`];
   });
 }
@@ -113,14 +113,14 @@ function claimProblems({ spec = {} }: AnyObject, items: readonly LimitRangeItem[
     );
 }
 
-interface Asked {
+interface RequestsAndLimits {
   requests: ResourceAmounts;
   limits: ResourceAmounts;
 }
 
 function itemProblems(
   { type, min = {}, max = {}, maxLimitRequestRatio = {} }: LimitRangeItem,
-  { requests, limits }: Asked,
+  { requests, limits }: RequestsAndLimits,
 ): string[] {
   const problems: string[] = [];
   const compare = (bound: 'minimum' | 'maximum', [resource, quantity]: [string, string]): void => {

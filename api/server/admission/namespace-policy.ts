@@ -10,7 +10,7 @@ import { authorize, forbidden } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import type { User } from '../user.ts';
-import type { TaskPlace } from './job-specs.ts';
+import type { TaskSpecLocation } from './job-specs.ts';
 import {
   hostNetworkViolations,
   imagelessViolations,
@@ -51,12 +51,12 @@ export interface Rule {
   name: string;
   /** Advice for the error message on how an administrator can allow the task. */
   advice: string;
-  violations: (place: TaskPlace) => Cause[];
+  violations: (place: TaskSpecLocation) => Cause[];
 }
 
 export function forbidsHostNetwork(labels: Labels, mode: Mode = 'enforce'): boolean {
-  const said = labels[hostNetworkLabel];
-  return said === undefined ? labels[levelLabel(mode)] === 'restricted' : said === 'forbid';
+  const labelValue = labels[hostNetworkLabel];
+  return labelValue === undefined ? labels[levelLabel(mode)] === 'restricted' : labelValue === 'forbid';
 }
 
 /**
@@ -106,10 +106,10 @@ export function admitPolicyLabels(call: Call, { metadata }: AnyObject, old?: Any
   const changed = old && protectedLabels.find((label) => labels[label] !== old.metadata.labels?.[label]);
   if (changed === undefined) return;
   const { user, verb, backend } = call;
-  const asked = { user, verb, group: names.Namespace.group, resource: names.Namespace.plural, name };
-  if (!authorize(asked, { of: (who: User) => backend.grants.of(who) }).allowed)
+  const attributes = { user, verb, group: names.Namespace.group, resource: names.Namespace.plural, name };
+  if (!authorize(attributes, { of: (who: User) => backend.grants.of(who) }).allowed)
     throw forbidden(
-      asked,
+      attributes,
       `changing the label ${changed} requires this permission to be granted by a ClusterRoleBinding`,
     );
 }

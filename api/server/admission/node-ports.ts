@@ -18,7 +18,7 @@ type Backend = Call['backend'];
 type Spec = Service['spec'];
 
 /** Returns whether the Service spec leaves any node port for the server to allocate. */
-export function wantsNodePort(spec: Partial<Spec>): boolean {
+export function needsNodePortAllocation(spec: Partial<Spec>): boolean {
   const { type = 'ClusterIP', ports = [], healthCheckNodePort } = spec;
   return (
     (hasNodePorts({ ...spec, type }) && ports.some(({ nodePort }) => !nodePort)) ||

@@ -7,7 +7,7 @@
 import { followedAnnotation } from '../../kinds/jobs/job-labels.ts';
 import { templatesOf } from '../../kinds/jobs/job-update.ts';
 import { names } from '../../kinds/names.ts';
-import { pinsOf } from '../../kinds/tasks/task-settings.ts';
+import { parseConfigPins } from '../../kinds/tasks/task-settings.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { requireAuthorized } from '../access/authorize.ts';
 import type { Call } from '../call.ts';
@@ -19,14 +19,18 @@ import { jobSpecsOf } from './job-specs.ts';
  * Throws ApiError Forbidden if the write pins a new revision of a ConfigMap or Secret that the user may not
  * read.
  */
-export function admitPastSettings({ user, served, backend }: Call, object: AnyObject, old?: AnyObject): void {
+export function admitPinnedRevisions(
+  { user, served, backend }: Call,
+  object: AnyObject,
+  old?: AnyObject,
+): void {
   if (user.name === componentNames.controllers) return;
   const kind = kindId(served.kind);
-  const asked = pinned(kind, object);
-  if (asked.size === 0) return;
+  const requested = pinned(kind, object);
+  if (requested.size === 0) return;
   const known = old ? pinned(kind, old) : new Set();
   const { namespace = '' } = object.metadata;
-  for (const pin of asked) {
+  for (const pin of requested) {
     if (known.has(pin)) continue;
     const [resource, name = ''] = pin.slice(0, pin.lastIndexOf('@')).split('/');
     requireAuthorized(
@@ -40,9 +44,9 @@ export function admitPastSettings({ user, served, backend }: Call, object: AnyOb
 function pinned(kind: string, object: AnyObject): Set<string> {
   const templates = jobSpecsOf(kind, object).flatMap(({ spec }) => templatesOf(spec));
   const annotated = kind === kindId(names.Task) ? [object] : templates.map(({ template }) => template);
-  const pins = annotated.flatMap(({ metadata }) => [...pinsOf(metadata)]);
+  const pins = annotated.flatMap(({ metadata }) => [...parseConfigPins(metadata)]);
   // Include the revisions that the job last followed, because it keeps using them if the ConfigMap or Secret
   // is deleted.
-  if (kind === kindId(names.Job)) pins.push(...pinsOf(object.metadata, followedAnnotation));
+  if (kind === kindId(names.Job)) pins.push(...parseConfigPins(object.metadata, followedAnnotation));
   return new Set(pins.map(([name, { revision }]) => `${name}@${revision}`));
 }

@@ -5,16 +5,16 @@
 
 import { defaultAccount, hostnameLabel, names, taskNetworksCondition } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
-import { withGates } from '../../kinds/pods/pod-refusals.ts';
+import { withUnsupportedFieldGates } from '../../kinds/pods/pod-refusals.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 
 export function admitPod({ backend: { cache } }: Call, pod: AnyObject): void {
-  const spec = (pod.spec = withGates(pod.spec ?? {}));
-  if (cache.kind(names.Node).fact(allGiveNetworks)) spec['hostNetwork'] ??= false;
-  fillAccount(spec);
+  const spec = (pod.spec = withUnsupportedFieldGates(pod.spec ?? {}));
+  if (cache.kind(names.Node).fact(allSupportTaskNetworks)) spec['hostNetwork'] ??= false;
+  defaultServiceAccount(spec);
   const { nodeName, ...others } = spec;
   if (typeof nodeName !== 'string') return;
   // Use a node selector instead, so that the scheduler binds the task and checks that the node has enough
@@ -27,7 +27,7 @@ export function admitPod({ backend: { cache } }: Call, pod: AnyObject): void {
  * Sets the default service account on a Pod spec. Also called before mutating webhooks run, because they may
  * depend on the service account.
  */
-export function fillAccount(spec: Record<string, unknown>): void {
+export function defaultServiceAccount(spec: Record<string, unknown>): void {
   spec['serviceAccountName'] ??= defaultAccount;
   // `serviceAccount` is the deprecated alias of `serviceAccountName`.
   spec['serviceAccount'] = spec['serviceAccountName'];
@@ -37,15 +37,15 @@ export function fillAccount(spec: Record<string, unknown>): void {
  * Returns whether the cluster has nodes and all of them support per-task networks. Otherwise a Pod that needs
  * its own network could get stuck on a node without that support.
  */
-function allGiveNetworks(nodes: Iterable<CachedObject>): boolean {
+function allSupportTaskNetworks(nodes: Iterable<CachedObject>): boolean {
   let hasNodes = false;
   for (const node of nodes) {
-    if (!node.fact(givesNetworks)) return false;
+    if (!node.fact(supportsTaskNetworks)) return false;
     hasNodes = true;
   }
   return hasNodes;
 }
 
-function givesNetworks(node: AnyObject): boolean {
+function supportsTaskNetworks(node: AnyObject): boolean {
   return isConditionTrue((node as Node).status.conditions, taskNetworksCondition);
 }

@@ -11,7 +11,7 @@ import { ApiError, type Cause } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
-import { type TaskPlace, taskSpecsOf, workloadSpecsOf } from './job-specs.ts';
+import { type TaskSpecLocation, taskSpecsOf, workloadSpecsOf } from './job-specs.ts';
 import {
   admitPolicyLabels,
   forbidsHostNetwork,
@@ -39,7 +39,7 @@ export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): v
     return;
   }
   const isTask = kind === kindId(names.Task);
-  const placesOf = (one: AnyObject): TaskPlace[] =>
+  const placesOf = (one: AnyObject): TaskSpecLocation[] =>
     isTask ? taskPlaces(one, old !== undefined) : [...taskSpecsOf(kind, one), ...workloadSpecsOf(kind, one)];
   const places = placesOf(object);
   if (places.length === 0 || (old && isDeepStrictEqual(placesOf(old), places))) return;
@@ -48,7 +48,8 @@ export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): v
   const broken = brokenRules(rulesOf(labels, 'enforce'), places);
   // As in Kubernetes, a workload such as a Deployment is accepted with a warning, and its pods are rejected
   // later.
-  if (broken.length > 0 && workloadSpecsOf(kind, object).length === 0) throw refusal(call, object, broken);
+  if (broken.length > 0 && workloadSpecsOf(kind, object).length === 0)
+    throw forbiddenError(call, object, broken);
   if (isTask && !old && forbidsHostNetwork(labels)) (object.spec ??= {})['hostNetwork'] ??= false;
 
   const warned = brokenRules(rulesOf(labels, 'warn'), places);
@@ -62,7 +63,7 @@ export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): v
  * Returns the spec of a task for the security check. Returns nothing for a Reservation's placeholder task,
  * which nodes never start.
  */
-function taskPlaces(task: AnyObject, isStored: boolean): TaskPlace[] {
+function taskPlaces(task: AnyObject, isStored: boolean): TaskSpecLocation[] {
   const spec = task.spec as TaskSpec;
   if (spec.reservation !== undefined) return [];
   if (!isStored) return [{ spec, path: 'spec' }];
@@ -88,7 +89,7 @@ interface BrokenRule {
   causes: Cause[];
 }
 
-function brokenRules(rules: readonly Rule[], places: readonly TaskPlace[]): BrokenRule[] {
+function brokenRules(rules: readonly Rule[], places: readonly TaskSpecLocation[]): BrokenRule[] {
   return rules
     .map((rule) => ({ rule, causes: places.flatMap(rule.violations) }))
     .filter(({ causes }) => causes.length > 0);
@@ -100,7 +101,7 @@ function describe(broken: readonly BrokenRule[], beginning: string): string[] {
   );
 }
 
-function refusal(
+function forbiddenError(
   { served: { kind }, path: { namespace = '' } }: Call,
   { metadata: { name } }: AnyObject,
   broken: readonly BrokenRule[],

@@ -49,7 +49,7 @@ export function admitPriority(call: Call, object: AnyObject, old?: AnyObject): v
     const isSame = (one: ClassUse): boolean =>
       one.className === className && isDeepStrictEqual(one.content, content);
     if (old && usesOf(kind, old).some(isSame)) continue;
-    throw refusal(call, object, { ...use, exists: isGuarded !== undefined });
+    throw forbiddenError(call, object, { ...use, exists: isGuarded !== undefined });
   }
 }
 
@@ -103,7 +103,7 @@ function useIn(spec: { priorityClassName?: unknown }, path: string): ClassUse {
   return { className: typeof name === 'string' && name !== '' ? name : undefined, path, content: spec };
 }
 
-function refusal(
+function forbiddenError(
   { user, served: { kind } }: Call,
   { metadata: { name, namespace } }: AnyObject,
   { className, path, exists }: ClassUse & { exists: boolean },

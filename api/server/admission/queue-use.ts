@@ -84,7 +84,9 @@ function admitTask(call: Call, object: AnyObject, old?: AnyObject): void {
   if (queue === undefined) return;
   // Only standalone tasks are queued here. A job's tasks use the job's queue, and a Mesos framework's tasks
   // use the queue of the framework's role.
-  if (isController ? task.spec.reservation === undefined : isOfFramework(object) && saysWhatQueuesHave(call))
+  if (
+    isController ? task.spec.reservation === undefined : isOfFramework(object) && mayUpdateQueueStatus(call)
+  )
     return;
   warnIfMissing(call, queue, `namespace label ${queueLabel}`);
   task.metadata.labels = { ...task.metadata.labels, [queueLabel]: queue, [standaloneLabel]: 'true' };
@@ -101,7 +103,7 @@ function refuseLabel(call: Call, object: AnyObject, old?: AnyObject): void {
   const isCounted = next[queueLabel] !== undefined || before[queueLabel] !== undefined;
   const label = countedBy.find((name) => next[name] !== before[name]);
   if (!isCounted || label === undefined || user.name === componentNames.controllers) return;
-  if (!old && isOfFramework(object) && saysWhatQueuesHave(call)) return;
+  if (!old && isOfFramework(object) && mayUpdateQueueStatus(call)) return;
   const message = 'Forbidden: this label is managed by Gantry, which uses it for queue accounting';
   throw invalidError(served.kind, object.metadata.name, [
     { field: `metadata.labels[${label}]`, message, reason: 'FieldValueForbidden' },
@@ -116,7 +118,7 @@ function isOfFramework(object: AnyObject): boolean {
  * Returns whether the user may update the status of Queues. The component that launches Mesos framework tasks
  * has this permission, because it updates the queue's usage in the same transaction.
  */
-function saysWhatQueuesHave({ user, backend }: Call): boolean {
+function mayUpdateQueueStatus({ user, backend }: Call): boolean {
   const { group, plural: resource } = names.Queue;
   return authorize({ user, verb: 'update', group, resource, subresource: 'status' }, backend.grants).allowed;
 }
@@ -125,7 +127,7 @@ function saysWhatQueuesHave({ user, backend }: Call): boolean {
  * Throws ApiError Invalid if a resize would raise a task's requests above the amount that its queue has
  * admitted.
  */
-export function admitGrowth({ backend, served }: Call, next: Task, before: Task): void {
+export function admitResizeInQueue({ backend, served }: Call, next: Task, before: Task): void {
   const { name, namespace, labels = {} } = before.metadata;
   if (labels[queueLabel] === undefined) return;
   const job = backend.cache.kind(names.Job).get(`${namespace}/${labels[jobNameLabel]}`);
@@ -150,9 +152,11 @@ export function admitGrowth({ backend, served }: Call, next: Task, before: Task)
  */
 function countedOf(object: AnyObject): ResourceAmounts {
   const { spec, status } = object as Job;
-  const heard = resourceAmounts(status.admission?.requests);
-  const asked = Object.entries(taskRequests(spec.template.spec));
-  return Object.fromEntries(asked.map(([name, amount]) => [name, Math.min(amount, heard[name] ?? 0)]));
+  const admittedAmounts = resourceAmounts(status.admission?.requests);
+  const requested = Object.entries(taskRequests(spec.template.spec));
+  return Object.fromEntries(
+    requested.map(([name, amount]) => [name, Math.min(amount, admittedAmounts[name] ?? 0)]),
+  );
 }
 
 function queueOf({ metadata: { labels = {} } }: AnyObject): string | undefined {
@@ -191,8 +195,8 @@ function requireUse(
   { queue, path }: { queue: string; path: string },
 ): void {
   const { group, plural: resource } = names.Queue;
-  const asked = { user, verb: 'use', group, resource, name: queue, namespace };
-  if (authorize(asked, backend.grants).allowed) return;
+  const requested = { user, verb: 'use', group, resource, name: queue, namespace };
+  if (authorize(requested, backend.grants).allowed) return;
   const why = `${path}.queue: user ${JSON.stringify(user.name)} may not use queue ${JSON.stringify(queue)}`;
   throw new ApiError(
     'Forbidden',

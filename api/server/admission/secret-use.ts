@@ -45,8 +45,8 @@ export function admitSecretUse({ user, served, backend }: Call, object: AnyObjec
   const { namespace = systemNamespace, name: objectName } = object.metadata;
   for (const { name, field, url } of uses) {
     if (before.some((use) => use.name === name && use.url === url)) continue;
-    const asked = { user, verb: 'get', group: '', resource: 'secrets', namespace, name } as const;
-    if (authorize(asked, backend.grants).allowed) continue;
+    const attributes = { user, verb: 'get', group: '', resource: 'secrets', namespace, name } as const;
+    if (authorize(attributes, backend.grants).allowed) continue;
     const { group, plural } = served.kind;
     throw new ApiError(
       'Forbidden',

@@ -21,7 +21,7 @@ type Spec = Pick<
 >;
 
 /** The Linux capabilities that the baseline level allows a container to add. */
-const harmlessCapabilities = new Set(
+const baselineCapabilities = new Set(
   (
     'AUDIT_WRITE CHOWN DAC_OVERRIDE FOWNER FSETID KILL MKNOD NET_BIND_SERVICE SETFCAP SETGID SETPCAP SETUID ' +
     'SYS_CHROOT'
@@ -88,7 +88,7 @@ function containersOf(spec: Spec, path: string): [Container, string][] {
 
 function baselineViolations({ securityContext = {} }: Container, path: string): Cause[] {
   const { privileged, capabilities, procMount, seccompProfile } = securityContext;
-  const added = (capabilities?.add ?? []).filter((name) => !harmlessCapabilities.has(capabilityName(name)));
+  const added = (capabilities?.add ?? []).filter((name) => !baselineCapabilities.has(capabilityName(name)));
   return [
     ...(privileged ? [violation(`${path}.privileged`, 'must not be true')] : []),
     ...(procMount === 'Unmasked' ? [violation(`${path}.procMount`, 'must be Default')] : []),

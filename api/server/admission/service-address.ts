@@ -14,7 +14,7 @@ import {
 } from '../../../lib/ip-address.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';
-import { settleFamilies } from '../../kinds/services/ip-families.ts';
+import { resolveIpFamilies } from '../../kinds/services/ip-families.ts';
 import type { Service } from '../../kinds/services/service.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
@@ -22,17 +22,17 @@ import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { admitExternalAddresses } from './external-addresses.ts';
-import { wantsNodePort, withNodePorts } from './node-ports.ts';
+import { needsNodePortAllocation, withNodePorts } from './node-ports.ts';
 
 /**
  * Returns whether the object is a Service that leaves a cluster IP or a node port for the server to allocate.
  */
-export function wantsAllotment(kind: AnyKind, draft: AnyObject): boolean {
+export function needsAllocation(kind: AnyKind, draft: AnyObject): boolean {
   if (kindId(kind) !== kindId(names.Service)) return false;
   const { spec = {} } = draft as { spec?: Partial<Service['spec']> };
   const { type = 'ClusterIP', clusterIP = '', clusterIPs = [], ipFamilyPolicy = 'SingleStack' } = spec;
   const wantsSecond = ipFamilyPolicy !== 'SingleStack' && clusterIPs.length < 2;
-  return (type !== 'ExternalName' && (clusterIP === '' || wantsSecond)) || wantsNodePort(spec);
+  return (type !== 'ExternalName' && (clusterIP === '' || wantsSecond)) || needsNodePortAllocation(spec);
 }
 
 /**
@@ -50,7 +50,7 @@ export function admitService(call: Call, object: AnyObject, old?: AnyObject): vo
     return;
   }
   const ranges = new Map(backend.serviceRanges.map((range) => [familyNames[rangeFamily(range)], range]));
-  const families = settleFamilies(spec, before, [...ranges.keys()]);
+  const families = resolveIpFamilies(spec, before, [...ranges.keys()]);
   if (Array.isArray(families)) throw invalidError(served.kind, object.metadata.name, families);
   const kept = before && before.type !== 'ExternalName' ? before.clusterIP : undefined;
   const { clusterIP = kept, clusterIPs = clusterIP === undefined ? [] : [clusterIP] } = spec;
@@ -89,7 +89,7 @@ export function admitService(call: Call, object: AnyObject, old?: AnyObject): vo
  * The maximum number of addresses of a range that are considered for allocation. IPv6 ranges can be larger,
  * but no cluster has this many Services.
  */
-const mostAddresses = 2 ** 32;
+const maxAddresses = 2 ** 32;
 
 /**
  * Returns a cluster IP that no cached Service uses. The search starts at a random address, so that concurrent
@@ -105,7 +105,7 @@ function freeAddress({ cache, random }: Call['backend'], range: AddressRange | u
   for (const service of cache.kind(names.Service).list())
     for (const address of service.fact(addressesOf)) taken.add(address);
   // Exclude the network address and the broadcast address of the range.
-  const usable = Math.min(Number(range.size) - 2, mostAddresses);
+  const usable = Math.min(Number(range.size) - 2, maxAddresses);
   const start = Math.floor(random.next() * usable);
   for (let step = 0; step < usable; step++) {
     const address = addressText(range.base + 1n + BigInt((start + step) % usable));

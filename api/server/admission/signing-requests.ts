@@ -3,11 +3,11 @@
  * permission on the signer to approve or sign a request.
  */
 import {
-  almightyGroups,
+  privilegedGroups,
   forbiddenGroup,
   kubernetesSigners,
-  vouchedHosts,
-  vouchFor,
+  verifiedHosts,
+  setVerifiedHosts,
 } from '../../kinds/certificates/signers.ts';
 import type { SigningRequest } from '../../kinds/certificates/signing-request.ts';
 import { names } from '../../kinds/names.ts';
@@ -23,9 +23,9 @@ import { nodeNameOf } from '../user.ts';
  */
 export function admitSigningRequest(call: Call, object: AnyObject): void {
   const { user } = call;
-  vouchFor(object.metadata, hostsOf(call));
+  setVerifiedHosts(object.metadata, hostsOf(call));
   const { uid: _uid, ...spec } = object.spec ?? {};
-  refuseAlmighty(spec);
+  rejectSuperuserGroups(spec);
   const { name: username, uid, groups } = user;
   object.spec = { ...spec, username, groups: [...groups], ...(uid === undefined ? {} : { uid }) };
 }
@@ -48,12 +48,12 @@ function hostsOf({ user, request, backend }: Call): string[] {
  * CertificateSubjectRestriction plugin. It searches the DER bytes instead of parsing them: every string type
  * allowed in a certificate encodes the group name either as ASCII or as two bytes per character.
  */
-function refuseAlmighty({ signerName, request }: Record<string, unknown>): void {
+function rejectSuperuserGroups({ signerName, request }: Record<string, unknown>): void {
   if (signerName !== kubernetesSigners.client) return;
   const [, body = ''] =
     /-----BEGIN[^-]*-----([^-]*)/.exec(Buffer.from(String(request), 'base64').toString()) ?? [];
   const der = Buffer.from(body, 'base64');
-  const group = almightyGroups.find(
+  const group = privilegedGroups.find(
     (each) => der.includes(each) || der.includes(Buffer.from(each, 'utf16le').swap16()),
   );
   if (group !== undefined) throw new ApiError('Forbidden', forbiddenGroup(group));
@@ -64,7 +64,7 @@ function refuseAlmighty({ signerName, request }: Record<string, unknown>): void 
  * be changed.
  */
 export function admitRequestChange(call: Call, object: AnyObject, old: AnyObject): void {
-  vouchFor(object.metadata, vouchedHosts(old.metadata));
+  setVerifiedHosts(object.metadata, verifiedHosts(old.metadata));
   const { subresource } = call.path;
   if (subresource === 'approval') requireSigner(call, old, 'approve');
   if (subresource === 'status') requireSigner(call, old, 'sign');

@@ -34,7 +34,7 @@ export function createAgentClient(identity: AgentClientOptions): AgentClient {
       agent = agentWith(renewed);
     },
     async stream(url, signal, body) {
-      const response = await ask(url, { agent, signal, body });
+      const response = await sendRequest(url, { agent, signal, body });
       if (response.statusCode === 200) return response;
       throw await agentError(response);
     },
@@ -43,7 +43,7 @@ export function createAgentClient(identity: AgentClientOptions): AgentClient {
   };
 }
 
-function ask(
+function sendRequest(
   url: URL,
   { agent, signal, body }: { agent: Agent; signal: AbortSignal; body: Buffer | undefined },
 ): Promise<IncomingMessage> {

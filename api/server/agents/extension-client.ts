@@ -18,18 +18,18 @@ import { decodeJson, maxBodyBytes } from '../http/decode-body.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import { PortSocket } from '../streams/port-socket.ts';
 import { WebSocketStream } from '../streams/web-socket-stream.ts';
-import { behindService, openPort, type Reach } from './task-ports.ts';
+import { pickServiceBackend, openPort, type TaskAccess } from './task-ports.ts';
 
 const maxShownBytes = 1000;
 
-export interface Question {
+export interface ExtensionRequest {
   body: object;
   timeoutMs: number;
   signal: AbortSignal;
 }
 
 export class ExtensionClient {
-  readonly #reach: Reach;
+  readonly #reach: TaskAccess;
   readonly #clock: Clock;
   /**
    * The connection pool for webhooks that are configured by URL. Connections are pooled separately per
@@ -37,7 +37,7 @@ export class ExtensionClient {
    */
   readonly #agent = new Agent({ keepAlive: true, maxFreeSockets: 8, timeout: 30_000 });
 
-  constructor({ clock, ...reach }: Reach & { clock: Clock }) {
+  constructor({ clock, ...reach }: TaskAccess & { clock: Clock }) {
     this.#reach = reach;
     this.#clock = clock;
   }
@@ -50,7 +50,7 @@ export class ExtensionClient {
    * POSTs a JSON body and resolves with the decoded JSON response. Errors use the same messages as Kubernetes
    * where it has an equivalent.
    */
-  async ask(config: ClientConfig, { body, timeoutMs, signal }: Question): Promise<unknown> {
+  async ask(config: ClientConfig, { body, timeoutMs, signal }: ExtensionRequest): Promise<unknown> {
     const url = urlOf(config, timeoutMs);
     const limit = new AbortController();
     const timer = this.#clock.after(timeoutMs, () => limit.abort());
@@ -67,9 +67,9 @@ export class ExtensionClient {
         ...(await this.#route(config, url, AbortSignal.any([limit.signal, signal]))),
       };
       const { response, bytes } = await exchange(url, options, sent);
-      return readAnswer(response, bytes);
+      return decodeResponse(response, bytes);
     } catch (error) {
-      if (error instanceof Refused) throw error;
+      if (error instanceof BadResponseError) throw error;
       const why = limit.signal.aborted ? 'context deadline exceeded' : messageOf(error);
       throw new Error(`Post ${JSON.stringify(url.href)}: ${why}`, { cause: error });
     } finally {
@@ -95,7 +95,7 @@ export class ExtensionClient {
   ): Promise<Duplex> {
     const service = this.#reach.cache.kind(names.Service).get(`${namespace}/${name}`);
     if (!service) throw notFound(names.Service, name);
-    const target = behindService(this.#reach, service.parse<Service>(), String(port));
+    const target = pickServiceBackend(this.#reach, service.parse<Service>(), String(port));
     return new PortSocket(new WebSocketStream(await openPort(this.#reach, target, { signal })));
   }
 }
@@ -109,12 +109,12 @@ function urlOf({ url = '', service }: ClientConfig, timeoutMs: number): URL {
   return asked;
 }
 
-interface Answer {
+interface BufferedResponse {
   response: IncomingMessage;
   bytes: Buffer;
 }
 
-function exchange(url: URL, options: RequestOptions, body: Buffer): Promise<Answer> {
+function exchange(url: URL, options: RequestOptions, body: Buffer): Promise<BufferedResponse> {
   return new Promise((resolve, reject) => {
     const sent = httpsRequest(url, options, (response) => {
       readBytes(response).then((bytes) => resolve({ response, bytes }), reject);
@@ -141,19 +141,21 @@ async function readBytes(response: IncomingMessage): Promise<Buffer> {
 }
 
 /** The server was reached, but responded with an error status or an undecodable body. */
-class Refused extends Error {}
+class BadResponseError extends Error {}
 
-function readAnswer({ statusCode = 0 }: IncomingMessage, bytes: Buffer): unknown {
-  if (statusCode === 404) throw new Refused('the server could not find the requested resource');
+function decodeResponse({ statusCode = 0 }: IncomingMessage, bytes: Buffer): unknown {
+  if (statusCode === 404) throw new BadResponseError('the server could not find the requested resource');
   if (statusCode >= 300 && statusCode < 400)
-    throw new Refused(`the server responded with HTTP status ${statusCode}: redirects are not followed`);
+    throw new BadResponseError(
+      `the server responded with HTTP status ${statusCode}: redirects are not followed`,
+    );
   if (statusCode < 200 || statusCode >= 300)
-    throw new Refused(
+    throw new BadResponseError(
       `an error on the server (${JSON.stringify(bytes.toString('utf8', 0, maxShownBytes))}) has prevented the request from succeeding`,
     );
   try {
     return decodeJson(bytes);
   } catch (error) {
-    throw new Refused(`cannot decode the response: ${messageOf(error)}`);
+    throw new BadResponseError(`cannot decode the response: ${messageOf(error)}`);
   }
 }

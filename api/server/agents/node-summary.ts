@@ -28,7 +28,7 @@ export interface Usage {
   rates?: { disk?: number; network?: number };
 }
 
-const keptMs = 5000;
+const cacheTtlMs = 5000;
 const deadlineMs = 3000;
 const maxBytes = 16 * 1024 ** 2;
 
@@ -36,7 +36,7 @@ export class NodeSummaries {
   readonly #client: NodeClient;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #kept = new Map<string, Promise<NodeSummary | undefined>>();
+  readonly #cached = new Map<string, Promise<NodeSummary | undefined>>();
 
   constructor({ client, clock, logger }: { client: NodeClient; clock: Clock; logger: Logger }) {
     this.#client = client;
@@ -50,22 +50,22 @@ export class NodeSummaries {
    */
   of(node: Node): Promise<NodeSummary | undefined> {
     const { name } = node.metadata;
-    const kept = this.#kept.get(name);
+    const kept = this.#cached.get(name);
     if (kept) return kept;
-    const asked = this.#ask(node);
-    this.#kept.set(name, asked);
-    this.#clock.after(keptMs, () => this.#kept.delete(name));
+    const asked = this.#fetch(node);
+    this.#cached.set(name, asked);
+    this.#clock.after(cacheTtlMs, () => this.#cached.delete(name));
     return asked;
   }
 
-  async #ask(node: Node): Promise<NodeSummary | undefined> {
+  async #fetch(node: Node): Promise<NodeSummary | undefined> {
     const late = new AbortController();
     const timer = this.#clock.after(deadlineMs, () =>
       late.abort(new Error('the node agent did not respond in time')),
     );
     try {
       const url = new URL(`${agentAddress(node)}/stats/summary`);
-      return JSON.parse(await textOf(await this.#client.stream(url, late.signal)));
+      return JSON.parse(await readText(await this.#client.stream(url, late.signal)));
     } catch (error) {
       this.#logger.debug(
         { node: node.metadata.name, err: error },
@@ -78,7 +78,7 @@ export class NodeSummaries {
   }
 }
 
-async function textOf(stream: AsyncIterable<Buffer>): Promise<string> {
+async function readText(stream: AsyncIterable<Buffer>): Promise<string> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of stream) {

@@ -13,7 +13,7 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import { newUid } from '../objects/object-lifecycle.ts';
 import type { ExtensionClient } from './extension-client.ts';
 
-const patienceMs = 30_000;
+const conversionTimeoutMs = 30_000;
 /**
  * The approximate size limit of the objects in one ConversionReview, which keeps the webhook's response below
  * the maximum body size.
@@ -64,7 +64,7 @@ async function convertSome(
   const fail = (why: string): ApiError =>
     new ApiError('InternalError', `conversion webhook for ${apiVersion}, Kind=${kind} ${why}`);
   const review = await extensions
-    .ask(clientConfig as ClientConfig, { body, timeoutMs: patienceMs, signal })
+    .ask(clientConfig as ClientConfig, { body, timeoutMs: conversionTimeoutMs, signal })
     .catch((error) => {
       throw fail(`failed: ${messageOf(error)}`);
     });

@@ -19,7 +19,7 @@ import { agentAddress } from './agent-address.ts';
 import type { NodeClient } from './node-client.ts';
 
 /** The API server dependencies that are needed to connect to tasks. */
-export interface Reach {
+export interface TaskAccess {
   cache: WatchCache;
   nodeClient: NodeClient | undefined;
   random: Random;
@@ -59,7 +59,7 @@ export function taskUrlOn(node: Node, { metadata }: Task, { route, container }: 
  * unscheduled task.
  */
 export function agentUrl(
-  { cache }: Pick<Reach, 'cache'>,
+  { cache }: Pick<TaskAccess, 'cache'>,
   task: Task,
   { what, ...route }: TaskRoute & { what: string },
 ): URL {
@@ -74,7 +74,7 @@ export function agentUrl(
   return taskUrlOn(node.parse<Node>(), task, route);
 }
 
-export function portUrl(reach: Pick<Reach, 'cache'>, { task, port }: TaskPort): URL {
+export function portUrl(reach: Pick<TaskAccess, 'cache'>, { task, port }: TaskPort): URL {
   const url = agentUrl(reach, task, { route: 'portforward', what: 'ports' });
   url.searchParams.set('ports', String(port));
   return url;
@@ -82,7 +82,7 @@ export function portUrl(reach: Pick<Reach, 'cache'>, { task, port }: TaskPort): 
 
 /** Opens a port-forward stream to a task's port. Throws ApiError ServiceUnavailable. */
 export function openPort(
-  reach: Reach,
+  reach: TaskAccess,
   target: TaskPort,
   { protocol = streamProtocols[0], signal }: { protocol?: string; signal: AbortSignal },
 ): Promise<WebSocket> {
@@ -92,7 +92,7 @@ export function openPort(
 /**
  * Returns the client for node agents. Throws ApiError ServiceUnavailable if the server has none configured.
  */
-export function agentClient({ nodeClient }: Pick<Reach, 'nodeClient'>): NodeClient {
+export function agentClient({ nodeClient }: Pick<TaskAccess, 'nodeClient'>): NodeClient {
   if (nodeClient) return nodeClient;
   throw new ApiError('ServiceUnavailable', 'this API server is not configured to connect to node agents');
 }
@@ -114,7 +114,7 @@ export function portOfTask({ metadata, spec }: Task, port: string): number {
  * Picks a random ready task behind the Service and resolves its target port. `port` is the number or name of
  * a Service port, or '' if the Service has only one. Throws ApiError ServiceUnavailable.
  */
-export function behindService({ cache, random }: Reach, service: Service, port: string): TaskPort {
+export function pickServiceBackend({ cache, random }: TaskAccess, service: Service, port: string): TaskPort {
   const { name, namespace = '' } = service.metadata;
   const { ports = [] } = service.spec;
   const asked = ports.find((each) => String(each.port) === port || (each.name ?? '') === port);

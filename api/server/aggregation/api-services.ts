@@ -11,13 +11,13 @@ import { conditionOf, type NewCondition, withCondition } from '../../meta/condit
 import { onCredentialsChange } from '../access/revoked-certificates.ts';
 import type { Backend } from '../call.ts';
 import type { ApiDocuments } from '../discovery/api-documents.ts';
-import type { ForeignResource } from '../discovery/discovery.ts';
-import type { ForeignOpenApi } from '../discovery/openapi-v2-json.ts';
+import type { DiscoveredResource } from '../discovery/discovery.ts';
+import type { AggregatedOpenApi } from '../discovery/openapi-v2-json.ts';
 import { sameJson } from '../objects/object-bytes.ts';
 import { ensureObject } from '../reconcilers/bootstrap.ts';
 import type { Change } from '../writes/proposal.ts';
 import { checkServer, localCondition, readOpenApi } from './availability.ts';
-import { foreignResources } from './foreign-kinds.ts';
+import { aggregatedResources } from './foreign-kinds.ts';
 import { publishFrontProxy } from './front-proxy.ts';
 import { readService } from './pass-on.ts';
 
@@ -37,8 +37,8 @@ export class ApiServices {
   readonly #clientCa: () => string;
   readonly #loop: Loop;
   /** The resources that each aggregated API server last reported, keyed by APIService name. */
-  readonly #foreign = new Map<string, ForeignResource[]>();
-  readonly #openApi = new Map<string, ForeignOpenApi | undefined>();
+  readonly #foreign = new Map<string, DiscoveredResource[]>();
+  readonly #openApi = new Map<string, AggregatedOpenApi | undefined>();
   #unsubscribe: (() => void)[] = [];
 
   /** `clientCa` returns the PEM-encoded CA that signs the cluster's client certificates. */
@@ -48,7 +48,7 @@ export class ApiServices {
     this.#documents = documents;
     this.#clientCa = clientCa;
     const backoff = { baseMs: 100, maxMs: intervalMs };
-    const step = (signal: AbortSignal): Promise<void> => this.#settle(signal);
+    const step = (signal: AbortSignal): Promise<void> => this.#reconcile(signal);
     this.#loop = new Loop({ name: 'api-services', step, intervalMs, backoff, clock, logger });
   }
 
@@ -69,7 +69,7 @@ export class ApiServices {
     await this.#loop.stop();
   }
 
-  async #settle(signal: AbortSignal): Promise<void> {
+  async #reconcile(signal: AbortSignal): Promise<void> {
     await publishFrontProxy(this.#backend, this.#clientCa());
     await this.#ensureLocal();
     const services = [...this.#backend.cache.kind(names.APIService).list()].map((object) =>
@@ -116,7 +116,7 @@ export class ApiServices {
     const { condition, resources } = await checkServer(this.#backend, service, signal);
     if (signal.aborted) return;
     if (resources) {
-      const served = foreignResources(spec.group, spec.version, resources);
+      const served = aggregatedResources(spec.group, spec.version, resources);
       // The OpenAPI document is large, so fetch it again only when the list of served resources changes.
       if (!this.#openApi.has(name) || !sameJson(served, this.#foreign.get(name)))
         this.#openApi.set(name, await readOpenApi(this.#backend, service, signal));

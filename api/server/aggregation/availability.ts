@@ -10,16 +10,16 @@ import { serviceNameLabel } from '../../kinds/services/service-labels.ts';
 import type { NewCondition } from '../../meta/conditions.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Backend } from '../call.ts';
-import type { ForeignOpenApi } from '../discovery/openapi-v2-json.ts';
+import type { AggregatedOpenApi } from '../discovery/openapi-v2-json.ts';
 import { decodeJson, maxBodyBytes } from '../http/decode-body.ts';
 import { componentNames, groupNames } from '../user.ts';
 import { type ResourceList, resourceListOf } from './foreign-kinds.ts';
-import { passToServer } from './pass-on.ts';
+import { proxyToAggregatedServer } from './pass-on.ts';
 
-const patienceMs = 5000;
+const timeoutMs = 5000;
 const self = { name: componentNames.apiServer, groups: [groupNames.masters, groupNames.authenticated] };
 
-export interface Checked {
+export interface AvailabilityResult {
   condition: NewCondition;
   /** The resources that the server serves. Unset if the availability check failed. */
   resources?: ResourceList;
@@ -32,7 +32,7 @@ export const localCondition: NewCondition = {
   message: 'Local APIServices are always available',
 };
 
-function failed(reason: string, message: string): Checked {
+function failed(reason: string, message: string): AvailabilityResult {
   return { condition: { type: available, status: 'False', reason, message } };
 }
 
@@ -48,7 +48,7 @@ export async function checkServer(
   backend: Backend,
   { spec }: APIService,
   signal: AbortSignal,
-): Promise<Checked> {
+): Promise<AvailabilityResult> {
   const { namespace, name } = spec.service!;
   const { cache } = backend;
   const where = `service/${name} in ${JSON.stringify(namespace)}`;
@@ -81,13 +81,13 @@ export async function readOpenApi(
   backend: Backend,
   { spec }: APIService,
   signal: AbortSignal,
-): Promise<ForeignOpenApi | undefined> {
+): Promise<AggregatedOpenApi | undefined> {
   try {
     const { paths, definitions } = (await documentAt(
       backend,
       { spec, path: '/openapi/v2' },
       signal,
-    )) as Partial<ForeignOpenApi>;
+    )) as Partial<AggregatedOpenApi>;
     const prefix = `/apis/${spec.group}/${spec.version}/`;
     const own = Object.entries(paths ?? {}).filter(([path]) => path.startsWith(prefix));
     return { paths: Object.fromEntries(own), definitions: definitions ?? {} };
@@ -107,8 +107,8 @@ async function documentAt(
 ): Promise<unknown> {
   const { clock } = backend;
   const limit = new AbortController();
-  const timer = clock.after(patienceMs, () =>
-    limit.abort(new Error(`no response within ${patienceMs / 1000} s`)),
+  const timer = clock.after(timeoutMs, () =>
+    limit.abort(new Error(`no response within ${timeoutMs / 1000} s`)),
   );
   const request = {
     method: 'GET',
@@ -118,7 +118,7 @@ async function documentAt(
     signal: AbortSignal.any([signal, limit.signal]),
   };
   try {
-    const { status, body } = await passToServer(backend, request, { spec, user: self });
+    const { status, body } = await proxyToAggregatedServer(backend, request, { spec, user: self });
     const { name, namespace } = spec.service!;
     if (status !== 200) throw new Error(`bad status from https://${name}.${namespace}.svc${path}: ${status}`);
     return decodeJson(await bytesOf(body));

@@ -3,7 +3,7 @@
  */
 
 import { isJsonObject, type JsonObject } from '../../../lib/json.ts';
-import type { ForeignResource } from '../discovery/discovery.ts';
+import type { DiscoveredResource } from '../discovery/discovery.ts';
 
 export type ResourceList = readonly JsonObject[];
 
@@ -20,7 +20,11 @@ export function resourceListOf(document: unknown): ResourceList {
  * under their parent. Metrics adapters list only subresources (`pods/http_requests`); their parent is then
  * added with no verbs.
  */
-export function foreignResources(group: string, version: string, list: ResourceList): ForeignResource[] {
+export function aggregatedResources(
+  group: string,
+  version: string,
+  list: ResourceList,
+): DiscoveredResource[] {
   const words = (value: unknown): string[] => (Array.isArray(value) ? value.map(String) : []);
   const text = (value: unknown, otherwise: string): string =>
     typeof value === 'string' && value !== '' ? value : otherwise;

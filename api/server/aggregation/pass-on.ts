@@ -10,7 +10,7 @@ import type { Backend } from '../call.ts';
 import type { ApiRequest, ApiResponse } from '../http/request.ts';
 import type { RequestPath } from '../http/request-path.ts';
 import type { User } from '../user.ts';
-import { passOn } from '../verbs/proxied-request.ts';
+import { forwardRequest } from '../verbs/proxied-request.ts';
 import { frontProxyOf } from './front-proxy.ts';
 
 /**
@@ -41,14 +41,14 @@ export function readService(object: AnyObject): APIService {
  * Proxies a request to an aggregated API server. Throws ApiError ServiceUnavailable if the server is
  * unreachable.
  */
-export async function passToServer(
+export async function proxyToAggregatedServer(
   backend: Backend,
   request: ApiRequest,
   { spec: { service, caBundle, insecureSkipTLSVerify }, user }: Pick<APIService, 'spec'> & { user: User },
 ): Promise<ApiResponse> {
   const { namespace, name } = service!;
   const { cert, key } = await frontProxyOf(backend);
-  return passOn(request, {
+  return forwardRequest(request, {
     prefix: '',
     path: request.url,
     isSecure: false,

@@ -6,7 +6,7 @@
 import { connect } from 'node:net';
 import { ApiError } from '../../meta/api-error.ts';
 import type { ApiRequest, ApiResponse } from '../http/request.ts';
-import { passOn } from '../verbs/proxied-request.ts';
+import { forwardRequest } from '../verbs/proxied-request.ts';
 
 export const dashboardPath = '/ui';
 
@@ -18,7 +18,10 @@ export function isDashboardPath(rawPath: string): boolean {
  * Proxies a request to the dashboard's Unix socket. Throws ApiError NotFound if no socket is configured, and
  * ServiceUnavailable if the dashboard is not listening.
  */
-export async function passToDashboard(request: ApiRequest, socket: string | undefined): Promise<ApiResponse> {
+export async function proxyToDashboard(
+  request: ApiRequest,
+  socket: string | undefined,
+): Promise<ApiResponse> {
   if (socket === undefined)
     throw new ApiError(
       'NotFound',
@@ -29,7 +32,7 @@ export async function passToDashboard(request: ApiRequest, socket: string | unde
   if (!path.startsWith('/'))
     return { status: 308, headers: { location: `${dashboardPath}/` }, body: Buffer.alloc(0) };
   const { authorization = '', 'accept-encoding': encodings = '' } = request.headers;
-  return passOn(request, {
+  return forwardRequest(request, {
     prefix: '',
     path,
     isSecure: false,

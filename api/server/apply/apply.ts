@@ -116,7 +116,7 @@ function requireNoConflict(
  * Returns the field owners for the final object. Fields that no longer exist are dropped from every owner,
  * and the applying manager's timestamp is updated only if the apply changed something.
  */
-export function settleOwners(
+export function finalizeOwners(
   schema: JsonSchema,
   { owners, old, next }: { owners: readonly Ownership[]; old: AnyObject; next: AnyObject },
   time: string,

@@ -13,11 +13,11 @@ import type { Backend } from '../call.ts';
 import { isDryRun } from '../http/parameters.ts';
 import { methodNotAllowed } from '../http/refusals.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from '../http/request.ts';
-import { allUnder } from '../objects/all-under.ts';
+import { scanPrefix } from '../objects/all-under.ts';
 import { versionPrefix } from '../objects/keys.ts';
 import type { User } from '../user.ts';
 import type { Step } from './decide-restore.ts';
-import { openEntries } from './open-entries.ts';
+import { decryptEntries } from './open-entries.ts';
 import { planRestore, restore, storedNow } from './restore.ts';
 
 /** The maximum size of an uploaded backup file, in its compressed form. */
@@ -33,21 +33,21 @@ interface RestoreRequest {
  * Handles `POST /restore`. Throws ApiError BadRequest, before changing anything, if the file is not a
  * complete backup.
  */
-export async function answerRestore(
+export async function handleRestore(
   backend: Backend,
   { request, query, user }: RestoreRequest,
 ): Promise<ApiResponse> {
   if (request.method !== 'POST') throw methodNotAllowed(request.method);
   const isTrial = isDryRun(query.getAll('dryRun'));
   const withoutSecrets = flagOf(query, 'withoutSecrets');
-  const backup = await openEntries(backend, await readBackup(await fileOf(request)), { withoutSecrets });
+  const backup = await decryptEntries(backend, await readBackup(await fileOf(request)), { withoutSecrets });
   if (isTrial) return jsonResponse(200, report(backup, await planRestore(backend, backup)));
   const { time, revision } = backup;
   backend.logger.warn({ user: user.name, time, revision }, 'restoring a backup');
   return jsonResponse(200, report(backup, await restore(backend, backup)));
 }
 
-export async function answerBackup(
+export async function handleBackup(
   { stored, cache, clock }: Backend,
   { method }: ApiRequest,
 ): Promise<ApiResponse> {
@@ -57,7 +57,7 @@ export async function answerBackup(
   const head = { cluster, time: timestamp(clock.now()), revision };
   const all = async function* (): AsyncGenerator<BackupEntry> {
     yield* entries;
-    yield* allUnder(stored, versionPrefix, { revision });
+    yield* scanPrefix(stored, versionPrefix, { revision });
   };
   return bytesResponse(200, writeBackup(head, all()), {
     'content-type': 'application/gzip',

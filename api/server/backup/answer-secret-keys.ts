@@ -27,11 +27,11 @@ export function isKeyExchange({ request, path, user }: KeysRequest): boolean {
   return path === secretKeysContentPath && request.method === 'GET' && user.name === componentNames.apiServer;
 }
 
-export async function answerSecretKeys(
+export async function handleSecretKeys(
   { secretKeys, logger }: Backend,
-  asked: KeysRequest,
+  keysRequest: KeysRequest,
 ): Promise<ApiResponse> {
-  const { request, path, user } = asked;
+  const { request, path, user } = keysRequest;
   const { method } = request;
   if (path === secretKeysContentPath) {
     if (method === 'POST' && secretKeys) {
@@ -43,7 +43,7 @@ export async function answerSecretKeys(
       return jsonResponse(200, { added: added.map(({ id }) => id) });
     }
     if (method !== 'GET') throw methodNotAllowed(method);
-    if (!isKeyExchange(asked)) logger.warn({ user: user.name }, 'exported the Secret encryption keys');
+    if (!isKeyExchange(keysRequest)) logger.warn({ user: user.name }, 'exported the Secret encryption keys');
     return bytesResponse(200, Buffer.from(printKeys(secretKeys?.keys ?? [])), {
       'content-type': 'text/plain',
     });

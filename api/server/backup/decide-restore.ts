@@ -18,7 +18,7 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import { isClaimKey, kindId } from '../objects/keys.ts';
 import { encodeObject, sameJson } from '../objects/object-bytes.ts';
 import { isMachineRecord } from './machine-records.ts';
-import { type Entry, type Item, makerOf, type RegistryState } from './registry-state.ts';
+import { type Entry, type Item, ownerUidOf, type RegistryState } from './registry-state.ts';
 
 export type Effect = 'put back' | 'change' | 'remove' | 'end';
 
@@ -40,7 +40,7 @@ export interface Step {
  * Returns the object marked for deletion, or undefined if it can be removed immediately (no finalizers or
  * grace period to wait for).
  */
-export type EndObject = (item: Item) => AnyObject | undefined;
+export type MarkForDeletion = (item: Item) => AnyObject | undefined;
 
 const tasks = kindId(names.Task);
 const nodes = kindId(names.Node);
@@ -50,29 +50,34 @@ const claims = kindId(names.PersistentVolumeClaim);
  * Kinds that describe existing infrastructure or data rather than desired state. A restore to the same
  * cluster does not delete or roll back these objects.
  */
-const found = new Set([nodes, claims, kindId(names.PersistentVolume), kindId(names.ServiceCIDR)]);
+const infrastructureKinds = new Set([
+  nodes,
+  claims,
+  kindId(names.PersistentVolume),
+  kindId(names.ServiceCIDR),
+]);
 
-export function decideRestore(saved: RegistryState, now: RegistryState, end: EndObject): Step[] {
+export function decideRestore(saved: RegistryState, now: RegistryState, end: MarkForDeletion): Step[] {
   const isSame = now.cluster !== undefined && now.cluster === saved.cluster;
-  const steps = isSame ? new Return(saved, now, end).steps() : replacement(saved, now, end);
+  const steps = isSame ? new SameClusterRestore(saved, now, end).steps() : replacement(saved, now, end);
   return steps.filter(({ key }) => !isMachineRecord(key, now.objects.has(key)));
 }
 
 /** Plans a restore to the cluster that the backup was taken from. */
-class Return {
+class SameClusterRestore {
   readonly #saved: RegistryState;
   readonly #now: RegistryState;
-  readonly #end: EndObject;
+  readonly #end: MarkForDeletion;
   readonly #staying = new Map<Item, boolean>();
   readonly #claimNamespaces: Set<string | undefined>;
   /**
    * The keys of objects that will be restored from the backup (`#restored`) and of objects that keep their
    * current state (`#retained`).
    */
-  readonly #back = new Set<string>();
-  readonly #kept = new Set<string>();
+  readonly #restored = new Set<string>();
+  readonly #retained = new Set<string>();
 
-  constructor(saved: RegistryState, now: RegistryState, end: EndObject) {
+  constructor(saved: RegistryState, now: RegistryState, end: MarkForDeletion) {
     [this.#saved, this.#now, this.#end] = [saved, now, end];
     const withData = [...now.objects.values()].filter((item) => item.kindId === claims);
     this.#claimNamespaces = new Set(withData.map(({ object }) => object.metadata.namespace));
@@ -89,17 +94,23 @@ class Return {
     const { key, modRevision } = item;
     const old = this.#saved.objects.get(key);
     if (this.#stays(item)) {
-      const isWish = old && makerOf(item) === undefined && !found.has(item.kindId) && !isFormer(old, item);
-      (isWish ? this.#back : this.#kept).add(key);
+      const isDesiredState =
+        old &&
+        ownerUidOf(item) === undefined &&
+        !infrastructureKinds.has(item.kindId) &&
+        !isFormer(old, item);
+      (isDesiredState ? this.#restored : this.#retained).add(key);
       const object =
-        item.kindId === claims ? this.#withoutRemovedOwners(item) : isWish && wishedAgain(old, item);
+        item.kindId === claims
+          ? this.#withoutRemovedOwners(item)
+          : isDesiredState && withRestoredSpec(old, item);
       return object ? { ...putStep(item, object), told: { effect: 'change', object } } : undefined;
     }
-    if (old && item.kindId !== tasks && this.#comesBack(old)) {
-      this.#back.add(key);
+    if (old && item.kindId !== tasks && this.#isRestored(old)) {
+      this.#restored.add(key);
       return { key, modRevision, value: old.value, told: { effect: 'change', object: old.object } };
     }
-    return endStep(item, this.#end, makerOf(item) === undefined || item.kindId === tasks);
+    return endStep(item, this.#end, ownerUidOf(item) === undefined || item.kindId === tasks);
   }
 
   /**
@@ -120,10 +131,10 @@ class Return {
 
   /** Returns the write, if any, for an object that is in the backup but no longer exists. */
   #absentStep(item: Item): Step | undefined {
-    if (this.#now.objects.has(item.key) || !this.#comesBack(item)) return undefined;
-    this.#back.add(item.key);
-    const object = item.kindId === tasks && !isOver(item) ? unplaced(item.object) : item.object;
-    const told = makerOf(item) === undefined ? { told: { effect: 'put back' as const, object } } : {};
+    if (this.#now.objects.has(item.key) || !this.#isRestored(item)) return undefined;
+    this.#restored.add(item.key);
+    const object = item.kindId === tasks && !isFinished(item) ? unscheduled(item.object) : item.object;
+    const told = ownerUidOf(item) === undefined ? { told: { effect: 'put back' as const, object } } : {};
     return { ...putStep({ key: item.key, modRevision: 0 }, object), ...told };
   }
 
@@ -143,9 +154,9 @@ class Return {
 
   #hasReason(item: Item): boolean {
     const { uid, name } = item.object.metadata;
-    if (found.has(item.kindId)) return true;
+    if (infrastructureKinds.has(item.kindId)) return true;
     if (item.kindId === namespaces && this.#claimNamespaces.has(name)) return true;
-    const maker = makerOf(item);
+    const maker = ownerUidOf(item);
     if (maker === undefined) return this.#saved.objects.get(item.key)?.object.metadata.uid === uid;
     const owner = this.#now.withUid(maker);
     return owner !== undefined && this.#stays(owner);
@@ -156,13 +167,13 @@ class Return {
    * together with its owner; if the owner still exists, its controller decides whether to recreate the
    * object.
    */
-  #comesBack(item: Item): boolean {
-    const maker = makerOf(item);
+  #isRestored(item: Item): boolean {
+    const maker = ownerUidOf(item);
     if (item.object.metadata.deletionTimestamp !== undefined || item.kindId === nodes) return false;
     if (maker === undefined) return true;
-    if (item.kindId === tasks && !isOver(item)) return false;
+    if (item.kindId === tasks && !isFinished(item)) return false;
     const owner = this.#now.withUid(maker) ? undefined : this.#saved.withUid(maker);
-    return owner !== undefined && owner !== item && this.#comesBack(owner);
+    return owner !== undefined && owner !== item && this.#isRestored(owner);
   }
 
   /**
@@ -172,8 +183,8 @@ class Return {
   #claimSteps(): Step[] {
     const wanted = new Map<string, Entry>();
     for (const [state, holders] of [
-      [this.#now, this.#kept],
-      [this.#saved, this.#back],
+      [this.#now, this.#retained],
+      [this.#saved, this.#restored],
     ] as const)
       for (const record of state.records.values())
         if (isClaim(record) && holders.has(holderOf(record))) wanted.set(record.key, record);
@@ -193,24 +204,27 @@ function isFormer({ object: { metadata } }: Item, item: Item): boolean {
  * Returns `item` with its desired state reset to the backup and its current status retained, or undefined if
  * nothing differs.
  */
-function wishedAgain(old: Item, item: Item): AnyObject | undefined {
-  const { status: _before, metadata, ...wish } = old.object;
+function withRestoredSpec(old: Item, item: Item): AnyObject | undefined {
+  const { status: _before, metadata, ...desired } = old.object;
   const { status, metadata: current, ...present } = item.object;
   // Take a Namespace's status from the backup, because its status records whether it is terminating.
   const observed = item.kindId === namespaces ? old.object.status : status;
-  const isOther = !sameJson(wish, present);
-  const isSame = !isOther && sameJson(settled(metadata), settled(current)) && sameJson(observed, status);
+  const isOther = !sameJson(desired, present);
+  const isSame =
+    !isOther &&
+    sameJson(comparableMetadata(metadata), comparableMetadata(current)) &&
+    sameJson(observed, status);
   if (isSame) return undefined;
   const { generation = 1 } = current;
   const next = { ...metadata, generation: isOther ? generation + 1 : generation };
-  return { ...wish, metadata: next, ...(observed === undefined ? {} : { status: observed }) } as AnyObject;
+  return { ...desired, metadata: next, ...(observed === undefined ? {} : { status: observed }) } as AnyObject;
 }
 
 /**
  * Returns the metadata without `generation` and `managedFields`, which only track changes and are ignored in
  * comparisons.
  */
-function settled({
+function comparableMetadata({
   generation: _generation,
   managedFields: _fields,
   ...rest
@@ -222,7 +236,7 @@ function settled({
  * Plans a restore to a different cluster: the store is replaced by the backup, except that nodes that have
  * already joined are retained.
  */
-function replacement(saved: RegistryState, now: RegistryState, end: EndObject): Step[] {
+function replacement(saved: RegistryState, now: RegistryState, end: MarkForDeletion): Step[] {
   const steps: Step[] = [];
   for (const old of saved.objects.values()) {
     const item = now.objects.get(old.key);
@@ -231,7 +245,7 @@ function replacement(saved: RegistryState, now: RegistryState, end: EndObject): 
     if (item && sameJson(item.object, object)) continue;
     steps.push({
       ...putStep(place, object),
-      ...(makerOf(old) === undefined ? { told: { effect: item ? 'change' : 'put back', object } } : {}),
+      ...(ownerUidOf(old) === undefined ? { told: { effect: item ? 'change' : 'put back', object } } : {}),
     });
   }
   for (const { key, modRevision, kindId: kind, object } of now.objects.values())
@@ -253,8 +267,9 @@ function joinedAgain(old: Item, { object }: Item): AnyObject {
  * Returns the object to restore. An unfinished AtMostOnce task is restored as terminating, because a
  * replacement may have been started after the backup was taken.
  */
-function orEnded(item: Item, end: EndObject): AnyObject {
-  const mustEnd = item.kindId === tasks && item.object.spec?.['runPolicy'] === 'AtMostOnce' && !isOver(item);
+function orEnded(item: Item, end: MarkForDeletion): AnyObject {
+  const mustEnd =
+    item.kindId === tasks && item.object.spec?.['runPolicy'] === 'AtMostOnce' && !isFinished(item);
   return (mustEnd && end(item)) || item.object;
 }
 
@@ -262,10 +277,12 @@ function putStep({ key, modRevision }: Pick<Step, 'key' | 'modRevision'>, object
   return { key, modRevision, value: encodeObject({ group: '' }, object) };
 }
 
-function endStep(item: Item, end: EndObject, isTold: boolean): Step | undefined {
+function endStep(item: Item, end: MarkForDeletion, isReported: boolean): Step | undefined {
   const { key, modRevision, object } = item;
   const isTask = item.kindId === tasks;
-  const told = isTold ? { told: { effect: isTask ? ('end' as const) : ('remove' as const), object } } : {};
+  const told = isReported
+    ? { told: { effect: isTask ? ('end' as const) : ('remove' as const), object } }
+    : {};
   const ending = end(item);
   if (!ending) return { key, modRevision, value: undefined, ...told };
   return sameJson(ending, object) ? undefined : { ...putStep(item, ending), ...told };
@@ -288,7 +305,7 @@ function holderOf({ value }: Entry): string {
   return JSON.parse(value.toString()) as string;
 }
 
-function isOver({ object }: Item): boolean {
+function isFinished({ object }: Item): boolean {
   return isTerminal(object.status?.['phase'] as TaskPhase | undefined);
 }
 
@@ -296,7 +313,7 @@ function isOver({ object }: Item): boolean {
  * Resets a standalone task, which no controller would recreate, to Pending so that it is scheduled again. Its
  * former node may no longer have capacity for it.
  */
-function unplaced({ status: _status, spec, ...rest }: AnyObject): AnyObject {
-  const { nodeName: _node, ...wish } = spec ?? {};
-  return { ...rest, spec: wish, status: { phase: 'Pending' } };
+function unscheduled({ status: _status, spec, ...rest }: AnyObject): AnyObject {
+  const { nodeName: _node, ...desired } = spec ?? {};
+  return { ...rest, spec: desired, status: { phase: 'Pending' } };
 }

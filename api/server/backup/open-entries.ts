@@ -4,11 +4,11 @@
  */
 import { ApiError } from '../../meta/api-error.ts';
 import type { Backup, BackupEntry } from '../../meta/backup-file.ts';
-import { sealingKeyOf } from '../../meta/sealing-key.ts';
+import { encryptionKeyIdOf } from '../../meta/sealing-key.ts';
 import type { Backend } from '../call.ts';
 import { registryPrefix } from '../objects/keys.ts';
 
-export interface OpenOptions {
+export interface DecryptOptions {
   /**
    * Whether to skip Secrets that cannot be decrypted, leaving the cluster's current copies unchanged, instead
    * of failing.
@@ -20,17 +20,17 @@ export interface OpenOptions {
  * Returns the backup with its Secrets decrypted. Throws ApiError Conflict with the IDs of any missing keys.
  * Historical versions of Secrets that cannot be decrypted are dropped.
  */
-export async function openEntries(
+export async function decryptEntries(
   { secretKeys, store }: Pick<Backend, 'secretKeys' | 'store'>,
   { entries, ...head }: Backup,
-  { withoutSecrets }: OpenOptions,
+  { withoutSecrets }: DecryptOptions,
 ): Promise<Backup> {
-  const sealed = entries.flatMap(({ value }) => sealingKeyOf(value) ?? []);
+  const sealed = entries.flatMap(({ value }) => encryptionKeyIdOf(value) ?? []);
   await secretKeys?.find([...new Set(sealed)]);
   const opened = entries.map(({ key, value }) => ({ key, value: openedBy(secretKeys, { key, value }) }));
-  const closed = entries.filter(({ key }, at) => !opened[at]?.value && key.startsWith(registryPrefix));
-  if (closed.length > 0 && !withoutSecrets) throw missingKeys(closed);
-  const present = closed.map(async ({ key }) => (await store.get(key)).kv);
+  const undecryptable = entries.filter(({ key }, at) => !opened[at]?.value && key.startsWith(registryPrefix));
+  if (undecryptable.length > 0 && !withoutSecrets) throw missingKeys(undecryptable);
+  const present = undecryptable.map(async ({ key }) => (await store.get(key)).kv);
   const kept = (await Promise.all(present)).flatMap((kv) => (kv ? { key: kv.key, value: kv.value } : []));
   return {
     ...head,
@@ -39,13 +39,13 @@ export async function openEntries(
 }
 
 function openedBy(secretKeys: Backend['secretKeys'], entry: BackupEntry): Buffer | undefined {
-  return sealingKeyOf(entry.value) === undefined ? entry.value : secretKeys?.tryOpen(entry);
+  return encryptionKeyIdOf(entry.value) === undefined ? entry.value : secretKeys?.tryOpen(entry);
 }
 
-function missingKeys(closed: readonly BackupEntry[]): ApiError {
-  const ids = [...new Set(closed.map(({ value }) => sealingKeyOf(value)))].join(', ');
-  const [first = ''] = closed.map(({ key }) => key.split('/').slice(-2).join('/'));
-  const more = closed.length > 1 ? ` and ${closed.length - 1} more` : '';
+function missingKeys(undecryptable: readonly BackupEntry[]): ApiError {
+  const ids = [...new Set(undecryptable.map(({ value }) => encryptionKeyIdOf(value)))].join(', ');
+  const [first = ''] = undecryptable.map(({ key }) => key.split('/').slice(-2).join('/'));
+  const more = undecryptable.length > 1 ? ` and ${undecryptable.length - 1} more` : '';
   return new ApiError(
     'Conflict',
     `nothing was changed: the backup's Secrets (${first}${more}) are encrypted with the key ${ids}, which this cluster does not have. ` +

@@ -22,15 +22,15 @@ export interface Item extends Entry {
   object: AnyObject;
 }
 
-const passingKinds = new Set([
+const transientKinds = new Set([
   'coordination.k8s.io/leases',
   'core/events',
   'certificates.k8s.io/certificatesigningrequests',
 ]);
 
-export function isPassing({ key, leaseId = 0 }: { key: string; leaseId?: number }): boolean {
+export function isTransient({ key, leaseId = 0 }: { key: string; leaseId?: number }): boolean {
   const parsed = parseStoreKey(key);
-  if (parsed.type === 'object') return leaseId !== 0 || passingKinds.has(parsed.kindId);
+  if (parsed.type === 'object') return leaseId !== 0 || transientKinds.has(parsed.kindId);
   // Of the non-object keys, only allocation and claim records are backed up, because they belong to objects.
   // The rest is transient coordination state between API servers.
   return !isAllocationKey(key) && !isClaimKey(key);
@@ -44,7 +44,7 @@ export class RegistryState {
 
   constructor(entries: Iterable<Entry & { leaseId?: number }>) {
     for (const entry of entries) {
-      if (isPassing(entry)) continue;
+      if (isTransient(entry)) continue;
       const { key, value, modRevision } = entry;
       const parsed = parseStoreKey(key);
       if (parsed.type !== 'object') {
@@ -78,7 +78,7 @@ export const clusterKey = `${registryPrefix}${kindId(names.Namespace)}/kube-syst
  * Returns the UID of the object's controller, or else of its first owner. Returns undefined if it has no
  * owner.
  */
-export function makerOf({ object }: Item): string | undefined {
+export function ownerUidOf({ object }: Item): string | undefined {
   const { ownerReferences = [] } = object.metadata;
   return (ownerReferences.find(({ controller }) => controller) ?? ownerReferences[0])?.uid;
 }

@@ -6,7 +6,7 @@
 import type { BackupEntry } from '../../meta/backup-file.ts';
 import type { Store } from '../../store/store.ts';
 import { versionPrefix } from '../objects/keys.ts';
-import { readVersion, rememberedSeconds } from '../writes/versions.ts';
+import { readVersion, historyRetentionSeconds } from '../writes/versions.ts';
 
 const bytesAtOnce = 512 * 1024;
 const putsAtOnce = 100;
@@ -15,7 +15,7 @@ export const isVersion = ({ key }: BackupEntry): boolean => key.startsWith(versi
 
 export async function putVersions(store: Store, versions: readonly BackupEntry[]): Promise<void> {
   if (versions.length === 0) return;
-  const leaseId = await store.grantLease(rememberedSeconds);
+  const leaseId = await store.grantLease(historyRetentionSeconds);
   for (const batch of batchesOf(versions)) {
     const operations = batch.map((entry) => ({ type: 'put', ...entry, leaseId }) as const);
     await store.transact({ compares: [], operations });
@@ -34,10 +34,10 @@ function* batchesOf(versions: readonly BackupEntry[]): Generator<BackupEntry[]> 
     if (known) known.push(version);
     else byObject.set(object, [version]);
   }
-  const pasts = [...byObject.values()].map(inOrder);
-  for (let left = Math.max(...pasts.map(({ length }) => length)); left > 0; left--) {
+  const histories = [...byObject.values()].map(inOrder);
+  for (let left = Math.max(...histories.map(({ length }) => length)); left > 0; left--) {
     let [batch, bytes]: [BackupEntry[], number] = [[], 0];
-    for (const past of pasts) {
+    for (const past of histories) {
       const version = past[past.length - left];
       if (!version) continue;
       if (batch.length === putsAtOnce || bytes + version.value.length > bytesAtOnce) {

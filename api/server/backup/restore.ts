@@ -21,9 +21,9 @@ import type { Backend } from '../call.ts';
 import { kindId, registryPrefix, restoringKey } from '../objects/keys.ts';
 import { isDoneDeleting, markDeleted } from '../objects/object-lifecycle.ts';
 import { createInitialObjects } from '../reconcilers/bootstrap.ts';
-import { decideRestore, type EndObject, type Step } from './decide-restore.ts';
+import { decideRestore, type MarkForDeletion, type Step } from './decide-restore.ts';
 import { keepRevocations } from './keep-revocations.ts';
-import { clusterKey, isPassing, RegistryState } from './registry-state.ts';
+import { clusterKey, isTransient, RegistryState } from './registry-state.ts';
 import { isVersion, putVersions } from './restore-versions.ts';
 
 /** The limits of one restore transaction. By default, etcd allows 128 operations and 1.5 MiB. */
@@ -43,7 +43,7 @@ const pollMs = 20;
  */
 const maxRounds = 20;
 
-type Parts = Pick<Backend, 'store' | 'cache' | 'clock' | 'kinds' | 'logger'>;
+type RestoreBackend = Pick<Backend, 'store' | 'cache' | 'clock' | 'kinds' | 'logger'>;
 
 /** Returns all store entries that belong in a backup, read at a single revision. */
 export async function storedNow(
@@ -56,7 +56,7 @@ export async function storedNow(
 async function* entriesFrom(store: Store, first: ListResult): AsyncGenerator<KeyValue> {
   const { revision } = first;
   for (let page = first; ; ) {
-    for (const kv of page.items) if (!isPassing(kv)) yield kv;
+    for (const kv of page.items) if (!isTransient(kv)) yield kv;
     const last = page.items.at(-1);
     if (!page.more || !last) return;
     page = await store.list(registryPrefix, { limit: listPage, revision, after: last.key });
@@ -64,12 +64,12 @@ async function* entriesFrom(store: Store, first: ListResult): AsyncGenerator<Key
 }
 
 /** Returns the writes that restoring the backup would perform now. */
-export async function planRestore(parts: Parts, { entries }: Backup): Promise<Step[]> {
+export async function planRestore(parts: RestoreBackend, { entries }: Backup): Promise<Step[]> {
   const current: KeyValue[] = [];
   for await (const kv of (await storedNow(parts.store)).entries) current.push(kv);
   const now = new RegistryState(current);
   const saved = entries.filter((entry) => !isVersion(entry)).map((entry) => ({ ...entry, modRevision: 0 }));
-  return decideRestore(new RegistryState(keepRevocations(saved, now)), now, endingIn(parts));
+  return decideRestore(new RegistryState(keepRevocations(saved, now)), now, deletionMarker(parts));
 }
 
 /**
@@ -77,7 +77,7 @@ export async function planRestore(parts: Parts, { entries }: Backup): Promise<St
  * Conflict if another restore is in progress.
  */
 export async function restore(backend: Backend, backup: Backup): Promise<Step[]> {
-  const closing = await closeCluster(backend);
+  const closing = await acquireRestoreLock(backend);
   try {
     const { kv: known } = await backend.store.get(clusterKey);
     let written: Step[] | undefined;
@@ -103,7 +103,12 @@ function uidOf(kv: KeyValue | undefined): string | undefined {
 }
 
 /** Takes the restore lock. From then until `open` is called, every API server rejects reads and writes. */
-async function closeCluster({ store, cache, clock, logger }: Parts): Promise<{ open(): Promise<void> }> {
+async function acquireRestoreLock({
+  store,
+  cache,
+  clock,
+  logger,
+}: RestoreBackend): Promise<{ open(): Promise<void> }> {
   const leaseId = await store.grantLease(leaseSeconds);
   const { succeeded } = await store.transact({
     compares: [{ key: restoringKey, modRevision: 0 }],
@@ -119,15 +124,15 @@ async function closeCluster({ store, cache, clock, logger }: Parts): Promise<{ o
     clock,
     logger,
   }).start();
-  const turns = async (isClosed: boolean): Promise<void> => {
+  const waitForRestoring = async (isClosed: boolean): Promise<void> => {
     while (cache.isRestoring !== isClosed) await sleep(clock, pollMs);
   };
-  await turns(true);
+  await waitForRestoring(true);
   return {
     async open() {
       await keeping.stop();
       await store.revokeLease(leaseId);
-      await turns(false);
+      await waitForRestoring(false);
     },
   };
 }
@@ -162,7 +167,7 @@ function* batchesOf(steps: readonly Step[]): Generator<Step[]> {
 }
 
 /** Returns a function that marks an object for deletion in the same way as a delete request. */
-function endingIn({ kinds, clock }: Parts): EndObject {
+function deletionMarker({ kinds, clock }: RestoreBackend): MarkForDeletion {
   const byId = new Map<string, AnyKind>();
   for (const { kind } of kinds.all()) if (!kind.viewOf) byId.set(kindId(kind), kind);
   const nowMs = clock.now();

@@ -11,7 +11,7 @@ import { names } from '../../kinds/names.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';
 import type { PersistentVolumeClaim } from '../../kinds/storage/persistent-volume-claim.ts';
 import type { StorageClass } from '../../kinds/storage/storage-class.ts';
-import { localProvisioner, nodeOfVolume, wantsMore } from '../../kinds/storage/volume-names.ts';
+import { localProvisioner, nodeOfVolume, unsupportedClaimReason } from '../../kinds/storage/volume-names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { claimKeysOf } from '../../kinds/tasks/task-references.ts';
 import type { Compare, KeyValue, Operation } from '../../store/store.ts';
@@ -26,26 +26,26 @@ import { bytesOf, localVolume } from '../writes/local-volume.ts';
 type ClaimBackend = Pick<Backend, 'writes' | 'cache' | 'clock' | 'random'>;
 
 /** The last known state of a PersistentVolumeClaim and of the volume that it is bound to. */
-interface ClaimSight {
+interface ClaimSnapshot {
   claim?: PersistentVolumeClaim;
   revision: number;
   volume?: PersistentVolume;
 }
 
-export class ClaimSights {
+export class ClaimSnapshots {
   readonly backend: ClaimBackend;
-  readonly #seen = new Map<string, ClaimSight>();
+  readonly #seen = new Map<string, ClaimSnapshot>();
 
   constructor(backend: ClaimBackend) {
     this.backend = backend;
   }
 
-  of(key: string): ClaimSight {
+  of(key: string): ClaimSnapshot {
     const known = this.#seen.get(key);
     if (known) return known;
     const { cache } = this.backend;
     const claim = cache.kind(names.PersistentVolumeClaim).get(key);
-    const sight = sightOf(claim, (name) => cache.kind(names.PersistentVolume).get(name));
+    const sight = snapshotOf(claim, (name) => cache.kind(names.PersistentVolume).get(name));
     this.#seen.set(key, sight);
     return sight;
   }
@@ -61,12 +61,12 @@ export class ClaimSights {
   /** Records the claim as just read from the store, and reads its volume from the store as well. */
   async learn(key: string, kv: KeyValue | undefined): Promise<void> {
     const claim = kv && CachedObject.fromStore(key, kv);
-    const { volumeName } = sightOf(claim, () => undefined).claim?.spec ?? {};
+    const { volumeName } = snapshotOf(claim, () => undefined).claim?.spec ?? {};
     const volume =
       volumeName === undefined ? undefined : await this.#read(names.PersistentVolume, volumeName);
     this.#seen.set(
       key,
-      sightOf(claim, (name) => volume && CachedObject.fromStore(name, volume)),
+      snapshotOf(claim, (name) => volume && CachedObject.fromStore(name, volume)),
     );
   }
 
@@ -75,10 +75,10 @@ export class ClaimSights {
   }
 }
 
-function sightOf(
+function snapshotOf(
   claim: CachedObject | undefined,
   volumeOf: (name: string) => CachedObject | undefined,
-): ClaimSight {
+): ClaimSnapshot {
   if (!claim) return { revision: 0 };
   const seen = claim.parse<PersistentVolumeClaim>();
   const { volumeName } = seen.spec;
@@ -103,12 +103,12 @@ export interface TaskClaims {
 }
 
 export class ClaimPlan {
-  readonly #sights: ClaimSights;
+  readonly #snapshots: ClaimSnapshots;
   readonly #used = new Set<string>();
   readonly #made = new Map<string, PersistentVolume>();
 
-  constructor(sights: ClaimSights) {
-    this.#sights = sights;
+  constructor(sights: ClaimSnapshots) {
+    this.#snapshots = sights;
   }
 
   /**
@@ -118,7 +118,7 @@ export class ClaimPlan {
   look(task: Task, node: string, space: NodeSpace): TaskClaims | string {
     const looked: TaskClaims = { paths: {}, keys: claimKeysOf(task), made: new Map(), bytes: 0 };
     for (const key of looked.keys) {
-      const { claim, volume: bound } = this.#sights.of(key);
+      const { claim, volume: bound } = this.#snapshots.of(key);
       const name = key.slice(key.indexOf('/') + 1);
       if (!claim) return `persistentvolumeclaim ${JSON.stringify(name)} not found`;
       const known = this.#made.get(key) ?? bound;
@@ -153,7 +153,7 @@ export class ClaimPlan {
     return [
       ...[...this.#used].map((key) => ({
         key: storeKey(names.PersistentVolumeClaim, key),
-        modRevision: this.#sights.of(key).revision,
+        modRevision: this.#snapshots.of(key).revision,
       })),
       ...[...this.#made.values()].map(({ metadata }) => ({
         key: storeKey(names.PersistentVolume, metadata.name),
@@ -164,7 +164,7 @@ export class ClaimPlan {
 
   get operations(): Operation[] {
     return [...this.#made].flatMap(([key, volume]): Operation[] => {
-      const claim = this.#sights.of(key).claim!;
+      const claim = this.#snapshots.of(key).claim!;
       const bound = { ...claim, spec: { ...claim.spec, volumeName: volume.metadata.name } };
       return [
         putOf(names.PersistentVolumeClaim, key, bound),
@@ -174,7 +174,7 @@ export class ClaimPlan {
   }
 
   async learn(current: readonly (KeyValue | undefined)[]): Promise<void> {
-    await Promise.all([...this.#used].map((key, index) => this.#sights.learn(key, current[index])));
+    await Promise.all([...this.#used].map((key, index) => this.#snapshots.learn(key, current[index])));
   }
 
   #make(
@@ -182,9 +182,9 @@ export class ClaimPlan {
     { node, space }: { node: string; space: NodeSpace },
   ): PersistentVolume | string {
     const { volumeName, storageClassName = '', accessModes } = claim.spec;
-    const { cache, clock, random } = this.#sights.backend;
+    const { cache, clock, random } = this.#snapshots.backend;
     if (volumeName !== undefined) return `is waiting for volume ${volumeName}`;
-    const more = wantsMore(claim);
+    const more = unsupportedClaimReason(claim);
     if (more !== undefined) return more;
     const found = cache.kind(names.StorageClass).get(storageClassName);
     const storageClass = found?.parse<StorageClass>();

@@ -10,7 +10,7 @@
 
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
-import { mayBorrow, roomOf } from '../../kinds/scheduling/reclaimed-resources.ts';
+import { mayBorrow, schedulableCapacity } from '../../kinds/scheduling/reclaimed-resources.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal } from '../../kinds/tasks/task-phase.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -28,7 +28,7 @@ import {
   type AllocationRecord,
   allocationWrite,
   diskResource,
-  misfit,
+  whyNotFitting,
   type NodeSpace,
   type PlannedRecord,
   readAllocation,
@@ -38,9 +38,9 @@ import {
   taskAllocation,
   withDevices,
 } from '../writes/allocation.ts';
-import { withAllottedPorts } from '../writes/allotted-ports.ts';
+import { withAllocatedPorts } from '../writes/allotted-ports.ts';
 import { takenWithUnit, unitFor } from '../writes/unit-room.ts';
-import { ClaimPlan, ClaimSights, type TaskClaims } from './bind-claims.ts';
+import { ClaimPlan, ClaimSnapshots, type TaskClaims } from './bind-claims.ts';
 
 export interface BindRequest {
   namespace: string;
@@ -88,7 +88,7 @@ interface SeenNode {
   record: AllocationRecord | PlannedRecord | undefined;
 }
 
-interface Verdict {
+interface BindDecision {
   accepted: Accepted[];
   refused: Map<BindRequest, ApiError>;
   /** The updated allocation of each node that receives a task, keyed by node name. */
@@ -106,7 +106,7 @@ export class BindTransaction {
   #open: readonly BindRequest[];
   readonly #nodes = new Map<string, SeenNode>();
   readonly #tasks = new Map<string, CachedObject | undefined>();
-  readonly #claims: ClaimSights;
+  readonly #claims: ClaimSnapshots;
   /**
    * Whether the nodes, tasks and claims were read from the store rather than the cache. Only then is a
    * rejection final.
@@ -115,7 +115,7 @@ export class BindTransaction {
 
   constructor(backend: BindBackend, requests: readonly BindRequest[], rules: BindRules) {
     this.#backend = backend;
-    this.#claims = new ClaimSights(backend);
+    this.#claims = new ClaimSnapshots(backend);
     this.#rules = rules;
     this.#open = requests;
     const { cache, allocations } = backend;
@@ -146,56 +146,56 @@ export class BindTransaction {
   }
 
   async #attempt(outcomes: Map<BindRequest, BindOutcome>): Promise<void> {
-    const verdict = this.#decide();
-    const { accepted, refused } = verdict;
+    const decision = this.#decide();
+    const { accepted, refused } = decision;
     if (accepted.length > 0 && !(this.#rules.atomic && refused.size > 0)) {
-      const result = await this.#commit(verdict);
-      if (!result.succeeded) return await this.#learn(verdict, result.current);
+      const result = await this.#commit(decision);
+      if (!result.succeeded) return await this.#learn(decision, result.current);
       for (const { request } of accepted) outcomes.set(request, undefined);
       this.#open = [...refused.keys()];
     }
     if (refused.size === 0) return;
     if (!this.#fresh) return this.#refetch();
     for (const request of this.#open)
-      outcomes.set(request, refused.get(request) ?? thrownAway(request, refused));
+      outcomes.set(request, refused.get(request) ?? abortedWithPlan(request, refused));
     this.#open = [];
   }
 
-  #decide(): Verdict {
+  #decide(): BindDecision {
     const claims = new ClaimPlan(this.#claims);
-    const verdict: Verdict = { accepted: [], refused: new Map(), allocations: new Map(), claims };
+    const decision: BindDecision = { accepted: [], refused: new Map(), allocations: new Map(), claims };
     const spaces = new Map<string, NodeSpace>();
     for (const request of this.#open) {
       const seen = this.#nodes.get(request.node);
       const space = seen && (spaces.get(request.node) ?? this.#spaceOf(request.node, seen));
       if (space instanceof ApiError || !space) {
-        verdict.refused.set(request, space ?? notFound(names.Node, request.node));
+        decision.refused.set(request, space ?? notFound(names.Node, request.node));
         continue;
       }
       spaces.set(request.node, space);
-      this.#decideOne(request, space, verdict);
+      this.#decideOne(request, space, decision);
     }
-    return verdict;
+    return decision;
   }
 
-  #decideOne(request: BindRequest, space: NodeSpace, verdict: Verdict): void {
-    const { accepted, refused, allocations } = verdict;
+  #decideOne(request: BindRequest, space: NodeSpace, decision: BindDecision): void {
+    const { accepted, refused, allocations } = decision;
     const key = keyOf(request);
     const object = this.#tasks.get(key);
     const task = object?.parse<Task>();
-    const refusal = taskRefusal(request, task, space.allocation);
+    const refusal = taskBindError(request, task, space.allocation);
     if (refusal || !object || !task) {
       refused.set(request, refusal ?? notFound(names.Task, request.name));
       return;
     }
-    const fit = fitOf(task, request, { space, claims: verdict.claims });
+    const fit = fitOf(task, request, { space, claims: decision.claims });
     if (typeof fit === 'string') {
       const why = `it does not fit on node ${request.node}: ${fit}`;
       refused.set(request, conflict(names.Task, request.name, why));
       return;
     }
     const { placed, wanted, claimed, taken } = fit;
-    verdict.claims.take(claimed, space);
+    decision.claims.take(claimed, space);
     space.allocation.tasks[key] = wanted;
     addAmounts(space.used, taken);
     allocations.set(request.node, space.allocation);
@@ -216,10 +216,10 @@ export class BindTransaction {
         `the node's allocation changed at revision ${record.modRevision}, after the plan's revision ${revision}`,
       );
     const allocation = readAllocation(record);
-    return { allocation, used: sumOf(allocation), ...node.fact(supplyOf) };
+    return { allocation, used: sumOf(allocation), ...node.fact(nodeSupplyOf) };
   }
 
-  async #commit({ accepted, allocations, claims }: Verdict): Promise<TransactionResult> {
+  async #commit({ accepted, allocations, claims }: BindDecision): Promise<TransactionResult> {
     const records = [...allocations].map(([name, allocation]) => ({
       name,
       ...allocationWrite(name, this.#nodes.get(name)?.record, allocation),
@@ -250,7 +250,10 @@ export class BindTransaction {
   }
 
   /** Updates the known nodes, tasks and claims from the current values that a failed transaction returned. */
-  async #learn({ accepted, allocations, claims }: Verdict, current: (KeyValue | undefined)[]): Promise<void> {
+  async #learn(
+    { accepted, allocations, claims }: BindDecision,
+    current: (KeyValue | undefined)[],
+  ): Promise<void> {
     const count = allocations.size;
     for (const [index, name] of [...allocations.keys()].entries()) {
       const node = current[count + index];
@@ -296,7 +299,7 @@ function keyOf({ namespace, name }: BindRequest): string {
  * Returns the error for a valid bind that fails only because other binds of its all-or-nothing plan were
  * rejected.
  */
-function thrownAway({ name }: BindRequest, refused: ReadonlyMap<BindRequest, ApiError>): ApiError {
+function abortedWithPlan({ name }: BindRequest, refused: ReadonlyMap<BindRequest, ApiError>): ApiError {
   const [first] = refused.values();
   return conflict(
     names.Task,
@@ -306,15 +309,15 @@ function thrownAway({ name }: BindRequest, refused: ReadonlyMap<BindRequest, Api
 }
 
 /** Returns the resources that a node offers to tasks. Meant to be memoized with `CachedObject.fact`. */
-export function supplyOf(node: AnyObject): Omit<NodeSpace, 'allocation' | 'used'> {
+export function nodeSupplyOf(node: AnyObject): Omit<NodeSpace, 'allocation' | 'used'> {
   const { status } = node as Node;
   const devices = (status.devices ?? []).map((device) => device.name);
   const { volumeDirectory, conditions } = status;
   const sharesPorts = conditionOf(conditions, 'Unconfined')?.status === 'True';
-  return { room: roomOf(status), devices, volumeDirectory, sharesPorts };
+  return { room: schedulableCapacity(status), devices, volumeDirectory, sharesPorts };
 }
 
-function taskRefusal(
+function taskBindError(
   { name, uid, node, lent }: BindRequest,
   task: Task | undefined,
   { tasks }: Allocation,
@@ -367,7 +370,7 @@ function fitOf(
   { node, lent }: BindRequest,
   { space, claims }: { space: NodeSpace; claims: ClaimPlan },
 ): Fit | string {
-  const placed = withAllottedPorts(task, space.allocation, space.sharesPorts ? `/${node}` : undefined);
+  const placed = withAllocatedPorts(task, space.allocation, space.sharesPorts ? `/${node}` : undefined);
   if (!placed) return 'all dynamic host ports are in use';
   const claimed = claims.look(placed, node, space);
   if (typeof claimed === 'string') return claimed;
@@ -377,7 +380,7 @@ function fitOf(
   const wanted = withDevices(space, claimed.keys.length > 0 ? { ...asked, claims: claimed.keys } : asked);
   const fromNode =
     unit === undefined ? own.requests : takenWithUnit(space.allocation.tasks, unit, own.requests);
-  const problem = misfit(space, ofTheNode(asked, fromNode, claimed.bytes));
+  const problem = whyNotFitting(space, requiredFromNode(asked, fromNode, claimed.bytes));
   const taken = unit === undefined ? takenBy(asked) : fromNode;
   return problem ?? (wanted ? { placed, wanted, claimed, taken } : 'no device has enough free capacity');
 }
@@ -387,7 +390,7 @@ function fitOf(
  * does not cover, plus the disk space of its new volumes. Those volumes keep their space after the task is
  * deleted.
  */
-function ofTheNode(
+function requiredFromNode(
   { unit: _unit, ...own }: TaskAllocation,
   requests: ResourceAmounts,
   bytes: number,

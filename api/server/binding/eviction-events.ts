@@ -17,7 +17,7 @@ const kind = anyKind(eventKind);
 const atOnce = 32;
 const maxMessageLength = 1024;
 
-interface Teller {
+interface EventSource {
   /** The component that decided on the eviction. */
   component: string;
   type: Event['type'];
@@ -30,10 +30,10 @@ interface Teller {
 export async function reportEvictions(
   { objects, clock, random, logger }: Pick<Backend, 'objects' | 'clock' | 'random' | 'logger'>,
   victims: readonly Task[],
-  teller: Teller,
+  eventSource: EventSource,
 ): Promise<void> {
   await mapConcurrently(victims, atOnce, async (victim) => {
-    const event = evictionEvent(victim, teller, clock.now());
+    const event = evictionEvent(victim, eventSource, clock.now());
     stampObject(event, { nowMs: clock.now(), random });
     try {
       await objects.create(kind, event, { dryRun: false });
@@ -49,7 +49,7 @@ export async function reportEvictions(
  */
 function evictionEvent(
   { metadata, spec, status }: Task,
-  { component, type }: Teller,
+  { component, type }: EventSource,
   nowMs: number,
 ): AnyObject {
   const { namespace, name, uid = '' } = metadata;

@@ -12,8 +12,8 @@ import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { conflict } from '../objects/object-lifecycle.ts';
 import type { Placement } from '../writes/allocated-writes.ts';
-import { misfit, sumOf, taskAllocation } from '../writes/allocation.ts';
-import { supplyOf } from './bind-transaction.ts';
+import { whyNotFitting, sumOf, taskAllocation } from '../writes/allocation.ts';
+import { nodeSupplyOf } from './bind-transaction.ts';
 
 /**
  * Returns the node allocation step for a task that is created with `spec.nodeName`, and sets its Scheduled
@@ -42,7 +42,7 @@ export function placementOf(
       const used = sumOf(allocation);
       const why = Object.hasOwn(allocation.tasks, key)
         ? 'the node still has resources allocated to an earlier task with the same name'
-        : misfit({ allocation, used, ...host.fact(supplyOf) }, held);
+        : whyNotFitting({ allocation, used, ...host.fact(nodeSupplyOf) }, held);
       if (why !== undefined) throw conflict(names.Task, name, `it does not fit on node ${node}: ${why}`);
       return { ...allocation, tasks: { ...allocation.tasks, [key]: held } };
     },

@@ -62,7 +62,9 @@ export async function evictAndNominate(backend: BindBackend, requests: Requests)
   // Wait for the cache, because the victims or their disruption budgets may just have been written through
   // another API server.
   if (disruptions.length > 0) await backend.cache.waitUntilCurrent();
-  const written = await backend.disruptions.keep(disruptions, (guard) => actWithin(guard, backend, requests));
+  const written = await backend.disruptions.keep(disruptions, (guard) =>
+    commitWithRetries(guard, backend, requests),
+  );
   const victims = written.filter(({ metadata }) => metadata.deletionTimestamp !== undefined);
   // Nominated tasks come first in `written`, so the Events are attributed to the preempting task's scheduler,
   // if there is one.
@@ -74,13 +76,13 @@ export async function evictAndNominate(backend: BindBackend, requests: Requests)
  * Commits the nominations and evictions, retrying on conflicts. Returns the updated tasks, with the nominated
  * tasks first.
  */
-async function actWithin(guard: Guard, backend: BindBackend, requests: Requests): Promise<Task[]> {
+async function commitWithRetries(guard: Guard, backend: BindBackend, requests: Requests): Promise<Task[]> {
   const { cache, clock } = backend;
   const keys = [...requests.binds, ...requests.evictions].map(keyOf);
   let read: TaskReader = (key) => cache.kind(names.Task).get(key);
   for (let attempt = 0; attempt < maxAttempts; attempt++) {
     const writes =
-      attempt === 0 ? triedOn(requests, read, clock.now()) : writesOf(requests, read, clock.now());
+      attempt === 0 ? writesFromCache(requests, read, clock.now()) : writesOf(requests, read, clock.now());
     if (writes && (await commit(backend, writes, await guard()))) return writes.map(({ next }) => next);
     read = await fetched(backend, keys);
   }
@@ -95,7 +97,7 @@ async function actWithin(guard: Guard, backend: BindBackend, requests: Requests)
  * Computes the writes from cached state. Returns undefined on an error or a missing task, because the cache
  * may be stale and the caller must retry from the store.
  */
-function triedOn(requests: Requests, read: TaskReader, nowMs: number): Write[] | undefined {
+function writesFromCache(requests: Requests, read: TaskReader, nowMs: number): Write[] | undefined {
   try {
     return requests.evictions.every((eviction) => read(keyOf(eviction)))
       ? writesOf(requests, read, nowMs)

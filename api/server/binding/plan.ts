@@ -72,7 +72,7 @@ async function commitTogether(backend: BindBackend, plan: Plan, outcomes: Outcom
 async function bindEach(backend: BindBackend, { revision, binds }: Plan, outcomes: Outcomes): Promise<void> {
   const byNode = groupedByNode(binds.filter(({ evictions }) => evictions.length === 0));
   await mapConcurrently([...byNode.values()], nodesAtOnce, async (list) => {
-    for (const some of inPortions(backend, list))
+    for (const some of inBatches(backend, list))
       await bindAtOnce(backend, some, { rules: { atomic: false, revision }, outcomes });
   });
 }
@@ -95,7 +95,7 @@ async function bindAtOnce(
  * Splits a node's binds into batches that fit in one transaction. A task with PersistentVolumeClaims gets its
  * own batch, because it may write several additional objects.
  */
-function inPortions({ cache }: BindBackend, list: readonly BindRequest[]): BindRequest[][] {
+function inBatches({ cache }: BindBackend, list: readonly BindRequest[]): BindRequest[][] {
   const hasClaims = ({ namespace, name }: BindRequest): boolean =>
     cache.kind(names.Task).get(`${namespace}/${name}`)?.bytes.includes('"persistentVolumeClaim"') ?? false;
   const portions = list.filter(hasClaims).map((one) => [one]);

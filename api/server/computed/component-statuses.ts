@@ -11,7 +11,7 @@ import type { Backend, Call } from '../call.ts';
 import type { ApiResponse } from '../http/request.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
-import { listAnswer, objectAnswer } from '../responses/answer.ts';
+import { listResponse, objectResponse } from '../responses/answer.ts';
 
 /** Maps each Kubernetes component name to the name of its leader election Lease in Gantry. */
 const leases = { 'controller-manager': 'gantry-controllers', scheduler: 'gantry-scheduler' };
@@ -20,7 +20,7 @@ export function isComponentsPath({ group, resource }: Call['path']): boolean {
   return group === componentStatusKind.group && resource === componentStatusKind.plural;
 }
 
-export async function answerComponents(call: Call): Promise<ApiResponse> {
+export async function handleComponentStatuses(call: Call): Promise<ApiResponse> {
   const { backend, path } = call;
   const store = await backend.cache.waitUntilCurrent().then(
     () => undefined,
@@ -30,10 +30,10 @@ export async function answerComponents(call: Call): Promise<ApiResponse> {
     ...Object.entries(leases).map(([name, lease]) => component(name, leaseProblem(backend, lease))),
     component('etcd-0', store),
   ].map((status) => new CachedObject(status.metadata.name, 0, Buffer.from(JSON.stringify(status))));
-  if (path.name === undefined) return listAnswer(call, all, { resourceVersion: '' });
+  if (path.name === undefined) return listResponse(call, all, { resourceVersion: '' });
   const one = all.find(({ key }) => key === path.name);
   if (!one) throw notFound(componentStatusKind, path.name);
-  return objectAnswer(call, one);
+  return objectResponse(call, one);
 }
 
 function component(name: string, problem: string | undefined): ComponentStatus {

@@ -8,25 +8,25 @@ import { controllerOf } from '../../meta/object-meta.ts';
 import { badParameter, countOf } from '../../meta/query-values.ts';
 import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
 import type { ApiResponse } from '../http/request.ts';
-import { allUnder } from '../objects/all-under.ts';
+import { scanPrefix } from '../objects/all-under.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { versionsKey, versionsPrefix } from '../objects/keys.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
-import { listAnswer, objectAnswer } from '../responses/answer.ts';
+import { listResponse, objectResponse } from '../responses/answer.ts';
 import { nodeNameOf } from '../user.ts';
 import { parseSelection, selects, selectsConverted } from '../watch/selection.ts';
-import { pastBegins } from '../writes/former-namespaces.ts';
-import { isRemembered, type PastVersion, readVersion } from '../writes/versions.ts';
+import { historyStartTime } from '../writes/former-namespaces.ts';
+import { hasHistory, type HistoryRecord, readVersion } from '../writes/versions.ts';
 
-export function asksForPast({ verb, path, query }: Call): boolean {
+export function isPointInTimeRead({ verb, path, query }: Call): boolean {
   return (verb === 'get' || verb === 'list') && path.subresource === undefined && query.has('at');
 }
 
-export async function answerPast(call: Call): Promise<ApiResponse> {
+export async function handlePointInTimeRead(call: Call): Promise<ApiResponse> {
   const { backend, served, user, path, query } = call;
   const { kind } = served;
   if (nodeNameOf(user) !== undefined) throw forbiddenToNode(call, 'a node may not read object history');
-  if (!isRemembered(kind))
+  if (!hasHistory(kind))
     throw new ApiError(
       'Expired',
       `no long-term history is recorded for ${kind.plural}; only revisions from the last few minutes are available`,
@@ -39,24 +39,24 @@ export async function answerPast(call: Call): Promise<ApiResponse> {
   const found = await backend.converter.readAll(kind, stored, call.request.signal);
   if (name !== undefined) {
     if (!found[0]) throw notFound(kind, path.name ?? '');
-    return objectAnswer(call, found[0]);
+    return objectResponse(call, found[0]);
   }
   const selection = parseSelection(kind, path.namespace, query);
   const selected = found.filter(
     (object) => selects(selection, object) && selectsConverted(selection, object),
   );
-  return listAnswer(call, selected, { resourceVersion: String(backend.cache.revision) });
+  return listResponse(call, selected, { resourceVersion: String(backend.cache.revision) });
 }
 
 async function objectsAt(
   { backend, user, served: { kind }, path: { namespace } }: Call,
   { atMs, key }: { atMs: number; key?: string },
 ): Promise<CachedObject[]> {
-  const since = await pastBegins(backend, { user, kind, namespace });
+  const since = await historyStartTime(backend, { user, kind, namespace });
   if (since !== undefined && atMs < Date.parse(since)) return [];
   const prefix = versionsPrefix(kind, namespace);
-  const later = new Map<string, PastVersion>();
-  for await (const kv of allUnder(backend.store, key === undefined ? prefix : versionsKey(kind, key))) {
+  const later = new Map<string, HistoryRecord>();
+  for await (const kv of scanPrefix(backend.store, key === undefined ? prefix : versionsKey(kind, key))) {
     const version = readVersion(kv);
     // Skip versions that cannot be decrypted; the next readable version is used instead.
     if (version.unreadable !== undefined || Date.parse(version.time) <= atMs) continue;

@@ -7,18 +7,18 @@ import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
 import { type ApiResponse, jsonResponse } from '../http/request.ts';
 import { versionsKey } from '../objects/keys.ts';
 import { nodeNameOf } from '../user.ts';
-import { pastBegins, readOf } from '../writes/former-namespaces.ts';
+import { historyStartTime, readOf } from '../writes/former-namespaces.ts';
 import { readVersion } from '../writes/versions.ts';
 
-export function asksForVersions({ verb, path, query }: Call): boolean {
+export function isHistoryRequest({ verb, path, query }: Call): boolean {
   return verb === 'get' && path.subresource === undefined && flagOf(query, 'versions');
 }
 
-export async function answerVersions(call: Call): Promise<ApiResponse> {
+export async function handleHistoryRequest(call: Call): Promise<ApiResponse> {
   const { backend, served, user } = call;
   if (nodeNameOf(user) !== undefined) throw forbiddenToNode(call, 'a node may not read object history');
   const { items, revision } = await backend.store.list(versionsKey(served.kind, keyOfCall(call)));
-  const since = (await pastBegins(backend, readOf(call))) ?? '';
+  const since = (await historyStartTime(backend, readOf(call))) ?? '';
   const readable = items
     .map(readVersion)
     .filter(({ unreadable, time }) => unreadable === undefined && time >= since);

@@ -30,7 +30,7 @@ export function isMetricsPath({ group, version }: Call['path']): boolean {
  * Handles a metrics.k8s.io request. Throws ApiError NotFound for an unknown resource or object, and
  * MethodNotAllowed for verbs other than get and list.
  */
-export async function answerMetrics(call: MetricsCall): Promise<ApiResponse> {
+export async function handleResourceMetrics(call: MetricsCall): Promise<ApiResponse> {
   const { path, verb } = call;
   const kind = metricsKinds.find(({ plural }) => plural === path.resource);
   if (!kind || path.subresource !== undefined || (!kind.namespaced && path.namespace !== undefined))

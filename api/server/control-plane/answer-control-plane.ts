@@ -18,7 +18,7 @@ import { names } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import type { EtcdEndpoints } from '../../store/etcd-endpoints.ts';
 import {
-  decideVotes,
+  learnersToPromote,
   type ProbedMember,
   probeMembers,
   promoteById,
@@ -32,10 +32,10 @@ import type { ApiServerAddress } from '../reconcilers/kubernetes-service.ts';
 import type { User } from '../user.ts';
 
 const probeMs = 2000;
-const silent = 'does not respond';
+const unresponsive = 'does not respond';
 const recordKey = `${storeRecord.namespace}/${storeRecord.name}`;
 
-export async function answerControlPlane(
+export async function handleControlPlane(
   backend: Backend,
   { request: { method }, path, user }: { request: ApiRequest; path: string; user: User },
 ): Promise<ApiResponse> {
@@ -56,7 +56,7 @@ async function report(backend: Backend): Promise<ControlPlaneReport> {
 
 function reportMember({ name, peerUrl, isLearner, status }: ProbedMember): MemberReport {
   const member = { name, peerUrl, isLearner, isLeader: status?.isLeader ?? false };
-  if (!status) return { ...member, problem: name === '' ? 'has never started' : silent };
+  if (!status) return { ...member, problem: name === '' ? 'has never started' : unresponsive };
   return {
     ...member,
     sizeBytes: status.sizeBytes,
@@ -94,7 +94,7 @@ async function reportApiServers(backend: Backend): Promise<ApiServerReport[]> {
   // Omit unreachable servers that are not recorded members: the registration of a server that has left or
   // changed address lingers for a few seconds.
   const present = (await Promise.all(running)).filter(
-    ({ name, problem }) => name !== undefined || problem !== silent || recorded.length === 0,
+    ({ name, problem }) => name !== undefined || problem !== unresponsive || recorded.length === 0,
   );
   const missing = recorded.filter(({ address }) => !registered.some((server) => server.address === address));
   return [...present, ...missing.map((each) => ({ ...each, problem: 'is not running' }))];
@@ -113,7 +113,7 @@ async function problemOf({ nodeClient, clock }: Backend, server: string): Promis
   const paths = ['/livez', '/readyz', '/readyz/store-space?verbose'];
   const [live, ready, space = ''] = await Promise.all(paths.map((path) => read(path).catch(() => undefined)));
   timer.cancel();
-  if (live === undefined) return silent;
+  if (live === undefined) return unresponsive;
   return /^\[!\]store-space warning: (.*)$/m.exec(space)?.[1] ?? (ready ? undefined : 'is not ready');
 }
 
@@ -133,7 +133,7 @@ async function removeServer(backend: Backend, etcd: EtcdEndpoints, name: string)
     );
   if (member) await removeById(etcd, member.id);
   const running = await probeMembers(etcd);
-  for (const { id } of decideVotes(running.filter(({ isLearner, status }) => !isLearner || status)))
+  for (const { id } of learnersToPromote(running.filter(({ isLearner, status }) => !isLearner || status)))
     await promoteById(etcd, id);
   await forgetServer(backend, name);
 }

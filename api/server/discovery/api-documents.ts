@@ -16,13 +16,13 @@ import {
   apiResourceList,
   apiVersions,
   type Discovered,
-  type ForeignResource,
+  type DiscoveredResource,
   rootPaths,
   versionsIn,
 } from './discovery.ts';
 import { openApiV3Document, openApiV3Index } from './openapi.ts';
 import { openApiV2, openApiV2ContentType } from './openapi-v2.ts';
-import { type ForeignOpenApi, openApiV2Json } from './openapi-v2-json.ts';
+import { type AggregatedOpenApi, openApiV2Json } from './openapi-v2-json.ts';
 
 export interface ApiDocument {
   body: Buffer;
@@ -36,8 +36,8 @@ export class ApiDocuments {
   readonly #documents = new Map<string, ApiDocument>();
 
   #ownVersions: ReturnType<typeof versionsIn> | undefined;
-  #foreign: readonly ForeignResource[] = [];
-  #openApi: readonly ForeignOpenApi[] = [];
+  #foreign: readonly DiscoveredResource[] = [];
+  #openApi: readonly AggregatedOpenApi[] = [];
 
   constructor(table: KindTable) {
     this.#table = table;
@@ -51,7 +51,7 @@ export class ApiDocuments {
    * Sets the resources and OpenAPI documents of aggregated API servers, which are merged into this server's
    * documents.
    */
-  setForeign(resources: readonly ForeignResource[], openApi: readonly ForeignOpenApi[] = []): void {
+  setForeign(resources: readonly DiscoveredResource[], openApi: readonly AggregatedOpenApi[] = []): void {
     const isSame =
       openApi.length === this.#openApi.length && openApi.every((one, at) => one === this.#openApi[at]);
     if (isSame && sameJson(resources, this.#foreign)) return;
@@ -131,7 +131,7 @@ function discoveryAt(
 
 function openApiAt(
   kinds: readonly AnyKind[],
-  foreign: readonly ForeignResource[],
+  foreign: readonly DiscoveredResource[],
   path: string,
 ): object | undefined {
   if (path === '/openapi/v3') return openApiV3Index(kinds, foreign);

@@ -30,7 +30,7 @@ interface DiscoveredSubresource {
  * A resource as listed in discovery: a stored kind, a resource of an aggregated API, or a create-only
  * resource that is not stored (reviews, plans, transactions).
  */
-export interface ForeignResource {
+export interface DiscoveredResource {
   group: string;
   version: string;
   kind: string;
@@ -44,9 +44,9 @@ export interface ForeignResource {
 }
 
 /** A kind that this server serves, or a resource of an aggregated API server. */
-export type Discovered = AnyKind | ForeignResource;
+export type Discovered = AnyKind | DiscoveredResource;
 
-function resourcesOf(kinds: readonly Discovered[]): ForeignResource[] {
+function resourcesOf(kinds: readonly Discovered[]): DiscoveredResource[] {
   const stored = kinds.map((kind) =>
     'subresources' in kind ? kind : { verbs: objectVerbs, ...kind, subresources: subresourcesOf(kind) },
   );
@@ -198,19 +198,22 @@ export function apiResourceList(
   };
 }
 
-function resourceEntry(resource: ForeignResource): object {
+function resourceEntry(resource: DiscoveredResource): object {
   const { plural, singular, namespaced, kind, verbs } = resource;
   return { name: plural, singularName: singular, namespaced, kind, verbs, ...namesOf(resource) };
 }
 
-function namesOf({ shortNames, categories }: ForeignResource): object {
+function namesOf({ shortNames, categories }: DiscoveredResource): object {
   return {
     ...(shortNames.length > 0 ? { shortNames } : {}),
     ...(categories.length > 0 ? { categories } : {}),
   };
 }
 
-function subresourceEntry(resource: ForeignResource, { name, verbs, kind }: DiscoveredSubresource): object {
+function subresourceEntry(
+  resource: DiscoveredResource,
+  { name, verbs, kind }: DiscoveredSubresource,
+): object {
   return {
     name: `${resource.plural}/${name}`,
     singularName: '',
@@ -245,7 +248,7 @@ export function aggregatedDiscovery(
   };
 }
 
-function aggregatedEntry(resource: ForeignResource): object {
+function aggregatedEntry(resource: DiscoveredResource): object {
   const { plural, singular, namespaced, verbs, subresources } = resource;
   return {
     resource: plural,

@@ -25,7 +25,7 @@ type PathItem = Record<string, Operation> & { parameters: Operation['parameters'
 const produces = ['application/json', 'application/yaml'];
 
 /** The OpenAPI v2 paths and definitions of an aggregated API server. */
-export interface ForeignOpenApi {
+export interface AggregatedOpenApi {
   paths: Record<string, unknown>;
   definitions: Record<string, unknown>;
 }
@@ -34,7 +34,7 @@ export interface ForeignOpenApi {
  * Returns the JSON response to `GET /openapi/v2`. If an aggregated server defines the same path or type, this
  * server's definition takes precedence.
  */
-export function openApiV2Json(kinds: readonly AnyKind[], foreign: readonly ForeignOpenApi[] = []): object {
+export function openApiV2Json(kinds: readonly AnyKind[], foreign: readonly AggregatedOpenApi[] = []): object {
   return {
     swagger: '2.0',
     info: { title: 'Gantry', version: `v${gantryVersion}` },

@@ -1,11 +1,11 @@
 /** Returns the response to `GET /version`. */
-import { build, gantryVersion, kubernetesMinor, ofThisBuild } from '../../kinds/version.ts';
+import { build, gantryVersion, kubernetesMinor, withBuildMetadata } from '../../kinds/version.ts';
 
 export function versionInfo(): Record<string, string> {
   return {
     major: '1',
     minor: String(kubernetesMinor),
-    gitVersion: ofThisBuild(`v1.${kubernetesMinor}.0+gantry.${gantryVersion}`),
+    gitVersion: withBuildMetadata(`v1.${kubernetesMinor}.0+gantry.${gantryVersion}`),
     gitCommit: build,
     gitTreeState: 'clean',
     buildDate: '1970-01-01T00:00:00Z',

@@ -9,13 +9,13 @@ import { readKeyFile, writeKeyFile } from './key-file.ts';
 import { newSecretKey, type SecretKey } from './sealed-value.ts';
 
 /** Fetches the encryption keys of all reachable API servers. Unreachable servers are skipped. */
-export type AskOthers = () => Promise<readonly SecretKey[]>;
+export type FetchPeerKeys = () => Promise<readonly SecretKey[]>;
 
 /**
  * The minimum interval between requests to other servers for the same missing key. An immediate retry is
  * unlikely to succeed.
  */
-const askAgainMs = 10_000;
+const refetchIntervalMs = 10_000;
 
 export interface KeyRingOptions {
   /**
@@ -32,7 +32,7 @@ export class KeyRing {
   #keys: readonly SecretKey[] = [];
   #changing: Promise<unknown> = Promise.resolve();
   readonly #asked = new Map<string, { atMs: number; answer: Promise<void> }>();
-  askOthers: AskOthers = async () => [];
+  askOthers: FetchPeerKeys = async () => [];
 
   constructor({ file, clock = systemClock }: KeyRingOptions = {}) {
     this.#file = file;
@@ -93,7 +93,7 @@ export class KeyRing {
     const missing = ids.filter((id) => !this.get(id));
     const unasked = missing.filter((id) => {
       const asked = this.#asked.get(id);
-      return !asked || nowMs - asked.atMs >= askAgainMs;
+      return !asked || nowMs - asked.atMs >= refetchIntervalMs;
     });
     if (unasked.length > 0) {
       const answer = this.#fetch(unasked);

@@ -9,7 +9,7 @@
 import type { Logger } from '../../../lib/logger.ts';
 import { names } from '../../kinds/names.ts';
 import { ApiError, asApiError } from '../../meta/api-error.ts';
-import { sealingKeyOf } from '../../meta/sealing-key.ts';
+import { encryptionKeyIdOf } from '../../meta/sealing-key.ts';
 import type {
   KeyValue,
   ListOptions,
@@ -26,24 +26,24 @@ import type {
 } from '../../store/store.ts';
 import { isVersionKey, kindPrefix, versionsPrefix } from '../objects/keys.ts';
 import type { KeyRing } from './key-ring.ts';
-import { sealValue, tryOpen } from './sealed-value.ts';
+import { encryptValue, tryOpen } from './sealed-value.ts';
 import { unreadableSecret, unreadableVersion } from './unreadable.ts';
 
 /** The store key prefixes whose values are encrypted: Secrets and their history. */
-export const secretPlaces = { objects: kindPrefix(names.Secret), versions: versionsPrefix(names.Secret) };
+export const secretPrefixes = { objects: kindPrefix(names.Secret), versions: versionsPrefix(names.Secret) };
 
-const isSecretPlace = (key: string): boolean =>
-  key.startsWith(secretPlaces.objects) || key.startsWith(secretPlaces.versions);
+const isSecretStoreKey = (key: string): boolean =>
+  key.startsWith(secretPrefixes.objects) || key.startsWith(secretPrefixes.versions);
 
 const mayHaveSecrets = (prefix: string): boolean =>
-  isSecretPlace(prefix) || Object.values(secretPlaces).some((place) => place.startsWith(prefix));
+  isSecretStoreKey(prefix) || Object.values(secretPrefixes).some((place) => place.startsWith(prefix));
 
-interface Sealing {
+interface EncryptionOptions {
   keys: KeyRing;
   logger: Logger;
 }
 
-export class SealedStore implements Store {
+export class EncryptedStore implements Store {
   /** The underlying store, which returns values still encrypted. */
   readonly stored: Store;
   readonly #keys: KeyRing;
@@ -60,7 +60,7 @@ export class SealedStore implements Store {
   readonly closed = new Set<string>();
   onClosed: () => void = () => {};
 
-  constructor(stored: Store, { keys, logger }: Sealing) {
+  constructor(stored: Store, { keys, logger }: EncryptionOptions) {
     this.stored = stored;
     this.#keys = keys;
     this.#logger = logger;
@@ -71,31 +71,34 @@ export class SealedStore implements Store {
     options?: { revision?: Revision },
   ): Promise<{ revision: Revision; kv: KeyValue | undefined }> {
     const found = await this.stored.get(key, options);
-    if (!found.kv || !isSecretPlace(key)) return found;
+    if (!found.kv || !isSecretStoreKey(key)) return found;
     await this.#find([found.kv]);
-    return { ...found, kv: this.#open(found.kv) };
+    return { ...found, kv: this.#decrypt(found.kv) };
   }
 
   async list(prefix: string, options?: ListOptions): Promise<ListResult> {
     const page = await this.stored.list(prefix, options);
     if (!mayHaveSecrets(prefix)) return page;
     await this.#find(page.items);
-    return { ...page, items: page.items.map((kv) => this.#open(kv)) };
+    return { ...page, items: page.items.map((kv) => this.#decrypt(kv)) };
   }
 
   transact(transaction: Transaction): Promise<TransactionResult> {
     const { compares, operations } = transaction;
-    if (!operations.some(({ key }) => isSecretPlace(key)) && !compares.some(({ key }) => isSecretPlace(key)))
+    if (
+      !operations.some(({ key }) => isSecretStoreKey(key)) &&
+      !compares.some(({ key }) => isSecretStoreKey(key))
+    )
       return this.stored.transact(transaction);
     return this.#transact(transaction);
   }
 
   async #transact({ compares, operations }: Transaction): Promise<TransactionResult> {
-    const sealed = operations.map((operation) => this.#seal(operation));
+    const sealed = operations.map((operation) => this.#encrypt(operation));
     const result = await this.stored.transact({ compares, operations: sealed });
     if (result.succeeded) return result;
     await this.#find(result.current);
-    return { ...result, current: result.current.map((kv) => kv && this.#open(kv)) };
+    return { ...result, current: result.current.map((kv) => kv && this.#decrypt(kv)) };
   }
 
   watch(prefix: string, fromRevision: Revision, handler: WatchHandler): Watch {
@@ -103,16 +106,16 @@ export class SealedStore implements Store {
     // Events are delivered in order, so an event that waits for a missing key delays all later ones.
     let waiting: Promise<void> | undefined;
     let isOver = false;
-    const inTurn = (ready: Promise<void> | undefined, tell: () => void): void => {
+    const inTurn = (ready: Promise<void> | undefined, deliver: () => void): void => {
       if (!waiting && !ready) {
-        tell();
+        deliver();
         return;
       }
       const turn = Promise.all([waiting, ready]).then(() => {
         if (waiting === turn) waiting = undefined;
         if (isOver) return;
         try {
-          tell();
+          deliver();
         } catch (error) {
           // If the handler throws, cancel the watch and report the error, as the underlying store does. The
           // error would otherwise be lost in this promise.
@@ -169,8 +172,8 @@ export class SealedStore implements Store {
    * Encrypts the value of a Secret write. Throws ApiError ServiceUnavailable if encryption is enabled but no
    * key is available, rather than writing plaintext.
    */
-  #seal(operation: Operation): Operation {
-    if (operation.type !== 'put' || !isSecretPlace(operation.key)) return operation;
+  #encrypt(operation: Operation): Operation {
+    if (operation.type !== 'put' || !isSecretStoreKey(operation.key)) return operation;
     if (!this.isSealing) {
       // A history entry is retained for 30 days and never rewritten, so store a placeholder instead of the
       // plaintext Secret.
@@ -178,7 +181,7 @@ export class SealedStore implements Store {
       return isPast ? { ...operation, value: unreadableVersion('it was not encrypted yet') } : operation;
     }
     const { newest, place } = this.#keys;
-    if (newest) return { ...operation, value: sealValue(newest, operation.key, operation.value) };
+    if (newest) return { ...operation, value: encryptValue(newest, operation.key, operation.value) };
     throw new ApiError(
       'ServiceUnavailable',
       `no key is available to encrypt Secrets; check the key file (${place})`,
@@ -192,7 +195,7 @@ export class SealedStore implements Store {
   #missing(values: readonly (KeyValue | undefined)[]): Promise<void> | undefined {
     const ids = new Set<string>();
     for (const kv of values) {
-      const id = kv && isSecretPlace(kv.key) ? sealingKeyOf(kv.value) : undefined;
+      const id = kv && isSecretStoreKey(kv.key) ? encryptionKeyIdOf(kv.value) : undefined;
       if (id !== undefined && !this.#keys.get(id)) ids.add(id);
     }
     if (ids.size === 0) return undefined;
@@ -206,12 +209,14 @@ export class SealedStore implements Store {
   }
 
   #openEvents(events: StoreEvent[]): StoreEvent[] {
-    if (!events.some((event) => event.type === 'put' && isSecretPlace(event.kv.key))) return events;
-    return events.map((event) => (event.type === 'put' ? { type: 'put', kv: this.#open(event.kv) } : event));
+    if (!events.some((event) => event.type === 'put' && isSecretStoreKey(event.kv.key))) return events;
+    return events.map((event) =>
+      event.type === 'put' ? { type: 'put', kv: this.#decrypt(event.kv) } : event,
+    );
   }
 
-  #open(kv: KeyValue): KeyValue {
-    const id = isSecretPlace(kv.key) ? sealingKeyOf(kv.value) : undefined;
+  #decrypt(kv: KeyValue): KeyValue {
+    const id = isSecretStoreKey(kv.key) ? encryptionKeyIdOf(kv.value) : undefined;
     if (id === undefined) return kv;
     const opened = this.tryOpen(kv);
     if (opened) return { ...kv, value: opened };
@@ -223,12 +228,12 @@ export class SealedStore implements Store {
       this.closed.add(kv.key);
       this.onClosed();
     }
-    return { ...kv, value: unreadableSecret(kv.key.slice(secretPlaces.objects.length), why) };
+    return { ...kv, value: unreadableSecret(kv.key.slice(secretPrefixes.objects.length), why) };
   }
 
   /** Returns the plaintext of a stored value, or undefined if no available key can decrypt it. */
   tryOpen({ key: place, value }: Pick<KeyValue, 'key' | 'value'>): Buffer | undefined {
-    const id = sealingKeyOf(value);
+    const id = encryptionKeyIdOf(value);
     if (id === undefined) return value;
     return tryOpen(this.#keys.get(id), place, value);
   }

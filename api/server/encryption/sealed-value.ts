@@ -4,7 +4,12 @@
  * different store key.
  */
 import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:crypto';
-import { keyIdLength, sealAlgorithm, sealHead, sealHeadBytes } from '../../meta/sealing-key.ts';
+import {
+  keyIdLength,
+  encryptionAlgorithm,
+  encryptionHeader,
+  encryptionHeaderBytes,
+} from '../../meta/sealing-key.ts';
 
 export interface SecretKey {
   /** The key's ID. It is a hash of the key material, so a modified key has a different ID. */
@@ -30,11 +35,11 @@ export function secretKey(bytes: Buffer, made: string): SecretKey {
 export const newSecretKey = (made: string): SecretKey => secretKey(randomBytes(keyBytes), made);
 
 /** Encrypts a value. `place` is the store key under which it will be written. */
-export function sealValue({ id, bytes }: SecretKey, place: string, value: Buffer): Buffer {
+export function encryptValue({ id, bytes }: SecretKey, place: string, value: Buffer): Buffer {
   const nonce = randomBytes(nonceBytes);
-  const cipher = createCipheriv(sealAlgorithm, bytes, nonce).setAAD(Buffer.from(place));
+  const cipher = createCipheriv(encryptionAlgorithm, bytes, nonce).setAAD(Buffer.from(place));
   const sealed = [cipher.update(value), cipher.final()];
-  return Buffer.concat([sealHead(id), nonce, ...sealed, cipher.getAuthTag()]);
+  return Buffer.concat([encryptionHeader(id), nonce, ...sealed, cipher.getAuthTag()]);
 }
 
 /**
@@ -43,12 +48,12 @@ export function sealValue({ id, bytes }: SecretKey, place: string, value: Buffer
  */
 export function tryOpen(key: SecretKey | undefined, place: string, value: Buffer): Buffer | undefined {
   if (!key) return undefined;
-  const nonce = value.subarray(sealHeadBytes, sealHeadBytes + nonceBytes);
-  const decipher = createDecipheriv(sealAlgorithm, key.bytes, nonce, { authTagLength: tagBytes });
+  const nonce = value.subarray(encryptionHeaderBytes, encryptionHeaderBytes + nonceBytes);
+  const decipher = createDecipheriv(encryptionAlgorithm, key.bytes, nonce, { authTagLength: tagBytes });
   try {
     decipher.setAAD(Buffer.from(place)).setAuthTag(value.subarray(-tagBytes));
     return Buffer.concat([
-      decipher.update(value.subarray(sealHeadBytes + nonceBytes, -tagBytes)),
+      decipher.update(value.subarray(encryptionHeaderBytes + nonceBytes, -tagBytes)),
       decipher.final(),
     ]);
   } catch {

@@ -10,13 +10,13 @@ import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import { sealingKeyOf } from '../../meta/sealing-key.ts';
+import { encryptionKeyIdOf } from '../../meta/sealing-key.ts';
 import type { KeyValue } from '../../store/store.ts';
-import { allUnder } from '../objects/all-under.ts';
+import { scanPrefix } from '../objects/all-under.ts';
 import { apiServerPrefix, storeKey } from '../objects/keys.ts';
 import { parseKeys } from './key-file.ts';
 import type { KeyRing } from './key-ring.ts';
-import { type SealedStore, secretPlaces } from './sealed-store.ts';
+import { type EncryptedStore, secretPrefixes } from './sealed-store.ts';
 import type { SecretKey } from './sealed-value.ts';
 
 export const secretKeysPath = '/secret-keys';
@@ -25,16 +25,16 @@ const intervalMs = 3_600_000;
  * How long an upgraded server waits after startup before it enables encryption. The upgrade may still be
  * rolled back, and the previous release can read only plaintext Secrets.
  */
-const trialMs = 10 * 60_000;
+const rollbackWindowMs = 10 * 60_000;
 const retryMs = 60_000;
 /**
  * How long a replaced key is retained, so that backups up to this age can be restored without importing keys.
  */
-const keptAfterMs = 30 * 86_400_000;
+const keyRetentionMs = 30 * 86_400_000;
 const askMs = 3000;
 
-interface Parts {
-  store: SealedStore;
+interface SecretKeysOptions {
+  store: EncryptedStore;
   keys: KeyRing;
   clock: Clock;
   logger: Logger;
@@ -57,7 +57,7 @@ export interface RegisteredServer {
 export type KeyUse = Map<string, { secrets: number; versions: number }>;
 
 export class SecretKeys {
-  readonly #parts: Parts;
+  readonly #parts: SecretKeysOptions;
   readonly #loop: Loop;
   readonly #startedMs: number;
   /**
@@ -70,12 +70,12 @@ export class SecretKeys {
   /** An error message explaining why no encryption key is available, if that is the case. */
   problem: string | undefined;
 
-  constructor(parts: Parts) {
+  constructor(parts: SecretKeysOptions) {
     const { clock, logger, keys } = parts;
     this.#parts = parts;
     this.#startedMs = clock.monotonicMs();
-    keys.askOthers = () => this.#askOthers();
-    this.#loop = new Loop({ name: 'secret-keys', intervalMs, clock, logger, step: () => this.#settle() });
+    keys.askOthers = () => this.#fetchPeerKeys();
+    this.#loop = new Loop({ name: 'secret-keys', intervalMs, clock, logger, step: () => this.#reconcile() });
     parts.store.onClosed = () => this.#loop.wake();
   }
 
@@ -129,9 +129,9 @@ export class SecretKeys {
 
   async uses(): Promise<KeyUse> {
     const uses: KeyUse = new Map();
-    for (const [part, place] of Object.entries(secretPlaces))
-      for await (const { value } of allUnder(this.#parts.store.stored, place)) {
-        const id = sealingKeyOf(value) ?? '';
+    for (const [part, place] of Object.entries(secretPrefixes))
+      for await (const { value } of scanPrefix(this.#parts.store.stored, place)) {
+        const id = encryptionKeyIdOf(value) ?? '';
         const use = uses.get(id) ?? { secrets: 0, versions: 0 };
         use[part === 'objects' ? 'secrets' : 'versions']++;
         uses.set(id, use);
@@ -139,7 +139,7 @@ export class SecretKeys {
     return uses;
   }
 
-  async #settle(): Promise<number | undefined> {
+  async #reconcile(): Promise<number | undefined> {
     const { keys, store } = this.#parts;
     await this.#begin();
     if (!store.isSealing) return retryMs;
@@ -159,7 +159,7 @@ export class SecretKeys {
    * it.
    */
   #isOld(successor: SecretKey): boolean {
-    return this.#parts.clock.now() - Date.parse(successor.made) > keptAfterMs;
+    return this.#parts.clock.now() - Date.parse(successor.made) > keyRetentionMs;
   }
 
   async #begin(): Promise<void> {
@@ -168,7 +168,7 @@ export class SecretKeys {
     if (!(await this.#mayBegin())) return;
     try {
       if (!keys.newest) await keys.read();
-      if (!keys.newest) await keys.add(await this.#askOthers());
+      if (!keys.newest) await keys.add(await this.#fetchPeerKeys());
       if (!keys.newest) await keys.make();
       this.problem = undefined;
     } catch (error) {
@@ -185,8 +185,8 @@ export class SecretKeys {
   async #mayBegin(): Promise<boolean> {
     const { store, clock } = this.#parts;
     let hasPlain = false;
-    for await (const { value } of allUnder(store.stored, secretPlaces.objects)) {
-      if (sealingKeyOf(value) !== undefined) {
+    for await (const { value } of scanPrefix(store.stored, secretPrefixes.objects)) {
+      if (encryptionKeyIdOf(value) !== undefined) {
         // Encrypted Secrets already exist, so enable encryption even without a key. Writes then fail instead
         // of storing plaintext.
         store.isSealing = true;
@@ -196,19 +196,19 @@ export class SecretKeys {
     }
     const servers = await this.#servers();
     if (!servers.every(({ readsSealed }) => readsSealed)) return false;
-    if (clock.monotonicMs() - this.#startedMs >= trialMs) return true;
-    return !hasPlain && (await this.#isWithoutPast());
+    if (clock.monotonicMs() - this.#startedMs >= rollbackWindowMs) return true;
+    return !hasPlain && (await this.#hasNoEarlierRelease());
   }
 
   /**
    * Returns whether there is no earlier release to roll back to: the store is new, or an API server already
    * has an encryption key.
    */
-  async #isWithoutPast(): Promise<boolean> {
+  async #hasNoEarlierRelease(): Promise<boolean> {
     const { store, keys } = this.#parts;
     const { kv } = await store.stored.get(storeKey(names.Namespace, systemNamespace));
     if (!kv || keys.newest) return true;
-    return (await this.#askOthers()).length > 0;
+    return (await this.#fetchPeerKeys()).length > 0;
   }
 
   async #rewrite(): Promise<void> {
@@ -217,8 +217,8 @@ export class SecretKeys {
     // watch caches reload them.
     const closed = [...store.closed];
     const lost = new Set<string>();
-    for await (const kv of allUnder(store.stored, secretPlaces.objects)) {
-      const id = sealingKeyOf(kv.value);
+    for await (const kv of scanPrefix(store.stored, secretPrefixes.objects)) {
+      const id = encryptionKeyIdOf(kv.value);
       if (id === keys.newest?.id && !store.closed.has(kv.key)) continue;
       if (id !== undefined) await keys.find([id]);
       const value = store.tryOpen(kv);
@@ -226,7 +226,7 @@ export class SecretKeys {
       else lost.add(kv.key);
     }
     for (const key of closed) if (!lost.has(key)) store.closed.delete(key);
-    const unreadable = [...lost].map((key) => key.slice(secretPlaces.objects.length));
+    const unreadable = [...lost].map((key) => key.slice(secretPrefixes.objects.length));
     if (unreadable.length > 0 && unreadable.join() !== this.unreadable.join())
       logger.error(
         { secrets: unreadable.slice(0, 20) },
@@ -249,7 +249,7 @@ export class SecretKeys {
     return items.map(({ value }) => JSON.parse(value.toString()) as RegisteredServer);
   }
 
-  async #askOthers(): Promise<SecretKey[]> {
+  async #fetchPeerKeys(): Promise<SecretKey[]> {
     const { clock } = this.#parts;
     const limit = new AbortController();
     const timer = clock.after(askMs, () => limit.abort());

@@ -13,17 +13,17 @@ export function peerValidity(socket: TLSSocket): Validity {
  * Returns the reason why the client's certificate was rejected, or undefined if it was accepted or the client
  * sent none.
  */
-export function problemOf(socket: TLSSocket): string | undefined {
+export function clientCertificateProblem(socket: TLSSocket): string | undefined {
   const { CN } = socket.authorized ? {} : (socket.getPeerCertificate().subject ?? {});
   if (CN === undefined) return undefined;
   const { fromMs, untilMs } = peerValidity(socket);
-  const whose = `the certificate of ${CN}`;
+  const subjectText = `the certificate of ${CN}`;
   switch (String(socket.authorizationError)) {
     case 'CERT_HAS_EXPIRED':
-      return `${whose} expired on ${timestamp(untilMs)}`;
+      return `${subjectText} expired on ${timestamp(untilMs)}`;
     case 'CERT_NOT_YET_VALID':
-      return `${whose} is not valid until ${timestamp(fromMs)}; check the client and server clocks`;
+      return `${subjectText} is not valid until ${timestamp(fromMs)}; check the client and server clocks`;
     default:
-      return `${whose} was not signed by this cluster's CA`;
+      return `${subjectText} was not signed by this cluster's CA`;
   }
 }

@@ -12,13 +12,13 @@ import type { Validity } from '../../meta/certificates/certificate.ts';
 import { ClientConnections, certificateOf } from '../../meta/certificates/client-connections.ts';
 import { groupNames } from '../user.ts';
 import { SharedChunks } from './chunked-coding.ts';
-import { peerValidity, problemOf } from './client-certificate.ts';
+import { peerValidity, clientCertificateProblem } from './client-certificate.ts';
 import { ConnectionTable } from './connection-table.ts';
 import { maxBodyBytes } from './decode-body.ts';
-import { PatientWriter } from './patient-writer.ts';
+import { ResponseWriter } from './patient-writer.ts';
 import type { ApiRequest, ApiResponse } from './request.ts';
-import { takeToken } from './token-protocol.ts';
-import { StreamGate, type StreamLimits } from './upgrade.ts';
+import { extractProtocolToken } from './token-protocol.ts';
+import { UpgradeHandler, type StreamLimits } from './upgrade.ts';
 
 export interface ListenOptions {
   /** Addresses to bind; the same port on each. */
@@ -28,7 +28,7 @@ export interface ListenOptions {
   tls: ServerIdentity;
   /** Called for each connection whose client presents a certificate signed by the cluster CA. */
   onClient?: (user: string, validity: Validity) => void;
-  patience?: Patience;
+  patience?: ClientTimeouts;
   streams?: StreamLimits;
 }
 
@@ -40,7 +40,7 @@ export interface ServerIdentity {
 }
 
 /** Timeouts for slow clients, in milliseconds. */
-export interface Patience {
+export interface ClientTimeouts {
   /** The time allowed for sending the request headers. */
   headersMs: number;
   /** The time allowed for sending the entire request. */
@@ -49,7 +49,7 @@ export interface Patience {
   readMs: number;
 }
 
-const usualPatience: Patience = { headersMs: 10_000, requestMs: 30_000, readMs: 60_000 };
+const defaultClientTimeouts: ClientTimeouts = { headersMs: 10_000, requestMs: 30_000, readMs: 60_000 };
 
 export interface Listener {
   port: number;
@@ -77,7 +77,7 @@ const drainMs = 3000;
 
 export async function listen(handle: Handle, clock: Clock, options: ListenOptions): Promise<Listener> {
   const servers: Server[] = [];
-  const streams = new StreamGate(handle, clock, options.streams);
+  const streams = new UpgradeHandler(handle, clock, options.streams);
   const connections = new ClientConnections(options.tls.clientCa);
   let { port } = options;
   try {
@@ -118,9 +118,9 @@ function listening(server: Server, host: string, port: number): Promise<void> {
   });
 }
 
-function acceptStreams(server: Server, streams: StreamGate): void {
+function acceptStreams(server: Server, streams: UpgradeHandler): void {
   server.on('upgrade', (raw, socket, head) => {
-    takeToken(raw.headers);
+    extractProtocolToken(raw.headers);
     const request = new SocketRequest(raw, socket);
     request.mayUpgrade = true;
     void streams.accept({ request, raw, socket, head });
@@ -141,7 +141,7 @@ function contextOf({ cert, key, clientCa }: ServerIdentity): SecureContextOption
 function createServer(
   handle: Handle,
   clock: Clock,
-  { tls, onClient, patience = usualPatience }: ListenOptions,
+  { tls, onClient, patience = defaultClientTimeouts }: ListenOptions,
 ): Server {
   const server = createHttpsServer({
     ...contextOf(tls),
@@ -174,14 +174,14 @@ function createServer(
   server.on('request', (raw, response) => {
     // Disable keep-alive during shutdown, because closing the server waits for all connections to close.
     if (!server.listening) response.shouldKeepAlive = false;
-    void answer(handle, raw, new PatientWriter(response, { clock, chunks, readMs: patience.readMs }));
+    void answer(handle, raw, new ResponseWriter(response, { clock, chunks, readMs: patience.readMs }));
   });
   return server;
 }
 
-async function answer(handle: Handle, raw: IncomingMessage, writer: PatientWriter): Promise<void> {
+async function answer(handle: Handle, raw: IncomingMessage, writer: ResponseWriter): Promise<void> {
   const { response } = writer;
-  const result = await answerTo(handle, raw, response);
+  const result = await responseFor(handle, raw, response);
   if (response.destroyed) return;
   const { status, headers, body } = result;
   if (Buffer.isBuffer(body)) {
@@ -203,7 +203,7 @@ async function answer(handle: Handle, raw: IncomingMessage, writer: PatientWrite
   }
 }
 
-async function answerTo(
+async function responseFor(
   handle: Handle,
   raw: IncomingMessage,
   response: ServerResponse,
@@ -286,7 +286,7 @@ class SocketRequest implements ApiRequest {
   }
 
   certificateProblem(): string | undefined {
-    return problemOf(this.#raw.socket as TLSSocket);
+    return clientCertificateProblem(this.#raw.socket as TLSSocket);
   }
 
   /** Reads the body, except for upgrade requests, where the bytes after the headers belong to the stream. */

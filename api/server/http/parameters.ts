@@ -20,7 +20,7 @@ export function writeParameters(query: URLSearchParams): WriteParameters {
 }
 
 /** Throws ApiError BadRequest if a dry run is requested. Used by writes that do not support dry run. */
-export function refuseDryRun(query: URLSearchParams): void {
+export function rejectDryRun(query: URLSearchParams): void {
   if (isDryRun(query.getAll('dryRun')))
     throw badParameter('dryRun', 'All', 'this request does not support dry run');
 }

@@ -10,7 +10,7 @@ export interface WriterOptions {
   readMs: number;
 }
 
-export class PatientWriter {
+export class ResponseWriter {
   readonly response: ServerResponse;
   readonly #options: WriterOptions;
 
@@ -33,9 +33,9 @@ export class PatientWriter {
     const target = direct ? socket : response;
     if (direct ? socket.write(chunks.chunkOf(piece)) : response.write(piece)) return;
     return new Promise((resolve) => {
-      const tired = clock.after(readMs, () => response.destroy());
+      const readTimeout = clock.after(readMs, () => response.destroy());
       const done = (): void => {
-        tired.cancel();
+        readTimeout.cancel();
         target.off('drain', done);
         response.off('close', done);
         resolve();

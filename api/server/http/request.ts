@@ -4,7 +4,7 @@
  */
 
 import type { ClientCertificate } from '../../meta/certificates/client-connections.ts';
-import type { MessageCut } from '../streams/message-answer.ts';
+import type { MessageBoundary } from '../streams/message-answer.ts';
 import type { AgentSide } from '../streams/transport.ts';
 import type { User } from '../user.ts';
 
@@ -50,7 +50,7 @@ export interface ApiResponse {
    * How to split the body into messages for a WebSocket client. If unset, the body is sent as a plain HTTP
    * response.
    */
-  messages?: MessageCut;
+  messages?: MessageBoundary;
   /** For status 101, the upstream side to which the client's connection is relayed. */
   stream?: AgentSide;
   /** To be called when the stream is over. */

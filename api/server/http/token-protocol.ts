@@ -10,7 +10,7 @@ const prefix = 'base64url.bearer.authorization.k8s.io.';
  * Moves the bearer token from the offered subprotocols to the Authorization header, so that it is never
  * negotiated as a protocol.
  */
-export function takeToken(headers: IncomingHttpHeaders): void {
+export function extractProtocolToken(headers: IncomingHttpHeaders): void {
   const offered = headers['sec-websocket-protocol']?.split(',').map((word) => word.trim()) ?? [];
   const token = offered.find((word) => word.startsWith(prefix))?.slice(prefix.length);
   if (token === undefined) return;

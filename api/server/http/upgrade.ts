@@ -13,8 +13,8 @@ import type { Clock } from '../../../lib/clock.ts';
 import { keepAlive } from '../../../lib/keep-alive.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { maxFrameBytes, socketOptions } from '../../meta/streams/stream-channels.ts';
-import { refusalText } from '../../meta/streams/stream-requests.ts';
-import { answerForm, sendAnswer } from '../streams/message-answer.ts';
+import { upgradeErrorResponse } from '../../meta/streams/stream-requests.ts';
+import { negotiateFraming, sendResponseMessages } from '../streams/message-answer.ts';
 import { type RelayOptions, relay } from '../streams/relay.ts';
 import { SpdyChannels } from '../streams/spdy-channels.ts';
 import { SpdyPorts } from '../streams/spdy-ports.ts';
@@ -42,7 +42,7 @@ export interface StreamLimits {
   messageBytes: number;
 }
 
-export const usualStreamLimits: StreamLimits = {
+export const defaultStreamLimits: StreamLimits = {
   streams: 1000,
   idleMs: 4 * 3600 * 1000,
   messageBytes: maxFrameBytes,
@@ -58,7 +58,7 @@ const openTimeoutMs = 30_000;
 const maxCommandStreams = 6;
 const maxPortStreams = 256;
 
-export class StreamGate {
+export class UpgradeHandler {
   readonly #handle: Handle;
   readonly #clock: Clock;
   readonly #limits: StreamLimits;
@@ -70,7 +70,7 @@ export class StreamGate {
    */
   #serving = 0;
 
-  constructor(handle: Handle, clock: Clock, limits: StreamLimits = usualStreamLimits) {
+  constructor(handle: Handle, clock: Clock, limits: StreamLimits = defaultStreamLimits) {
     this.#handle = handle;
     this.#clock = clock;
     this.#limits = limits;
@@ -126,12 +126,12 @@ export class StreamGate {
     const { headers } = upgrade.request;
     const { messages, body } = response;
     if (!messages || Buffer.isBuffer(body) || headers['upgrade']?.toLowerCase() !== 'websocket')
-      return answerPlainly(upgrade.socket, response);
-    const form = answerForm(headers[protocolHeader], messages);
+      return sendPlainResponse(upgrade.socket, response);
+    const form = negotiateFraming(headers[protocolHeader], messages);
     const client = await this.#upgrade(upgrade, form.protocol);
     if (!client) return;
     keepAlive(client, this.#clock);
-    await sendAnswer(client, body, { ...form, clock: this.#clock });
+    await sendResponseMessages(client, body, { ...form, clock: this.#clock });
   }
 
   /**
@@ -257,7 +257,7 @@ function isSameOrigin({ headers }: ApiRequest): boolean {
 }
 
 /** Sends a plain HTTP response to a request that has an Upgrade header but needs no upgrade. */
-async function answerPlainly(socket: Duplex, { status, headers, body }: ApiResponse): Promise<void> {
+async function sendPlainResponse(socket: Duplex, { status, headers, body }: ApiResponse): Promise<void> {
   const length = Buffer.isBuffer(body) ? { 'content-length': String(body.length) } : {};
   const lines = Object.entries({ ...headers, ...length, connection: 'close' });
   const head = lines.map(([name, value]) => `${name}: ${[value].flat().join(', ')}`).join('\r\n');
@@ -267,5 +267,5 @@ async function answerPlainly(socket: Duplex, { status, headers, body }: ApiRespo
 }
 
 function refuse(socket: Duplex, error: ApiError): void {
-  if (!socket.destroyed) socket.end(refusalText(error));
+  if (!socket.destroyed) socket.end(upgradeErrorResponse(error));
 }

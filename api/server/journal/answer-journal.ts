@@ -12,7 +12,7 @@ import type { Backend } from '../call.ts';
 import { methodNotAllowed } from '../http/refusals.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse } from '../http/request.ts';
 import type { User } from '../user.ts';
-import { pastBegins } from '../writes/former-namespaces.ts';
+import { historyStartTime } from '../writes/former-namespaces.ts';
 import { readJournal } from './journal.ts';
 
 const pieceCharacters = 64 * 1024;
@@ -35,7 +35,7 @@ function namespaceOf(query: URLSearchParams): string | undefined {
   return query.get('namespace') || undefined;
 }
 
-export function answerJournal(
+export function handleJournal(
   { store, cache, grants, clock, journal }: Backend,
   { query, user }: JournalRequest,
 ): ApiResponse {
@@ -57,7 +57,7 @@ export function answerJournal(
     // Flush pending entries so that a client sees its own recent changes. Ignore errors, because reads still
     // work when the store rejects writes.
     await journal.write().catch(() => {});
-    const since = await pastBegins({ cache, store, grants }, { user, kind: names.Event, namespace });
+    const since = await historyStartTime({ cache, store, grants }, { user, kind: names.Event, namespace });
     const fromMs = since === undefined ? askedMs : Math.max(askedMs, Date.parse(since));
     let text = '';
     for await (const entry of readJournal(store, { fromMs, toMs })) {

@@ -5,7 +5,11 @@
  * permission to read the object. Cluster totals require listing nodes, and namespace totals require listing
  * that namespace's tasks.
  */
-import { type MeasuredThing, type Measurements, measuredThings } from '../../kinds/history/measurements.ts';
+import {
+  type MeasurementScope,
+  type Measurements,
+  measurementScopes,
+} from '../../kinds/history/measurements.ts';
 import { names } from '../../kinds/names.ts';
 import { splitKey } from '../../meta/object-meta.ts';
 import { badParameter, countOf, durationMsOf } from '../../meta/query-values.ts';
@@ -14,8 +18,8 @@ import type { Backend } from '../call.ts';
 import { methodNotAllowed } from '../http/refusals.ts';
 import { type ApiRequest, type ApiResponse, jsonResponse } from '../http/request.ts';
 import type { User } from '../user.ts';
-import { pastBegins } from '../writes/former-namespaces.ts';
-import { inSteps } from './measured-block.ts';
+import { historyStartTime } from '../writes/former-namespaces.ts';
+import { downsample } from './measured-block.ts';
 import { readMeasured } from './read-measurements.ts';
 
 const dayMs = 86_400_000;
@@ -28,27 +32,27 @@ interface MeasurementsRequest {
 
 export function measurementsPermission({ request, query, user }: MeasurementsRequest): ResourceAttributes {
   if (request.method !== 'GET') throw methodNotAllowed(request.method);
-  return { user, ...readRightFor(questionOf(query)) };
+  return { user, ...readPermissionFor(parseMeasurementsQuery(query)) };
 }
 
-export async function answerMeasurements(
+export async function handleMeasurements(
   { cache, store, grants, clock }: Backend,
   { query, user }: MeasurementsRequest,
 ): Promise<ApiResponse> {
-  const asked = questionOf(query);
+  const asked = parseMeasurementsQuery(query);
   const toMs = countOf(query, 'to') ?? clock.now();
   const fromMs = countOf(query, 'from') ?? toMs - (durationMsOf(query, 'last') ?? dayMs);
   const stepMs = durationMsOf(query, 'step') ?? 0;
   if (stepMs < 0) throw badParameter('step', query.get('step'), 'must not be negative');
   const read = { user, kind: kindsMeasured[asked.of], namespace: namespaceOf(asked) };
-  const since = await pastBegins({ cache, store, grants }, read);
+  const since = await historyStartTime({ cache, store, grants }, read);
   const measured = await readMeasured(store, asked.of, {
     fromMs,
     toMs,
     isWanted: selectionOf(asked),
     ...(since === undefined ? {} : { notBeforeMs: Date.parse(since) }),
   });
-  const { times, things } = stepMs > 0 ? inSteps(measured, stepMs) : measured;
+  const { times, things } = stepMs > 0 ? downsample(measured, stepMs) : measured;
   const isNamespaced = asked.of === 'job' || asked.of === 'task';
   const series = [...things].map(([key, values]) => ({
     ...(isNamespaced ? splitKey(key) : { name: key }),
@@ -58,17 +62,17 @@ export async function answerMeasurements(
   return jsonResponse(200, { of: asked.of, times, series } satisfies Measurements);
 }
 
-interface Question {
-  of: MeasuredThing;
+interface MeasurementsQuery {
+  of: MeasurementScope;
   namespace: string | undefined;
   name: string | undefined;
   job: string | undefined;
 }
 
-function questionOf(query: URLSearchParams): Question {
+function parseMeasurementsQuery(query: URLSearchParams): MeasurementsQuery {
   const text = query.get('of') ?? 'cluster';
-  const of = measuredThings.find((thing) => thing === text);
-  if (!of) throw badParameter('of', text, `must be one of ${measuredThings.join(', ')}`);
+  const of = measurementScopes.find((thing) => thing === text);
+  if (!of) throw badParameter('of', text, `must be one of ${measurementScopes.join(', ')}`);
   const [namespace, name, job] = ['namespace', 'name', 'job'].map((each) => query.get(each) || undefined);
   if (namespace !== undefined && of !== 'job' && of !== 'task')
     throw badParameter('namespace', namespace, 'applies only to of=job and of=task');
@@ -89,11 +93,11 @@ const kindsMeasured = {
   task: names.Task,
 };
 
-function namespaceOf({ of, namespace, name }: Question): string | undefined {
+function namespaceOf({ of, namespace, name }: MeasurementsQuery): string | undefined {
   return of === 'namespace' ? name : namespace;
 }
 
-function readRightFor(question: Question) {
+function readPermissionFor(question: MeasurementsQuery) {
   const { of, name } = question;
   const { group, plural: resource } = kindsMeasured[of];
   const within = namespaceOf(question);
@@ -107,7 +111,7 @@ function readRightFor(question: Question) {
   };
 }
 
-function selectionOf({ of, namespace, name, job }: Question): (key: string) => boolean {
+function selectionOf({ of, namespace, name, job }: MeasurementsQuery): (key: string) => boolean {
   if (of === 'cluster') return () => true;
   if (namespace === undefined) return (key) => name === undefined || key === name;
   if (name !== undefined) return (key) => key === `${namespace}/${name}`;

@@ -5,7 +5,7 @@ import type { JournalEntry } from '../../kinds/history/journal-entry.ts';
 import { queueLabel } from '../../kinds/jobs/job-labels.ts';
 import { names } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
-import { accountOf } from '../../kinds/tasks/task-account.ts';
+import { accountedResources } from '../../kinds/tasks/task-account.ts';
 import { isTerminal, leavingCondition } from '../../kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
@@ -21,7 +21,7 @@ const taskKind = kindId(names.Task);
 /**
  * Routine task lifecycle events that the journal omits. It records only a task's placement and termination.
  */
-const quiet = new Set([
+const routineReasons = new Set([
   'Pulling',
   'Pulled',
   'Created',
@@ -36,13 +36,13 @@ export function journalEntry(
   nowMs: number,
 ): JournalEntry | undefined {
   const id = kindId(kind);
-  if (id === eventKind) return next && !current ? ofEvent(inCoreWords(next), nowMs) : undefined;
+  if (id === eventKind) return next && !current ? ofEvent(toCoreEvent(next), nowMs) : undefined;
   if (id === taskKind) return current && ofTask(kind, current, next, nowMs);
   return author && ofChange(kind, { current, next }, author);
 }
 
 /** Converts an events.k8s.io Event to the field names of a core/v1 Event. */
-function inCoreWords(event: AnyObject): Event {
+function toCoreEvent(event: AnyObject): Event {
   const { regarding, note, ...rest } = event as AnyObject & { regarding?: object; note?: string };
   return { involvedObject: regarding ?? {}, message: note, ...rest } as Event;
 }
@@ -52,7 +52,7 @@ function ofEvent(
   nowMs: number,
 ): JournalEntry | undefined {
   const { kind, namespace, name, uid } = involvedObject;
-  if (kind === undefined || name === undefined || quiet.has(reason)) return undefined;
+  if (kind === undefined || name === undefined || routineReasons.has(reason)) return undefined;
   const node = related?.kind === names.Node.kind ? related.name : source?.host;
   return {
     time: timestamp(nowMs),
@@ -97,7 +97,7 @@ function ofTask(
     name,
     what: 'Ended',
     node: nodeName,
-    message: [phase ?? 'deleted', ...(how === undefined ? whyLeft(task) : [how])].join(': '),
+    message: [phase ?? 'deleted', ...(how === undefined ? removalReason(task) : [how])].join(': '),
     ...(uid === undefined ? {} : { uid }),
     ...(phase === 'Failed' ? { isWarning: true } : {}),
     ...(job === undefined ? {} : { job }),
@@ -106,12 +106,12 @@ function ofTask(
       .map((container) => container.name)
       .filter((container) => !containerStatuses.some((one) => one.name === container && !hasRun(one))),
     ...(queue === undefined ? {} : { queue }),
-    ...accountOf(task),
+    ...accountedResources(task),
   };
 }
 
 /** Returns the reason why the task was removed, if a replacement was started for it first. */
-function whyLeft({ status }: Task): string[] {
+function removalReason({ status }: Task): string[] {
   const { message } = conditionOf(status.conditions, leavingCondition) ?? {};
   return message ? [message] : [];
 }

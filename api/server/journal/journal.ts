@@ -12,16 +12,16 @@ import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import type { JournalEntry } from '../../kinds/history/journal-entry.ts';
 import type { KeyValue, Store } from '../../store/store.ts';
-import { allUnder } from '../objects/all-under.ts';
+import { scanPrefix } from '../objects/all-under.ts';
 import { fairShare } from '../objects/fair-share.ts';
 import { journalPrefix, progressKey } from '../objects/keys.ts';
 import type { Expiry } from '../transactions/expiry.ts';
 import type { WriteStore } from '../transactions/transaction-batcher.ts';
 import type { WriteObserver } from '../writes/object-store.ts';
-import { rememberedSeconds } from '../writes/versions.ts';
+import { historyRetentionSeconds } from '../writes/versions.ts';
 import { journalEntry, type Write } from './journal-entries.ts';
 
-export interface JournalParts {
+export interface JournalDependencies {
   store: Store;
   writes: WriteStore;
   expiry: Expiry;
@@ -31,16 +31,16 @@ export interface JournalParts {
 
 const writeEveryMs = 5_000;
 /** The maximum number of buffered entries. While the store rejects writes, the oldest entries are dropped. */
-const mostWaiting = 100_000;
+const maxBufferedEntries = 100_000;
 /** The maximum number of entries in a bundle. Compressing this many takes a few milliseconds. */
 const entriesAtOnce = 1_000;
 const boundEveryMs = 3_600_000;
-const usualBytes = 64 << 20;
+const defaultMaxBytes = 64 << 20;
 /** Trimming decodes every bundle, so it frees enough that it need not run again soon. */
 const trimmedFraction = 0.9;
 
 export class Journal implements WriteObserver {
-  readonly #parts: JournalParts;
+  readonly #parts: JournalDependencies;
   readonly #writer: Loop;
   readonly #trimmer: Loop;
   #addedBytes = 0;
@@ -48,7 +48,7 @@ export class Journal implements WriteObserver {
   readonly #turns = new InFlightLimit(1);
   #waiting: JournalEntry[] = [];
 
-  constructor(parts: JournalParts) {
+  constructor(parts: JournalDependencies) {
     this.#parts = parts;
     const { clock, logger, store } = parts;
     this.#writer = new Loop({
@@ -91,12 +91,12 @@ export class Journal implements WriteObserver {
 
   async #writeWaiting(): Promise<void> {
     const { writes, expiry } = this.#parts;
-    this.#waiting = this.#waiting.slice(-mostWaiting);
+    this.#waiting = this.#waiting.slice(-maxBufferedEntries);
     while (this.#waiting.length > 0) {
       const entries = this.#waiting.slice(0, entriesAtOnce);
       const value = bundleOf(entries);
       const key = `${journalPrefix}${keyTime(Date.parse(entries[0]!.time))}-${randomUUID()}`;
-      const leaseId = await expiry.lease(rememberedSeconds);
+      const leaseId = await expiry.lease(historyRetentionSeconds);
       await writes.transact({
         compares: [],
         operations: [
@@ -108,7 +108,7 @@ export class Journal implements WriteObserver {
       this.#addedBytes += value.length;
     }
     // Trim early after many writes, because waiting for the hourly trim could fill the store.
-    if (this.#addedBytes < usualBytes / 2) return;
+    if (this.#addedBytes < defaultMaxBytes / 2) return;
     this.#addedBytes = 0;
     this.#trimmer.wake();
   }
@@ -139,7 +139,7 @@ export async function* readJournal(
 ): AsyncGenerator<JournalEntry> {
   const last = `${journalPrefix}${keyTime(toMs + 1000)}`;
   const after = `${journalPrefix}${keyTime(fromMs - longestBundleMs)}`;
-  for await (const { key, value } of allUnder(store, journalPrefix, { after })) {
+  for await (const { key, value } of scanPrefix(store, journalPrefix, { after })) {
     if (key > last) return;
     for (const entry of await entriesOf(value)) {
       const atMs = Date.parse(entry.time);
@@ -152,19 +152,19 @@ export async function* readJournal(
  * Trims the journal if it is larger than `mostBytes`, by removing the oldest entries of the namespaces that
  * use the most space. Entries about cluster-scoped objects count as one more namespace.
  */
-export async function boundJournal(store: Store, mostBytes: number = usualBytes): Promise<void> {
+export async function boundJournal(store: Store, mostBytes: number = defaultMaxBytes): Promise<void> {
   let total = 0;
-  for await (const { value } of allUnder(store, journalPrefix)) total += value.length;
+  for await (const { value } of scanPrefix(store, journalPrefix)) total += value.length;
   if (total <= mostBytes) return;
   const sizes = new Map<string, number>();
-  for await (const { value } of allUnder(store, journalPrefix))
-    for (const { namespace, bytes } of await weighed(value))
+  for await (const { value } of scanPrefix(store, journalPrefix))
+    for (const { namespace, bytes } of await entriesWithSizes(value))
       sizes.set(namespace, (sizes.get(namespace) ?? 0) + bytes);
   const share = fairShare(sizes.values(), mostBytes * trimmedFraction);
   const tooLarge = new Map([...sizes].filter(([, bytes]) => bytes > share));
-  for await (const bundle of allUnder(store, journalPrefix)) {
+  for await (const bundle of scanPrefix(store, journalPrefix)) {
     if (tooLarge.size === 0) return;
-    const entries = await weighed(bundle.value);
+    const entries = await entriesWithSizes(bundle.value);
     const kept: JournalEntry[] = [];
     for (const { entry, namespace, bytes } of entries) {
       const size = tooLarge.get(namespace);
@@ -178,7 +178,9 @@ export async function boundJournal(store: Store, mostBytes: number = usualBytes)
 }
 
 /** Returns each entry of a bundle with its share of the bundle's compressed size. */
-async function weighed(bundle: Buffer): Promise<{ entry: JournalEntry; namespace: string; bytes: number }[]> {
+async function entriesWithSizes(
+  bundle: Buffer,
+): Promise<{ entry: JournalEntry; namespace: string; bytes: number }[]> {
   const entries = await entriesOf(bundle);
   const lengths = entries.map((entry) => JSON.stringify(entry).length);
   const ratio = bundle.length / lengths.reduce((sum, length) => sum + length, 0);

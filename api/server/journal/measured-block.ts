@@ -99,7 +99,7 @@ export function rounded(value: number): number {
  * Downsamples a block to one sample per `stepMs` interval. Each sample has the last timestamp of its
  * interval.
  */
-export function inSteps({ times, things }: Block, stepMs: number): Block {
+export function downsample({ times, things }: Block, stepMs: number): Block {
   const ends: number[] = [];
   for (const [at, timeMs] of times.entries()) {
     const next = times[at + 1];

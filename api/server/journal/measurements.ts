@@ -6,9 +6,9 @@
  */
 
 import { Loop } from '../../../lib/loop.ts';
-import { type MeasuredThing, measuredThings } from '../../kinds/history/measurements.ts';
+import { type MeasurementScope, measurementScopes } from '../../kinds/history/measurements.ts';
 import type { Backend } from '../call.ts';
-import { allUnder } from '../objects/all-under.ts';
+import { scanPrefix } from '../objects/all-under.ts';
 import { progressKey } from '../objects/keys.ts';
 import { Expiry } from '../transactions/expiry.ts';
 import type { WriteStore } from '../transactions/transaction-batcher.ts';
@@ -16,7 +16,7 @@ import {
   type Block,
   decodeBlock,
   encodeBlock,
-  inSteps,
+  downsample,
   type Measured,
   type Sample,
   withSample,
@@ -34,15 +34,15 @@ import { takeSample } from './take-sample.ts';
 
 const minuteMs = 60_000;
 /** The maximum number of objects in one store value, which limits it to a few hundred kilobytes. */
-const thingsInPart = 4_000;
+const maxObjectsPerValue = 4_000;
 /** The storage limit per target type and resolution. The limits add up to 64 MiB. */
-const mostBytes = (thing: MeasuredThing): number => (thing === 'task' ? 17 : 3) << 20;
+const mostBytes = (thing: MeasurementScope): number => (thing === 'task' ? 17 : 3) << 20;
 /** The maximum random delay, so that API servers that started together do not all sample at once. */
 const spreadMs = 10_000;
 
 type Parts = Pick<Backend, 'cache' | 'summaries' | 'clock' | 'random' | 'logger' | 'store'>;
 
-export class MeasurementKeeper {
+export class MeasurementRecorder {
   readonly #parts: Parts;
   readonly #expiry: Expiry;
   readonly #writes: WriteStore;
@@ -84,7 +84,7 @@ export class MeasurementKeeper {
     const lastMs = before?.block.times.at(-1) ?? 0;
     if (Math.floor(lastMs / minuteMs) >= Math.floor(nowMs / minuteMs)) return;
     const sample = await takeSample(this.#parts);
-    for (const thing of measuredThings) {
+    for (const thing of measurementScopes) {
       const isFirst = await this.#append(fine, thing, nowMs, sample.get(thing) ?? new Map());
       if (!isFirst) return;
     }
@@ -98,11 +98,11 @@ export class MeasurementKeeper {
   async #keepSteps(nowMs: number): Promise<void> {
     const { store } = this.#parts;
     const startMs = startOf(fine, nowMs);
-    for (const thing of measuredThings) {
+    for (const thing of measurementScopes) {
       const known = { fromMs: startMs - fine.keptSeconds * 1000, toMs: startMs, isWanted: () => false };
       const fromMs = ((await readLevel(store, coarse, thing, known)).times.at(-1) ?? 0) + 1;
       const minutes = await readLevel(store, fine, thing, { fromMs, toMs: startMs - 1 });
-      const steps = inSteps(minutes, coarse.stepMs);
+      const steps = downsample(minutes, coarse.stepMs);
       for (const [at, timeMs] of steps.times.entries())
         await this.#append(coarse, thing, timeMs, sampleAt(steps, at));
       if (startMs !== startOf(coarse, nowMs)) continue;
@@ -112,7 +112,7 @@ export class MeasurementKeeper {
   }
 
   /** Appends a sample to the stored blocks. Returns false if another API server wrote first. */
-  async #append(level: Level, thing: MeasuredThing, atMs: number, sample: Sample): Promise<boolean> {
+  async #append(level: Level, thing: MeasurementScope, atMs: number, sample: Sample): Promise<boolean> {
     const stored = await this.#partsOf(level, thing, atMs);
     const known = new Set(stored.flatMap(({ block }) => [...block.things.keys()]));
     const added = [...sample].filter(([key]) => !known.has(key));
@@ -122,7 +122,7 @@ export class MeasurementKeeper {
         const measured = sample.get(key);
         return measured ? [[key, measured]] : [];
       });
-      const room = Math.max(0, thingsInPart - block.things.size);
+      const room = Math.max(0, maxObjectsPerValue - block.things.size);
       const next = withSample(block, atMs, new Map([...own, ...added.splice(0, room)]));
       const key = `${blockPrefix(level, thing, atMs)}${String(part).padStart(3, '0')}`;
       const leaseId = await this.#expiry.lease(level.keptSeconds + level.blockMs / 1000);
@@ -140,7 +140,7 @@ export class MeasurementKeeper {
 
   async #partsOf(
     level: Level,
-    thing: MeasuredThing,
+    thing: MeasurementScope,
     atMs: number,
   ): Promise<{ block: Block; modRevision: number }[]> {
     const { items } = await this.#parts.store.list(blockPrefix(level, thing, atMs));
@@ -153,7 +153,7 @@ export class MeasurementKeeper {
 /** Deletes the oldest blocks under `prefix` until the rest fit in `maxBytes`. Keys sort chronologically. */
 async function removeOldest(store: Parts['store'], prefix: string, maxBytes: number): Promise<void> {
   const sizes: { key: string; bytes: number }[] = [];
-  for await (const { key, value } of allUnder(store, prefix)) sizes.push({ key, bytes: value.length });
+  for await (const { key, value } of scanPrefix(store, prefix)) sizes.push({ key, bytes: value.length });
   let bytes = sizes.reduce((sum, each) => sum + each.bytes, 0);
   for (const each of sizes) {
     if (bytes <= maxBytes) return;

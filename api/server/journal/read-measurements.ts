@@ -2,9 +2,9 @@
  * Defines the store layout of the metrics history and reads it. The resolution is one minute for the last
  * hours and ten minutes for the last day.
  */
-import type { MeasuredThing } from '../../kinds/history/measurements.ts';
+import type { MeasurementScope } from '../../kinds/history/measurements.ts';
 import type { Store } from '../../store/store.ts';
-import { allUnder } from '../objects/all-under.ts';
+import { scanPrefix } from '../objects/all-under.ts';
 import { measurementPrefix } from '../objects/keys.ts';
 import { keyTime } from './journal.ts';
 import { type Block, decodeBlock, type Measured } from './measured-block.ts';
@@ -30,11 +30,11 @@ export function startOf({ blockMs }: Level, atMs: number): number {
   return Math.floor(atMs / blockMs) * blockMs;
 }
 
-export function thingPrefix({ name }: Level, thing: MeasuredThing): string {
+export function thingPrefix({ name }: Level, thing: MeasurementScope): string {
   return `${measurementPrefix}${name}/${thing}/`;
 }
 
-export function blockPrefix(level: Level, thing: MeasuredThing, atMs: number): string {
+export function blockPrefix(level: Level, thing: MeasurementScope, atMs: number): string {
   return `${thingPrefix(level, thing)}${keyTime(startOf(level, atMs))}/`;
 }
 
@@ -55,7 +55,7 @@ interface Query extends Period {
  */
 export async function readMeasured(
   store: Store,
-  thing: MeasuredThing,
+  thing: MeasurementScope,
   { fromMs, toMs, isWanted, notBeforeMs = 0 }: Query,
 ): Promise<Block> {
   const minutes = await readLevel(store, fine, thing, {
@@ -78,13 +78,13 @@ export async function readMeasured(
 export async function readLevel(
   store: Store,
   level: Level,
-  thing: MeasuredThing,
+  thing: MeasurementScope,
   { fromMs, toMs, isWanted }: Period & { isWanted?: (key: string) => boolean },
 ): Promise<Block> {
   const blocks: Block[] = [];
   const prefix = thingPrefix(level, thing);
   const after = `${prefix}${keyTime(startOf(level, fromMs))}`;
-  for await (const { key, value } of allUnder(store, prefix, { after })) {
+  for await (const { key, value } of scanPrefix(store, prefix, { after })) {
     if (key > `${prefix}${keyTime(toMs)}/~`) break;
     blocks.push(await decodeBlock(value, isWanted));
   }

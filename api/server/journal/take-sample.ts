@@ -3,7 +3,7 @@
  * running tasks.
  */
 
-import type { MeasuredThing } from '../../kinds/history/measurements.ts';
+import type { MeasurementScope } from '../../kinds/history/measurements.ts';
 import { queueLabel } from '../../kinds/jobs/job-labels.ts';
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
@@ -26,14 +26,14 @@ const nodesAtOnce = 32;
  * The maximum number of tasks with their own series. Further tasks count only toward totals such as their
  * job's.
  */
-const mostTasks = 20_000;
+const maxTaskSeries = 20_000;
 
 /** The task fields that sampling needs, cached per object revision. */
 interface TaskFacts {
   uid: string;
   node: string | undefined;
   /** The aggregates that the task counts toward, besides the cluster, as pairs of target type and key. */
-  groups: [MeasuredThing, string][];
+  groups: [MeasurementScope, string][];
   state: 'pending' | 'running' | 'succeeded' | 'failed' | 'unknown';
   /** The task's requests and limits. Empty unless the task is bound to a node and has not terminated. */
   held: Measured;
@@ -41,7 +41,7 @@ interface TaskFacts {
 
 export async function takeSample(
   backend: Pick<Backend, 'cache' | 'summaries'>,
-): Promise<Map<MeasuredThing, Sample>> {
+): Promise<Map<MeasurementScope, Sample>> {
   const { cache } = backend;
   const nodes = [...cache.kind(names.Node).list()].map((object) => object.fact(readNode));
   const summaries = await summariesOf(backend, nodes);
@@ -51,7 +51,7 @@ export async function takeSample(
   const sums = new Sums();
   for (const node of nodes) {
     const { name } = node.metadata;
-    const measured = { ...usedOf(summaries.get(name)?.node), ...roomOf(node) };
+    const measured = { ...usedOf(summaries.get(name)?.node), ...allocatableOf(node) };
     sums.add('node', name, measured);
     if (isConditionTrue(node.status.conditions, 'Ready')) sums.add('cluster', clusterKey, measured);
   }
@@ -64,16 +64,16 @@ export async function takeSample(
     // Leave out the task's usage, because the node's own usage already includes it.
     sums.add('cluster', clusterKey, { ...held, [state]: 1 });
     if (node !== undefined) sums.add('node', node, { ...held, [state]: 1 });
-    if (state === 'running' && tasks++ < mostTasks) sums.add('task', object.key, { ...held, ...used });
+    if (state === 'running' && tasks++ < maxTaskSeries) sums.add('task', object.key, { ...held, ...used });
   }
   return sums.samples();
 }
 
 /** Sums metric values by target type and key. */
 class Sums {
-  readonly #things = new Map<MeasuredThing, Map<string, Measured>>();
+  readonly #things = new Map<MeasurementScope, Map<string, Measured>>();
 
-  add(thing: MeasuredThing, key: string, measured: Measured): void {
+  add(thing: MeasurementScope, key: string, measured: Measured): void {
     const keys = this.#things.get(thing) ?? new Map<string, Measured>();
     this.#things.set(thing, keys);
     const sum = keys.get(key) ?? {};
@@ -82,7 +82,7 @@ class Sums {
       sum[name] = (sum[name] ?? 0) + value;
   }
 
-  samples(): Map<MeasuredThing, Sample> {
+  samples(): Map<MeasurementScope, Sample> {
     for (const keys of this.#things.values())
       for (const sum of keys.values()) {
         // If any container has no limit, the total has no limit either.
@@ -103,17 +103,19 @@ function readTask(object: AnyObject): TaskFacts {
   const { metadata, spec, status } = object as Task;
   const { namespace = '', uid = '', labels = {} } = metadata;
   const queue = labels[queueLabel];
-  const holdsRoom = spec.nodeName !== undefined && !isTerminal(status.phase);
+  const holdsResources = spec.nodeName !== undefined && !isTerminal(status.phase);
   return {
     uid,
     node: spec.nodeName,
     groups: [
       ['namespace', namespace],
-      ...(queue === undefined ? [] : ([['queue', queue]] as [MeasuredThing, string][])),
-      ...(spec.job === undefined ? [] : ([['job', `${namespace}/${spec.job}`]] as [MeasuredThing, string][])),
+      ...(queue === undefined ? [] : ([['queue', queue]] as [MeasurementScope, string][])),
+      ...(spec.job === undefined
+        ? []
+        : ([['job', `${namespace}/${spec.job}`]] as [MeasurementScope, string][])),
     ],
     state: status.phase.toLowerCase() as TaskFacts['state'],
-    held: holdsRoom ? heldBy(spec) : {},
+    held: holdsResources ? heldBy(spec) : {},
   };
 }
 
@@ -130,7 +132,7 @@ function heldBy(spec: Task['spec']): Measured {
   };
 }
 
-function roomOf({ status }: Node): Measured {
+function allocatableOf({ status }: Node): Measured {
   const { cpu = 0, memory = 0 } = resourceAmounts(status.allocatable);
   return { cpuRoom: cpu, memoryRoom: memory };
 }

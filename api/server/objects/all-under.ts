@@ -1,7 +1,7 @@
 /** Iterates over all store entries under a prefix in key order, reading one page at a time. */
 import type { KeyValue, Revision, Store } from '../../store/store.ts';
 
-export interface Extent {
+export interface ScanOptions {
   /** The revision to read at. If unset, each page is read at the latest revision. */
   revision?: Revision;
   /** If set, only keys that sort after this key are returned. */
@@ -10,10 +10,10 @@ export interface Extent {
 
 const pageSize = 500;
 
-export async function* allUnder(
+export async function* scanPrefix(
   store: Pick<Store, 'list'>,
   prefix: string,
-  { revision, after }: Extent = {},
+  { revision, after }: ScanOptions = {},
 ): AsyncGenerator<KeyValue> {
   const at = revision === undefined ? {} : { revision };
   for (let last = after; ; ) {

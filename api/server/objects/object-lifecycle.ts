@@ -101,7 +101,7 @@ export function withStatusOf(kind: AnyKind, proposed: AnyObject, old: AnyObject)
 }
 
 /** Increments the generation if anything other than metadata and status has changed. */
-export function countGeneration(kind: AnyKind, next: AnyObject, old: AnyObject): void {
+export function bumpGeneration(kind: AnyKind, next: AnyObject, old: AnyObject): void {
   const outside = new Set(['metadata', 'status', ...(kind.strategy.fieldsOutsideGeneration ?? [])]);
   const fields = new Set([...Object.keys(next), ...Object.keys(old)]);
   for (const field of fields) {

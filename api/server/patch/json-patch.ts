@@ -52,7 +52,7 @@ export function applyOperations(root: object, operations: readonly Operation[]):
     try {
       patching.apply(operation);
     } catch (error) {
-      if (error instanceof Misfit) throw new OperationFailure(error.message, index, operation);
+      if (error instanceof InapplicableOperation) throw new OperationFailure(error.message, index, operation);
       throw error;
     }
   }
@@ -110,7 +110,7 @@ export function pointerSegments(pointer: string): string[] {
 }
 
 /** Thrown when a patch operation cannot be applied to the document. */
-class Misfit extends Error {}
+class InapplicableOperation extends Error {}
 
 type Container = JsonObject | unknown[];
 
@@ -140,7 +140,7 @@ class Patching {
 
   #test(path: string, expected: unknown): void {
     if (!isEqual(this.#valueAt(path, noPath), expected))
-      throw new Misfit('the current value does not match the test value');
+      throw new InapplicableOperation('the current value does not match the test value');
   }
 
   #add(path: string, value: unknown): void {
@@ -150,14 +150,14 @@ class Patching {
       return;
     }
     const index = name === '-' ? owner.length : indexOf(name);
-    if (index > owner.length) throw new Misfit('the index is beyond the end of the list');
+    if (index > owner.length) throw new InapplicableOperation('the index is beyond the end of the list');
     this.#shift(owner.length - index);
     owner.splice(index, 0, value);
   }
 
   #remove(path: string): void {
     const { owner, name } = this.#placeOf(path);
-    if (!has(owner, name)) throw new Misfit(noPath);
+    if (!has(owner, name)) throw new InapplicableOperation(noPath);
     if (!Array.isArray(owner)) {
       delete owner[name];
       return;
@@ -172,14 +172,14 @@ class Patching {
    */
   #replace(path: string, value: unknown): void {
     const { owner, name } = this.#placeOf(path);
-    if (Array.isArray(owner) && !has(owner, name)) throw new Misfit(noPath);
+    if (Array.isArray(owner) && !has(owner, name)) throw new InapplicableOperation(noPath);
     (owner as JsonObject)[name] = value;
   }
 
   #valueAt(path: string, absent: string): unknown {
     if (path === '') return this.#root;
     const { owner, name } = this.#placeOf(path);
-    if (!has(owner, name)) throw new Misfit(absent);
+    if (!has(owner, name)) throw new InapplicableOperation(absent);
     return (owner as JsonObject)[name];
   }
 
@@ -188,10 +188,10 @@ class Patching {
     const name = segments.pop() ?? '';
     let owner: unknown = this.#root;
     for (const segment of segments) {
-      if (!isContainer(owner) || !has(owner, segment)) throw new Misfit(noPath);
+      if (!isContainer(owner) || !has(owner, segment)) throw new InapplicableOperation(noPath);
       owner = (owner as JsonObject)[segment];
     }
-    if (!isContainer(owner)) throw new Misfit(noPath);
+    if (!isContainer(owner)) throw new InapplicableOperation(noPath);
     return { owner, name };
   }
 
@@ -244,7 +244,8 @@ function has(owner: Container, name: string): boolean {
 
 /** Parses a list index. Throws unless it consists of digits without leading zeros. */
 function indexOf(name: string): number {
-  if (!/^(0|[1-9]\d{0,8})$/.test(name)) throw new Misfit('the path does not contain a valid list index');
+  if (!/^(0|[1-9]\d{0,8})$/.test(name))
+    throw new InapplicableOperation('the path does not contain a valid list index');
   return Number(name);
 }
 

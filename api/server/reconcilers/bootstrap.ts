@@ -6,7 +6,7 @@
 import { rangeText } from '../../../lib/ip-address.ts';
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
-import { gatewayController, ownGatewayClass } from '../../kinds/gateways/gateway-names.ts';
+import { gatewayController, builtInGatewayClass } from '../../kinds/gateways/gateway-names.ts';
 import {
   apiVersionOf,
   defaultNamespace,
@@ -17,9 +17,9 @@ import {
 import {
   defaultIngressClassAnnotation,
   ingressController,
-  ownIngressClass,
+  builtInIngressClass,
 } from '../../kinds/networking/ingress-names.ts';
-import { ownServiceRange } from '../../kinds/networking/service-addresses.ts';
+import { defaultServiceCidrName } from '../../kinds/networking/service-addresses.ts';
 import { bands, systemClasses } from '../../kinds/scheduling/priority-bands.ts';
 import {
   defaultClassAnnotation,
@@ -32,8 +32,8 @@ import {
   autoUpdateAnnotation,
   defaultRoleBinding,
   defaultRoles,
-  strangersBinding,
-  strangersRole,
+  clusterInfoBinding,
+  clusterInfoRole,
 } from '../access/default-roles.ts';
 import type { Backend } from '../call.ts';
 import { stampObject } from '../objects/object-lifecycle.ts';
@@ -51,30 +51,33 @@ export async function createInitialObjects(backend: Backend): Promise<void> {
     volumeBindingMode: 'WaitForFirstConsumer',
   });
   await ensureObject(backend, names.IngressClass, {
-    metadata: { name: ownIngressClass, annotations: { [defaultIngressClassAnnotation]: 'true' } },
+    metadata: { name: builtInIngressClass, annotations: { [defaultIngressClassAnnotation]: 'true' } },
     spec: { controller: ingressController },
   });
   await ensureObject(backend, names.GatewayClass, {
-    metadata: { name: ownGatewayClass },
+    metadata: { name: builtInGatewayClass },
     spec: { controllerName: gatewayController, description: 'HAProxy, run by Gantry' },
   });
   const cidrs = backend.serviceRanges.map(rangeText);
-  await ensureObject(backend, names.ServiceCIDR, { metadata: { name: ownServiceRange }, spec: { cidrs } });
-  await tellSecondRange(backend, cidrs);
+  await ensureObject(backend, names.ServiceCIDR, {
+    metadata: { name: defaultServiceCidrName },
+    spec: { cidrs },
+  });
+  await addSecondRange(backend, cidrs);
   for (const role of defaultRoles) {
     await ensureObject(backend, names.ClusterRole, role);
     await renewRole(backend, role);
   }
   await ensureObject(backend, names.ClusterRoleBinding, defaultRoleBinding);
-  await ensureObject(backend, names.Role, strangersRole);
-  await ensureObject(backend, names.RoleBinding, strangersBinding);
+  await ensureObject(backend, names.Role, clusterInfoRole);
+  await ensureObject(backend, names.RoleBinding, clusterInfoBinding);
 }
 
 /**
  * Adds the second IP family's range to the default ServiceCIDR when a single-stack cluster becomes
  * dual-stack.
  */
-async function tellSecondRange({ kinds, objects }: Backend, cidrs: readonly string[]): Promise<void> {
+async function addSecondRange({ kinds, objects }: Backend, cidrs: readonly string[]): Promise<void> {
   const { group, version, plural } = names.ServiceCIDR;
   const served = kinds.byPlural(group, version, plural);
   const extended = (current: AnyObject): AnyObject => {
@@ -84,7 +87,7 @@ async function tellSecondRange({ kinds, objects }: Backend, cidrs: readonly stri
   if (served && cidrs.length > 1)
     await objects.change(
       served.kind,
-      ownServiceRange,
+      defaultServiceCidrName,
       (current) => ({ type: 'put', object: extended(current.parse()) }),
       { dryRun: false },
     );

@@ -14,7 +14,7 @@ import { ensureObject } from './bootstrap.ts';
 const intervalMs = 3_600_000;
 const component = 'gantry-apiserver';
 
-export function announceCertificates(backend: Backend): Loop {
+export function certificateExpiryWarnings(backend: Backend): Loop {
   const { certificates, clock, logger } = backend;
   return new Loop({
     name: 'certificate-ends',

@@ -93,7 +93,7 @@ export class CustomKinds {
   #serve(name: string, definition: CustomResourceDefinition | undefined): void {
     const before = this.#served.get(name);
     const isServed = definition !== undefined && isEstablished(definition) && !isBuiltIn(definition);
-    const origin = isServed ? originOf(definition) : '';
+    const origin = isServed ? fingerprintOf(definition) : '';
     if ((before?.origin ?? '') === origin) return;
     const { kinds, hubs } = this.#backend;
     for (const kind of before?.kinds ?? []) {
@@ -145,7 +145,7 @@ export class CustomKinds {
       const next = change(object);
       return isDoneDeleting(next) ? { type: 'remove' } : { type: 'put', object: next };
     };
-    await unlessGone(
+    await ignoreNotFound(
       this.#backend.objects.change(this.#definitionKind!, metadata.name, decide, { dryRun: false }),
     );
   }
@@ -157,7 +157,7 @@ export class CustomKinds {
   async #empty(definition: CustomResourceDefinition): Promise<boolean> {
     const { cache, objects, clock } = this.#backend;
     if (isBuiltIn(definition)) {
-      await this.#change(definition, withoutHold);
+      await this.#change(definition, withoutCleanupFinalizer);
       return true;
     }
     // Skip version conversion: deletion changes only metadata, and the conversion webhook is often already
@@ -165,7 +165,7 @@ export class CustomKinds {
     const { storageVersion: _version, conversion: _conversion, ...kind } = storedKind(definition);
     const { keys } = cache.kind(kind);
     if (keys.length === 0) {
-      await this.#change(definition, withoutHold);
+      await this.#change(definition, withoutCleanupFinalizer);
       return true;
     }
     const decide = (current: CachedObject): Change => {
@@ -173,7 +173,7 @@ export class CustomKinds {
       return isDoneDeleting(next) ? { type: 'remove' } : { type: 'put', object: next };
     };
     await mapConcurrently(keys, 32, (key) =>
-      unlessGone(objects.change(kind, key, decide, { dryRun: false })),
+      ignoreNotFound(objects.change(kind, key, decide, { dryRun: false })),
     );
     return false;
   }
@@ -184,7 +184,7 @@ function definitionOf(object: CachedObject): CustomResourceDefinition {
 }
 
 /** Returns a fingerprint of all CRD fields that affect the served kinds. */
-function originOf({ metadata, spec, status }: CustomResourceDefinition): string {
+function fingerprintOf({ metadata, spec, status }: CustomResourceDefinition): string {
   return JSON.stringify([
     metadata.uid,
     spec,
@@ -200,13 +200,13 @@ function isHeld({ metadata }: CustomResourceDefinition): boolean {
   );
 }
 
-function withoutHold(object: AnyObject): AnyObject {
+function withoutCleanupFinalizer(object: AnyObject): AnyObject {
   const { finalizers = [], ...metadata } = object.metadata;
   const kept = finalizers.filter((name) => name !== customResourceFinalizer);
   return { ...object, metadata: kept.length > 0 ? { ...metadata, finalizers: kept } : metadata };
 }
 
-async function unlessGone(change: Promise<unknown>): Promise<void> {
+async function ignoreNotFound(change: Promise<unknown>): Promise<void> {
   try {
     await change;
   } catch (error) {

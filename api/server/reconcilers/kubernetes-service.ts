@@ -30,7 +30,7 @@ import type { Backend } from '../call.ts';
 import type { RegisteredServer } from '../encryption/secret-keys.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { apiServerKey, apiServerPrefix } from '../objects/keys.ts';
-import { countGeneration } from '../objects/object-lifecycle.ts';
+import { bumpGeneration } from '../objects/object-lifecycle.ts';
 import type { Change } from '../writes/proposal.ts';
 import { ensureObject } from './bootstrap.ts';
 import { kubernetesServiceAddress, kubernetesServiceName } from './kubernetes-service-names.ts';
@@ -42,7 +42,7 @@ export interface ApiServerAddress {
   port: number;
 }
 
-type Wanted = Pick<EndpointSlice, 'endpoints' | 'ports'>;
+type DesiredEndpoints = Pick<EndpointSlice, 'endpoints' | 'ports'>;
 
 const intervalMs = 5_000;
 const leaseSeconds = 15;
@@ -133,14 +133,14 @@ export class KubernetesService {
     }));
   }
 
-  async #writeSlice(wanted: Wanted): Promise<void> {
+  async #writeSlice(wanted: DesiredEndpoints): Promise<void> {
     const labels = { [serviceNameLabel]: kubernetesServiceName };
     const draft = { metadata: { ...metadata, labels }, addressType: addressTypeOf(wanted), ...wanted };
     await ensureObject(this.#backend, names.EndpointSlice, draft);
     await this.#change(names.EndpointSlice, metadata, (old) => ({ ...old, ...wanted }));
   }
 
-  async #writeInfo({ endpoints, ports }: Wanted, authority: string): Promise<void> {
+  async #writeInfo({ endpoints, ports }: DesiredEndpoints, authority: string): Promise<void> {
     const [address = this.#own.address] = endpoints.flatMap(({ addresses }) => addresses);
     const server = `https://${hostAndPort(address, ports?.[0]?.port ?? this.#own.port)}`;
     const data = clusterInfoOf({ server, authority });
@@ -164,7 +164,7 @@ export class KubernetesService {
     const decide = (current: CachedObject): Change => {
       const old = current.parse();
       const object = change(old);
-      countGeneration(kind, object, old);
+      bumpGeneration(kind, object, old);
       return { type: 'put', object };
     };
     await objects.change(kind, `${namespace}/${name}`, decide, { dryRun: false });
@@ -179,7 +179,7 @@ function annotationOf(range: AddressRange): [string, string] {
   return [rangeFamily(range) === 4 ? serviceRangeAnnotation : ipv6RangeAnnotation, rangeText(range)];
 }
 
-function addressTypeOf({ endpoints: [first] }: Wanted): EndpointSlice['addressType'] {
+function addressTypeOf({ endpoints: [first] }: DesiredEndpoints): EndpointSlice['addressType'] {
   return familyNames[familyOf(first?.addresses[0] ?? '') ?? 4];
 }
 
@@ -187,7 +187,7 @@ function addressTypeOf({ endpoints: [first] }: Wanted): EndpointSlice['addressTy
  * Returns the endpoints and port of the EndpointSlice. All endpoints share one port, so this uses the port of
  * the most recently registered server and omits servers with other ports.
  */
-function endpointsOf(registered: readonly KeyValue[]): Wanted {
+function endpointsOf(registered: readonly KeyValue[]): DesiredEndpoints {
   const newestFirst = [...registered].sort((left, right) => right.modRevision - left.modRevision);
   const servers = newestFirst.map(({ value }) => JSON.parse(value.toString()) as ApiServerAddress);
   const port = servers[0]?.port;

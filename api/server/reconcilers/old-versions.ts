@@ -5,16 +5,16 @@
 import { Loop } from '../../../lib/loop.ts';
 import type { KeyValue, Revision } from '../../store/store.ts';
 import type { Backend } from '../call.ts';
-import { allUnder } from '../objects/all-under.ts';
+import { scanPrefix } from '../objects/all-under.ts';
 import { fairShare } from '../objects/fair-share.ts';
 import { namespaceOfVersion, versionPrefix } from '../objects/keys.ts';
 
-export interface PastBounds {
+export interface HistoryLimits {
   perObject: number;
   bytes: number;
 }
 
-const usualBounds: PastBounds = { perObject: 50, bytes: 256 << 20 };
+const defaultLimits: HistoryLimits = { perObject: 50, bytes: 256 << 20 };
 const intervalMs = 3_600_000;
 /**
  * After this many bytes of new history, trimming runs immediately, because an hour of heavy writes could fill
@@ -31,7 +31,7 @@ export class HistoryTrimmer {
   #addedBytes = 0;
 
   constructor({ store, clock, logger }: Backing) {
-    const step = (): Promise<void> => removeOldVersions(store, usualBounds);
+    const step = (): Promise<void> => removeOldVersions(store, defaultLimits);
     this.#loop = new Loop({ name: 'old-versions', intervalMs, clock, logger, step });
   }
 
@@ -51,16 +51,16 @@ export class HistoryTrimmer {
   }
 }
 
-interface Kept {
+interface RetainedVersion {
   revision: Revision;
   bytes: number;
 }
 
 export async function removeOldVersions(
   store: Backing['store'],
-  { perObject, bytes }: PastBounds,
+  { perObject, bytes }: HistoryLimits,
 ): Promise<void> {
-  const byNamespace = new Map<string, Kept[]>();
+  const byNamespace = new Map<string, RetainedVersion[]>();
   for await (const versions of objectsOf(store)) {
     versions.sort((left, right) => right.modRevision - left.modRevision);
     await remove(store, versions.slice(perObject));
@@ -87,7 +87,7 @@ export async function removeOldVersions(
  * Returns the oldest revision to retain so that the versions fit in `mostBytes`, or undefined if all of them
  * fit.
  */
-function oldestWithin(kept: Kept[], mostBytes: number): Revision | undefined {
+function oldestWithin(kept: RetainedVersion[], mostBytes: number): Revision | undefined {
   let bytes = 0;
   for (const { revision, bytes: more } of kept.sort((left, right) => right.revision - left.revision)) {
     bytes += more;
@@ -99,7 +99,7 @@ function oldestWithin(kept: Kept[], mostBytes: number): Revision | undefined {
 /** Yields the stored history, grouped by object. */
 async function* objectsOf(store: Backing['store']): AsyncGenerator<KeyValue[]> {
   let versions: KeyValue[] = [];
-  for await (const version of allUnder(store, versionPrefix)) {
+  for await (const version of scanPrefix(store, versionPrefix)) {
     if (versions[0] && objectOf(versions[0]) !== objectOf(version)) {
       yield versions;
       versions = [];

@@ -13,7 +13,7 @@ import { negotiate } from './negotiate.ts';
 import { partialMetadata, partialMetadataList, tableOf } from './table.ts';
 
 /** The parts of a request that determine the format of its response. */
-export interface Question {
+export interface ResponseContext {
   backend: { clock: Clock };
   served: ServedKind;
   query: URLSearchParams;
@@ -22,21 +22,21 @@ export interface Question {
   warnings: readonly string[];
 }
 
-export function representationOf({ request, query }: Question): ReturnType<typeof negotiate> {
+export function representationOf({ request, query }: ResponseContext): ReturnType<typeof negotiate> {
   const includeObject = query.get('includeObject');
   return negotiate(request.headers['accept'], includeObject === null ? {} : { includeObject });
 }
 
-export function objectAnswer(question: Question, object: CachedObject, status = 200): ApiResponse {
-  const representation = representationOf(question);
-  const headers = warningHeaders(question);
+export function objectResponse(context: ResponseContext, object: CachedObject, status = 200): ApiResponse {
+  const representation = representationOf(context);
+  const headers = warningHeaders(context);
   switch (representation.type) {
     case 'table':
       return jsonResponse(
         status,
-        tableOf(question.served, [object.parse()], {
+        tableOf(context.served, [object.parse()], {
           ...representation,
-          nowMs: question.backend.clock.now(),
+          nowMs: context.backend.clock.now(),
         }),
         headers,
       );
@@ -47,30 +47,30 @@ export function objectAnswer(question: Question, object: CachedObject, status = 
   }
 }
 
-function warningHeaders({ warnings }: Question): Record<string, string[]> {
+function warningHeaders({ warnings }: ResponseContext): Record<string, string[]> {
   if (warnings.length === 0) return {};
   return { warning: [...new Set(warnings)].map((text) => `299 - ${JSON.stringify(text)}`) };
 }
 
-export function listAnswer(
-  question: Question,
+export function listResponse(
+  context: ResponseContext,
   objects: readonly CachedObject[],
   listMeta: ListMeta,
 ): ApiResponse {
-  const representation = representationOf(question);
-  const headers = warningHeaders(question);
+  const representation = representationOf(context);
+  const headers = warningHeaders(context);
   switch (representation.type) {
     case 'table': {
       const parsed = objects.map((object) => object.parse());
-      const options = { ...representation, nowMs: question.backend.clock.now(), listMeta };
-      return jsonResponse(200, tableOf(question.served, parsed, options), headers);
+      const options = { ...representation, nowMs: context.backend.clock.now(), listMeta };
+      return jsonResponse(200, tableOf(context.served, parsed, options), headers);
     }
     case 'metadata': {
       const parsed = objects.map((object) => object.parse());
       return jsonResponse(200, partialMetadataList(parsed, listMeta, representation.version), headers);
     }
     default:
-      return bytesResponse(200, listBytes(question, objects, listMeta), headers);
+      return bytesResponse(200, listBytes(context, objects, listMeta), headers);
   }
 }
 
@@ -83,7 +83,7 @@ const listEnd = Buffer.from(']}\n');
  * huge string.
  */
 function listBytes(
-  { served: { kind } }: Question,
+  { served: { kind } }: ResponseContext,
   objects: readonly CachedObject[],
   metadata: ListMeta,
 ): ApiResponse['body'] {

@@ -68,8 +68,8 @@ function rangesOf(accept = ''): MediaRange[] {
       return { type: type.toLowerCase(), parameters: parametersOf(parameters) };
     });
   if (!accept.includes('q=')) return ranges;
-  const liking = ({ parameters: { q } }: MediaRange): number => (q === undefined ? 1 : Number(q) || 0);
-  return ranges.sort((left, right) => liking(right) - liking(left));
+  const quality = ({ parameters: { q } }: MediaRange): number => (q === undefined ? 1 : Number(q) || 0);
+  return ranges.sort((left, right) => quality(right) - quality(left));
 }
 
 const yaml = 'application/yaml';

@@ -19,7 +19,7 @@ export class ExpiredPage extends ApiError {
   }
 }
 
-export function statusAnswer(error: unknown, logger: Logger): ApiResponse {
+export function statusResponse(error: unknown, logger: Logger): ApiResponse {
   const apiError = asApiError(error);
   if (apiError.reason === 'InternalError')
     logger.error({ err: error }, 'request failed with an unexpected error');

@@ -4,7 +4,7 @@ import { flagOf } from '../../meta/query-values.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse } from '../http/request.ts';
 import { prefersYaml } from './negotiate.ts';
 
-type Asked = Pick<ApiRequest, 'url' | 'headers'>;
+type FormatRequest = Pick<ApiRequest, 'url' | 'headers'>;
 
 /**
  * The largest JSON response that is reformatted. Formatting is slow, so larger responses must be requested as
@@ -12,11 +12,11 @@ type Asked = Pick<ApiRequest, 'url' | 'headers'>;
  */
 const maxBytes = 2 * 1024 * 1024;
 
-export function asksForText(request: Asked): boolean {
+export function wantsReadableFormat(request: FormatRequest): boolean {
   return prefersYaml(request.headers['accept']) || isPretty(request);
 }
 
-function isPretty({ url }: Asked): boolean {
+function isPretty({ url }: FormatRequest): boolean {
   return url.includes('pretty') && flagOf(new URLSearchParams(url.slice(url.indexOf('?') + 1)), 'pretty');
 }
 
@@ -24,7 +24,7 @@ function isPretty({ url }: Asked): boolean {
  * Converts a JSON response to YAML or indented JSON. Throws ApiError NotAcceptable if the response is too
  * large, or is a watch requested as YAML.
  */
-export async function inTextForm(response: ApiResponse, request: Asked): Promise<ApiResponse> {
+export async function toReadableFormat(response: ApiResponse, request: FormatRequest): Promise<ApiResponse> {
   const isYaml = prefersYaml(request.headers['accept']);
   const { status, headers, messages } = response;
   const type = headers['content-type']?.toString() ?? '';

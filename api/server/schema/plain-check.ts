@@ -24,7 +24,7 @@ const checkOf = oncePerSchema(makeCheck);
  * Returns true if the value is certainly valid; false means that ajv must decide. Expects defaults to be
  * applied, and ignores unknown fields.
  */
-export function isPlainlyValid(schema: JsonSchema, value: unknown): boolean {
+export function passesFastValidation(schema: JsonSchema, value: unknown): boolean {
   return checkOf(schema)(value);
 }
 
@@ -42,7 +42,7 @@ function makeCheck(schema: JsonSchema): Check {
   const parts: Check[] = [];
   if (ofType) parts.push(ofType.make(schema));
   if (allowed) parts.push((value) => allowed.includes(value));
-  if (anyOf) parts.push((value) => anyOf.some((branch) => isPlainlyValid(branch, value)));
+  if (anyOf) parts.push((value) => anyOf.some((branch) => passesFastValidation(branch, value)));
   return parts.length === 1 ? parts[0]! : (value) => parts.every((part) => part(value));
 }
 
@@ -85,7 +85,7 @@ const typeChecks: Readonly<Record<string, TypeCheck>> = {
         Array.isArray(value) &&
         value.length >= least &&
         value.length <= most &&
-        (!items || value.every((item) => isPlainlyValid(items, item)));
+        (!items || value.every((item) => passesFastValidation(items, item)));
     },
   },
   object: {
@@ -100,7 +100,7 @@ const typeChecks: Readonly<Record<string, TypeCheck>> = {
           const member = members.get(name);
           const schema = member ?? others;
           const isAbsent = member !== undefined && value[name] === undefined;
-          if (schema && !isAbsent && !isPlainlyValid(schema, value[name])) return false;
+          if (schema && !isAbsent && !passesFastValidation(schema, value[name])) return false;
         }
         return true;
       };

@@ -20,10 +20,10 @@ import {
  * How empty values are interpreted. `typed` follows Kubernetes' Go types: an optional string that is '' is
  * unset, and null in a list is an empty item. `exact` keeps values as written.
  */
-export type Reading = 'typed' | 'exact';
+export type EmptyValueMode = 'typed' | 'exact';
 
 /** Returns the value to store: `value` itself for objects and arrays. Idempotent. */
-export function withDefaults(schema: JsonSchema, value: unknown, reading: Reading = 'exact'): unknown {
+export function withDefaults(schema: JsonSchema, value: unknown, reading: EmptyValueMode = 'exact'): unknown {
   if (isQuantitySchema(schema)) return canonicalForm(value);
   if (Array.isArray(value)) fillItems(schema, value, reading);
   else if (isJsonObject(value)) fillMembers(schema, value, reading);
@@ -32,7 +32,7 @@ export function withDefaults(schema: JsonSchema, value: unknown, reading: Readin
 
 const emptyByType: Readonly<Record<string, unknown>> = { string: '', integer: 0, boolean: false, object: {} };
 
-function fillItems({ items, maxItems }: JsonSchema, array: unknown[], reading: Reading): void {
+function fillItems({ items, maxItems }: JsonSchema, array: unknown[], reading: EmptyValueMode): void {
   // Skip the items of a list that is too long, because validation rejects it anyway.
   if (!items || (typeof maxItems === 'number' && array.length > maxItems)) return;
   if (reading === 'typed' && items.type && array.includes(null))
@@ -45,7 +45,7 @@ function fillItems({ items, maxItems }: JsonSchema, array: unknown[], reading: R
  * Applies defaults to an object. Visits only the fields that are present or have a default, which is a small
  * part of most schemas.
  */
-function fillMembers(schema: JsonSchema, object: JsonObject, reading: Reading): void {
+function fillMembers(schema: JsonSchema, object: JsonObject, reading: EmptyValueMode): void {
   const { members, others, defaults } = planOf(schema);
   for (const name of Object.keys(object)) {
     const member = members.get(name) ?? others;

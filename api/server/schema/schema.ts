@@ -10,8 +10,8 @@ import type { Cause } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { causesOf } from './field-errors.ts';
 import { isQuantitySchema, type JsonSchema, mapSharedSchema } from './json-schema.ts';
-import { isPlainlyValid } from './plain-check.ts';
-import { type Reading, withDefaults } from './schema-defaults.ts';
+import { passesFastValidation } from './plain-check.ts';
+import { type EmptyValueMode, withDefaults } from './schema-defaults.ts';
 import { pruneUnknownFields, type UnknownField, unknownFields } from './unknown-fields.ts';
 
 export type { UnknownField };
@@ -33,7 +33,7 @@ export interface CompiledSchema {
 }
 
 /** Prepares a JSON Schema for use. TypeBox's own markers are not enumerable, so they are ignored. */
-export function compileSchema(schema: object, reading?: Reading): CompiledSchema {
+export function compileSchema(schema: object, reading?: EmptyValueMode): CompiledSchema {
   const json = schema as JsonSchema;
   const firstError = lazyValidator(json, false);
   const allErrors = lazyValidator(json, true);
@@ -41,7 +41,7 @@ export function compileSchema(schema: object, reading?: Reading): CompiledSchema
     json,
     applyDefaults: (draft) => void withDefaults(json, draft, reading),
     validate(object) {
-      if (isPlainlyValid(json, object)) return [];
+      if (passesFastValidation(json, object)) return [];
       const quick = firstError();
       if (quick(object)) return [];
       // Collecting every error of a huge hostile object would block the process.

@@ -31,14 +31,14 @@ import {
 
 export const statePath = '/metrics/state';
 
-interface Told {
+interface KindMetrics {
   kind: KindNames;
   /** The metric label that holds the object's name. */
   label: string;
   families: readonly Family<never>[];
 }
 
-const told: readonly Told[] = [
+const kindMetrics: readonly KindMetrics[] = [
   { kind: names.Task, label: 'pod', families: podFamilies },
   { kind: names.Node, label: 'node', families: nodeFamilies },
   { kind: names.Job, label: 'job_name', families: jobFamilies },
@@ -60,7 +60,7 @@ const told: readonly Told[] = [
 const objectsAtOnce = 100;
 
 export async function* stateMetrics(cache: Pick<WatchCache, 'kind'>): AsyncGenerator<Buffer> {
-  for (const { kind, label, families } of told) {
+  for (const { kind, label, families } of kindMetrics) {
     // Buffer the text per family, because Prometheus requires all series of a family to be contiguous.
     const texts = families.map(() => '');
     let count = 0;

@@ -2,7 +2,7 @@
 
 import { resolveCount } from '../../../lib/percent.ts';
 import type { Job } from '../../kinds/jobs/job.ts';
-import { wantedTasks } from '../../kinds/jobs/job-state.ts';
+import { desiredTaskCount } from '../../kinds/jobs/job-state.ts';
 import type {
   BatchCronJob,
   BatchJob,
@@ -343,7 +343,7 @@ export const jobFamilies: readonly Family<Job>[] = [
   gauge(
     'gantry_job_wanted_tasks',
     'Desired number of tasks, or of completions for a batch job.',
-    wantedTasks,
+    desiredTaskCount,
   ),
   gauge(
     'gantry_job_tasks',

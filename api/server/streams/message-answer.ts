@@ -8,24 +8,24 @@ import { agreedProtocol } from '../../meta/streams/stream-requests.ts';
 import { closeCode } from './message-stream.ts';
 
 /** How a response body is split into WebSocket messages: one per line, or one per chunk. */
-export type MessageCut = 'lines' | 'chunks';
+export type MessageBoundary = 'lines' | 'chunks';
 
-export interface AnswerForm {
+export interface ResponseFraming {
   /** The negotiated subprotocol, if the client offered any. */
   protocol: string | undefined;
-  cut: MessageCut;
+  cut: MessageBoundary;
   isBase64: boolean;
 }
 
 /** How long the client has to accept a message or to complete the close handshake. */
-const patienceMs = 60_000;
+const sendTimeoutMs = 60_000;
 const base64Protocol = 'base64.binary.k8s.io';
 
 /**
  * Negotiates the subprotocol from the Sec-WebSocket-Protocol header (`offered`). Throws ApiError BadRequest
  * if none is supported.
  */
-export function answerForm(offered: string | undefined, cut: MessageCut): AnswerForm {
+export function negotiateFraming(offered: string | undefined, cut: MessageBoundary): ResponseFraming {
   if (offered === undefined || offered.trim() === '') return { protocol: undefined, cut, isBase64: false };
   // Watch events are always JSON text, so accept any subprotocol.
   if (cut === 'lines') return { protocol: offered.split(',')[0]?.trim(), cut, isBase64: false };
@@ -37,10 +37,10 @@ export function answerForm(offered: string | undefined, cut: MessageCut): Answer
  * Sends a response body as WebSocket messages, and ignores messages from the client. Resolves when everything
  * is sent or the client disconnects.
  */
-export async function sendAnswer(
+export async function sendResponseMessages(
   client: WebSocket,
   body: AsyncIterable<Buffer>,
-  { cut, isBase64, clock }: AnswerForm & { clock: Clock },
+  { cut, isBase64, clock }: ResponseFraming & { clock: Clock },
 ): Promise<void> {
   client.on('error', () => {});
   client.resume();
@@ -48,7 +48,7 @@ export async function sendAnswer(
     for await (const chunk of body) {
       for (const message of cut === 'lines' ? linesOf(chunk) : [chunk]) {
         if (client.readyState !== client.OPEN) return;
-        const late = clock.after(patienceMs, () => client.terminate());
+        const late = clock.after(sendTimeoutMs, () => client.terminate());
         await sent(client, isBase64 ? message.toString('base64') : message, cut === 'chunks' && !isBase64);
         late.cancel();
       }
@@ -58,7 +58,7 @@ export async function sendAnswer(
     client.close(closeCode.internalError, 'the response was interrupted');
   }
   if (client.readyState === client.CLOSED) return;
-  const late = clock.after(patienceMs, () => client.terminate());
+  const late = clock.after(sendTimeoutMs, () => client.terminate());
   client.once('close', () => late.cancel());
 }
 

@@ -37,13 +37,13 @@ interface ClientProtocol {
 }
 
 const [v5, v4] = streamProtocols;
-const unnamed: ClientProtocol = { form: withSentences(plainForm), agent: v4 };
+const unnamed: ClientProtocol = { form: withPlainTextStatus(plainForm), agent: v4 };
 const protocols: Readonly<Record<string, ClientProtocol>> = {
   [v5]: { form: plainForm, agent: v5 },
   [v4]: { form: plainForm, agent: v4 },
   'v4.base64.channel.k8s.io': { form: base64Form, agent: v4 },
   'channel.k8s.io': unnamed,
-  'base64.channel.k8s.io': { form: withSentences(base64Form), agent: v4 },
+  'base64.channel.k8s.io': { form: withPlainTextStatus(base64Form), agent: v4 },
 };
 
 /**
@@ -75,18 +75,18 @@ function fromBase64(message: Buffer): Buffer {
  * Wraps an encoding for the oldest subprotocols, which send the exit status as plain text instead of a Status
  * object.
  */
-function withSentences(form: MessageForm): MessageForm {
+function withPlainTextStatus(form: MessageForm): MessageForm {
   return {
     ...form,
     encode(frame) {
       if (frame[0] !== channel.status) return form.encode(frame);
-      const sentence = sentenceOf(frame.toString('utf8', 1));
+      const sentence = statusTextOf(frame.toString('utf8', 1));
       return sentence === '' ? undefined : form.encode(encodeFrame(channel.status, Buffer.from(sentence)));
     },
   };
 }
 
-function sentenceOf(text: string): string {
+function statusTextOf(text: string): string {
   try {
     const { status, message = '' } = JSON.parse(text) as Partial<ExitStatus>;
     return status === 'Success' ? '' : message;

@@ -57,7 +57,7 @@ export class SpdyChannels implements MessageStream {
     stream.listener = {
       data: (bytes) => this.#take(number, bytes),
       end: () => {
-        if (number === channel.stdin) this.#hear(closeFrame(number));
+        if (number === channel.stdin) this.#deliver(closeFrame(number));
       },
       lost: () => {},
     };
@@ -112,7 +112,7 @@ export class SpdyChannels implements MessageStream {
   }
 
   #take(number: number, bytes: Buffer): void {
-    if (number === channel.stdin) this.#hear(encodeFrame(number, bytes));
+    if (number === channel.stdin) this.#deliver(encodeFrame(number, bytes));
     else if (number === channel.resize) this.#takeSizes(bytes);
   }
 
@@ -120,13 +120,13 @@ export class SpdyChannels implements MessageStream {
   #takeSizes(bytes: Buffer): void {
     this.#size = Buffer.concat([this.#size, bytes]);
     for (let end = this.#size.indexOf(newline); end >= 0; end = this.#size.indexOf(newline)) {
-      this.#hear(encodeFrame(channel.resize, this.#size.subarray(0, end)));
+      this.#deliver(encodeFrame(channel.resize, this.#size.subarray(0, end)));
       this.#size = this.#size.subarray(end + 1);
     }
     if (this.#size.length > maxSizeBytes) this.terminate();
   }
 
-  #hear(message: Buffer): void {
+  #deliver(message: Buffer): void {
     if (!this.#listeners.message(message)) this.terminate();
   }
 }

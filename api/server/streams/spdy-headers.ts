@@ -5,7 +5,7 @@
  *   count 32 ( length 32 name length 32 value ) × count
  */
 import { constants, inflateRawSync } from 'node:zlib';
-import { broken } from '../../meta/streams/spdy-frames.ts';
+import { spdyProtocolError } from '../../meta/streams/spdy-frames.ts';
 import { spdyDictionary } from './spdy-dictionary.ts';
 
 const maxHeaders = 100;
@@ -43,7 +43,7 @@ export class HeaderReader {
  */
 function zlibHeaderBytes(block: Buffer): number {
   if (block.length < 2 || (block[0]! & 0x0f) !== zlibMethod)
-    throw broken('its headers are not zlib-compressed');
+    throw spdyProtocolError('its headers are not zlib-compressed');
   return (block[1]! & zlibFlagDictionary) === 0 ? 2 : 6;
 }
 
@@ -52,25 +52,25 @@ function unpack(block: Buffer, dictionary: Buffer): Buffer {
     const limits = { maxOutputLength: maxBlockBytes, finishFlush: constants.Z_SYNC_FLUSH };
     return inflateRawSync(block, { dictionary, ...limits });
   } catch {
-    throw broken('its headers cannot be read, or are too large');
+    throw spdyProtocolError('its headers cannot be read, or are too large');
   }
 }
 
 function decodeHeaders(block: Buffer): Map<string, string> {
   let at = 0;
   const number = (): number => {
-    if (at + 4 > block.length) throw broken('its headers are truncated');
+    if (at + 4 > block.length) throw spdyProtocolError('its headers are truncated');
     at += 4;
     return block.readUInt32BE(at - 4);
   };
   const text = (): string => {
     const length = number();
-    if (at + length > block.length) throw broken('its headers are truncated');
+    if (at + length > block.length) throw spdyProtocolError('its headers are truncated');
     at += length;
     return block.toString('latin1', at - length, at);
   };
   const count = number();
-  if (count > maxHeaders) throw broken(`it has ${count} headers`);
+  if (count > maxHeaders) throw spdyProtocolError(`it has ${count} headers`);
   const headers = new Map<string, string>();
   for (let index = 0; index < count; index++) headers.set(text().toLowerCase(), text());
   return headers;

@@ -20,8 +20,8 @@ export class SpdyPortConnection implements MessageStream {
     this.#data = data;
     this.#error = error;
     data.listener = {
-      data: (bytes) => this.#hear(encodeFrame(portChannel.data, bytes)),
-      end: () => this.#hear(closeFrame(portChannel.data)),
+      data: (bytes) => this.#deliver(encodeFrame(portChannel.data, bytes)),
+      end: () => this.#deliver(closeFrame(portChannel.data)),
       lost: () => this.#listeners.close(closeCode.broken, ''),
     };
   }
@@ -69,7 +69,7 @@ export class SpdyPortConnection implements MessageStream {
     this.#listeners.close(closeCode.broken, '');
   }
 
-  #hear(message: Buffer): void {
+  #deliver(message: Buffer): void {
     if (!this.#listeners.message(message)) this.terminate();
   }
 }

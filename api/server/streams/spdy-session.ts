@@ -10,7 +10,7 @@
 import type { Duplex } from 'node:stream';
 import type { Clock, Timer } from '../../../lib/clock.ts';
 import {
-  broken,
+  spdyProtocolError,
   encodeGoAway,
   encodePing,
   encodeReset,
@@ -79,7 +79,7 @@ export class SpdySession implements SpdyConnection {
     try {
       for await (const chunk of this.#socket.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
         for (const frame of this.#frames.push(chunk)) this.#take(frame);
-        await this.#room();
+        await this.#waitUntilReadable();
       }
     } catch {
       if (!this.#socket.destroyed) this.#goAway(goAwayStatus.protocolError);
@@ -87,10 +87,10 @@ export class SpdySession implements SpdyConnection {
     this.#lose();
     this.#ping?.cancel();
     // Flush pending writes, but destroy the socket if the client does not read them in time.
-    const patience = this.#options.clock.after(closeTimeoutMs, () => this.#socket.destroy());
+    const closeTimer = this.#options.clock.after(closeTimeoutMs, () => this.#socket.destroy());
     this.#socket.end(() => this.#socket.destroy());
     await closed;
-    patience.cancel();
+    closeTimer.cancel();
   }
 
   /** Closes the connection gracefully after flushing pending writes. */
@@ -138,7 +138,7 @@ export class SpdySession implements SpdyConnection {
         this.#open(frame);
         break;
       case 'syn-reply':
-        throw broken('the client sent SYN_REPLY, but the server opens no streams');
+        throw spdyProtocolError('the client sent SYN_REPLY, but the server opens no streams');
       case 'headers':
         // The headers are unused, but must be decoded to keep the compression context in sync.
         this.#headers.read(frame.headerBlock);
@@ -167,7 +167,7 @@ export class SpdySession implements SpdyConnection {
   #open({ streamId, fin, headerBlock }: Extract<SpdyFrame, { type: 'syn-stream' }>): void {
     const headers = this.#headers.read(headerBlock);
     if (streamId % 2 === 0 || streamId <= this.#lastStreamId)
-      throw broken(`stream ID ${streamId} is invalid: IDs must be odd and increasing`);
+      throw spdyProtocolError(`stream ID ${streamId} is invalid: IDs must be odd and increasing`);
     this.#lastStreamId = streamId;
     const stream = new SpdyStream(this, streamId, headers);
     stream.window.widen(this.#initialWindowBytes - initialWindowBytes);
@@ -213,7 +213,7 @@ export class SpdySession implements SpdyConnection {
   }
 
   /** Waits until no stream is paused and the write buffer is below its limit. */
-  async #room(): Promise<void> {
+  async #waitUntilReadable(): Promise<void> {
     const socket = this.#socket;
     while (!socket.destroyed && (this.#paused.size > 0 || socket.writableLength > maxUnsentBytes))
       await new Promise<void>((resolve) => {

@@ -9,7 +9,7 @@ import { isVersionKey } from '../objects/keys.ts';
 /** The number of bytes reserved for keys and compares. */
 const marginBytes = 64 * 1024;
 
-export function fitted(transaction: Transaction): Transaction {
+export function fitTransaction(transaction: Transaction): Transaction {
   const { operations } = transaction;
   if (!operations.some(({ key }) => isVersionKey(key))) return transaction;
   const bytes = operations.reduce((sum, each) => sum + (each.type === 'put' ? each.value.length : 0), 0);

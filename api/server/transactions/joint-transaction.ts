@@ -10,7 +10,7 @@ import { ApiError } from '../../meta/api-error.ts';
 import type { Compare, Operation, Transaction, TransactionResult } from '../../store/store.ts';
 import { checkTransaction } from '../../store/transaction-check.ts';
 import { isSharedKey } from '../objects/keys.ts';
-import { fitted } from './fitted.ts';
+import { fitTransaction } from './fitted.ts';
 import { ownFailure, type WriteStore } from './transaction-batcher.ts';
 
 interface Waiting {
@@ -60,7 +60,7 @@ export class JointTransaction implements WriteStore {
       const compares = members.flatMap(({ transaction }) => transaction.compares);
       const distinct = new Map(compares.map((compare) => [idOf(compare), compare]));
       const operations = withoutOverwritten(members.flatMap(({ transaction }) => transaction.operations));
-      const transaction = fitted({ compares: [...distinct.values()], operations });
+      const transaction = fitTransaction({ compares: [...distinct.values()], operations });
       // Validate before the transaction is batched with unrelated ones, so that it cannot make them fail.
       checkTransaction(transaction);
       const result = await this.#store.transact(transaction);

@@ -3,7 +3,7 @@
  * conflict and retry; serialized, each succeeds on its first attempt.
  */
 import type { Clock } from '../../../lib/clock.ts';
-import { isSilence, notSent, patienceMs } from './silent-store.ts';
+import { isStoreUnavailable, notSentError, maxQueuedMs } from './silent-store.ts';
 
 export class KeyedLock {
   readonly #clock: Clock;
@@ -24,7 +24,7 @@ export class KeyedLock {
   async run<T>(key: string, act: () => Promise<T>): Promise<T> {
     const before = this.#last.get(key);
     const mine = before ? this.#runAfter(before, act) : act();
-    const settled = mine.then(() => false, isSilence);
+    const settled = mine.then(() => false, isStoreUnavailable);
     this.#last.set(key, settled);
     try {
       return await mine;
@@ -35,8 +35,8 @@ export class KeyedLock {
 
   async #runAfter<T>(before: Promise<boolean>, act: () => Promise<T>): Promise<T> {
     const cameAtMs = this.#clock.monotonicMs();
-    const isSilent = await before;
-    if (isSilent && this.#clock.monotonicMs() - cameAtMs >= patienceMs) throw notSent();
+    const wasUnavailable = await before;
+    if (wasUnavailable && this.#clock.monotonicMs() - cameAtMs >= maxQueuedMs) throw notSentError();
     return act();
   }
 

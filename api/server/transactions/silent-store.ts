@@ -9,12 +9,12 @@ import { ApiError, hasReason } from '../../meta/api-error.ts';
  * A request that has been queued for less than this long is still sent to the store after the previous call
  * fails.
  */
-export const patienceMs = 1000;
+export const maxQueuedMs = 1000;
 
-export function isSilence(error: unknown): boolean {
+export function isStoreUnavailable(error: unknown): boolean {
   return hasReason(error, 'Timeout', 'ServiceUnavailable');
 }
 
-export function notSent(): ApiError {
+export function notSentError(): ApiError {
   return new ApiError('ServiceUnavailable', 'the store is not responding; the request was not sent to it');
 }

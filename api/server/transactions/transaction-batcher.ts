@@ -18,7 +18,7 @@ import type {
   Transaction,
   TransactionResult,
 } from '../../store/store.ts';
-import { isSilence, notSent, patienceMs } from './silent-store.ts';
+import { isStoreUnavailable, notSentError, maxQueuedMs } from './silent-store.ts';
 
 /** The store interface that writers use. `transact` may go directly to the store or through a batcher. */
 export type WriteStore = Pick<Store, 'get' | 'transact'>;
@@ -32,7 +32,7 @@ const maxBatchAttempts = 3;
  * Errors that mean nothing was written and that a single member can cause, such as an expired lease or a put
  * to a full store.
  */
-const refusals: Reason[] = ['BadRequest', 'NotFound', 'RequestEntityTooLarge', 'InsufficientStorage'];
+const rejectionReasons: Reason[] = ['BadRequest', 'NotFound', 'RequestEntityTooLarge', 'InsufficientStorage'];
 
 interface Member {
   transaction: Transaction;
@@ -85,17 +85,17 @@ export class TransactionBatcher {
       if (result.succeeded || members.length === 1) for (const { resolve } of members) resolve(result);
       else this.#settleFailed(members, [...compares.keys()], result);
     } catch (error) {
-      if (members.length > 1 && hasReason(error, ...refusals))
+      if (members.length > 1 && hasReason(error, ...rejectionReasons))
         this.#waiting.push(...members.map((member) => ({ ...member, attempts: maxBatchAttempts })));
       else for (const { reject } of members) reject(error);
-      if (isSilence(error)) this.#refuseWaiting();
+      if (isStoreUnavailable(error)) this.#refuseWaiting();
     }
   }
 
   /** Rejects the transactions that were already queued while a store call timed out. */
   #refuseWaiting(): void {
-    const latestMs = this.#clock.monotonicMs() - patienceMs;
-    for (const { cameAtMs, reject } of this.#waiting) if (cameAtMs <= latestMs) reject(notSent());
+    const latestMs = this.#clock.monotonicMs() - maxQueuedMs;
+    for (const { cameAtMs, reject } of this.#waiting) if (cameAtMs <= latestMs) reject(notSentError());
     this.#waiting = this.#waiting.filter(({ cameAtMs }) => cameAtMs > latestMs);
   }
 

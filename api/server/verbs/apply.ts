@@ -7,7 +7,7 @@ import { isJsonObject } from '../../../lib/json.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
 import { requireAuthorized } from '../access/authorize.ts';
-import { decideApply, mergeInto, settleOwners } from '../apply/apply.ts';
+import { decideApply, mergeInto, finalizeOwners } from '../apply/apply.ts';
 import { configurationOf } from '../apply/configuration.ts';
 import { changedFields, fieldsOf, fieldsWithin } from '../apply/extract.ts';
 import { applyManager, isForced } from '../apply/field-manager.ts';
@@ -21,13 +21,13 @@ import type { ApiResponse } from '../http/request.ts';
 import { checkPreconditions, conflict } from '../objects/object-lifecycle.ts';
 import { checkFields, objectOf } from '../objects/object-validation.ts';
 import { patchTypes } from '../patch/patch.ts';
-import { objectAnswer } from '../responses/answer.ts';
+import { objectResponse } from '../responses/answer.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { copyOf } from '../schema/json-schema.ts';
 import type { Changed } from '../writes/object-store.ts';
 import { applyBody } from './body.ts';
 import { createDraft } from './create.ts';
-import { readScale, scaleAnswer, withReplicas } from './scale.ts';
+import { readScale, scaleResponse, withReplicas } from './scale.ts';
 import { changeObject, checkNames } from './update.ts';
 
 /** Returns a PATCH handler that dispatches to `apply` or `patch` based on the Content-Type. */
@@ -48,7 +48,7 @@ export async function applyObject(call: Call): Promise<ApiResponse> {
   const configuration = await readConfiguration(call);
   for (let attempt = 1; ; attempt++) {
     try {
-      return objectAnswer(call, (await applyTo(call, configuration)).object);
+      return objectResponse(call, (await applyTo(call, configuration)).object);
     } catch (error) {
       if (!hasReason(error, 'NotFound') || call.path.subresource !== undefined) throw error;
     }
@@ -97,7 +97,7 @@ function changeApplied(call: Call, mergeWith: Merge): Promise<Changed> {
       owners = applied.owners;
       return applied.object;
     },
-    (_call, { old, next }) => setOwnerships(next, settleOwners(json, { owners, old, next }, time)),
+    (_call, { old, next }) => setOwnerships(next, finalizeOwners(json, { owners, old, next }, time)),
   );
 }
 
@@ -134,7 +134,7 @@ export async function applyScale(call: Call): Promise<ApiResponse> {
     const other = withReplicas(kind, live, replicas + 1);
     return { merged, fields: changedFields(schema.json, wholeView(other), wholeView(merged)) };
   });
-  return scaleAnswer(call, object);
+  return scaleResponse(call, object);
 }
 
 async function readScaleBody(call: Call): Promise<unknown> {

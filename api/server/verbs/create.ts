@@ -6,11 +6,11 @@ import { names, podAnnotation } from '../../kinds/names.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { generatedName } from '../../meta/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
-import { fillAccountSecret } from '../admission/account-secrets.ts';
+import { populateServiceAccountSecret } from '../admission/account-secrets.ts';
 import { admit } from '../admission/admission.ts';
-import { fillAccount } from '../admission/pod-defaults.ts';
+import { defaultServiceAccount } from '../admission/pod-defaults.ts';
 import { type Review, reviewOf } from '../admission/reviews/review.ts';
-import { wantsAllotment } from '../admission/service-address.ts';
+import { needsAllocation } from '../admission/service-address.ts';
 import { authorOf } from '../apply/field-manager.ts';
 import { type Track, trackerOf } from '../apply/tracking.ts';
 import { placementOf } from '../binding/placement.ts';
@@ -27,11 +27,11 @@ import {
   validateObject,
   warningsOf,
 } from '../objects/object-validation.ts';
-import { objectAnswer } from '../responses/answer.ts';
+import { objectResponse } from '../responses/answer.ts';
 import { isTakenClaim } from '../writes/claims.ts';
 import { jsonBody } from './body.ts';
 
-const choices = 8;
+const maxAttempts = 8;
 
 export async function createObject(call: Call): Promise<ApiResponse> {
   const { served, query } = call;
@@ -51,13 +51,13 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
   const wanted = review ? await changedBy(review, call, draft) : draft;
   for (let attempt = 1; ; attempt++) {
     try {
-      return objectAnswer(call, await create(call, wanted, { generated, dryRun, track, review }), 201);
+      return objectResponse(call, await create(call, wanted, { generated, dryRun, track, review }), 201);
     } catch (error) {
       // Retry if a concurrent request took the name, IP address or port that the server picked.
-      const isBadLuck =
+      const isCollision =
         (generated && hasReason(error, 'AlreadyExists')) ||
-        (isTakenClaim(error) && wantsAllotment(call.served.kind, wanted));
-      if (!isBadLuck || attempt === choices) throw error;
+        (isTakenClaim(error) && needsAllocation(call.served.kind, wanted));
+      if (!isCollision || attempt === maxAttempts) throw error;
     }
   }
 }
@@ -67,7 +67,7 @@ async function changedBy(review: Review, call: Call, draft: AnyObject): Promise<
   const { served } = call;
   delete draft.metadata.annotations?.[podAnnotation];
   fillDefaults(served, draft);
-  if (kindId(served.kind) === kindId(names.Pod)) fillAccount((draft.spec ??= {}));
+  if (kindId(served.kind) === kindId(names.Pod)) defaultServiceAccount((draft.spec ??= {}));
   const changed = objectOf(served, await review.change(draft));
   served.schema.prune(changed);
   startObject(served.kind, changed);
@@ -101,7 +101,7 @@ async function create(
   admit(call, object);
   stampObject(object, { nowMs: clock.now(), random });
   served.kind.strategy.identify?.(object);
-  if (kindId(served.kind) === kindId(names.Secret)) fillAccountSecret(call, object);
+  if (kindId(served.kind) === kindId(names.Secret)) populateServiceAccountSecret(call, object);
   await review?.check(object);
   call.warnings.push(...warningsOf(served, object));
   track(call, object);

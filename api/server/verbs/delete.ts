@@ -6,7 +6,7 @@
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import { hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf, splitKey, timestamp } from '../../meta/object-meta.ts';
-import { nodeRefusal } from '../access/node-restriction.ts';
+import { nodeDenialReason } from '../access/node-restriction.ts';
 import { removalOf } from '../access/removed-nodes.ts';
 import { admitDeletion } from '../admission/admission.ts';
 import { reviewOf } from '../admission/reviews/review.ts';
@@ -22,7 +22,7 @@ import {
   notFound,
   stampObject,
 } from '../objects/object-lifecycle.ts';
-import { listAnswer, objectAnswer } from '../responses/answer.ts';
+import { listResponse, objectResponse } from '../responses/answer.ts';
 import { mapConcurrently } from '../transactions/concurrency.ts';
 import { componentNames, nodeNameOf } from '../user.ts';
 import { parseSelection, selects, selectsConverted } from '../watch/selection.ts';
@@ -36,7 +36,7 @@ type DeleteParameters = ReturnType<typeof deleteParameters> & { guard?: Guard };
 export async function deleteObject(call: Call): Promise<ApiResponse> {
   const parameters = deleteParameters(call.query, deleteBody(call));
   const { type, object } = await deleteOne(call, keyOfCall(call), parameters);
-  return type === 'removed' ? goneAnswer(call, object) : objectAnswer(call, object);
+  return type === 'removed' ? deletedResponse(call, object) : objectResponse(call, object);
 }
 
 /**
@@ -64,7 +64,7 @@ export async function deleteCollection(call: Call): Promise<ApiResponse> {
       if (!hasReason(error, 'NotFound')) throw error;
     }
   });
-  return listAnswer(call, deleted, { resourceVersion: String(revision) });
+  return listResponse(call, deleted, { resourceVersion: String(revision) });
 }
 
 /** Throws ApiError NotFound, Conflict or Forbidden. */
@@ -90,7 +90,7 @@ export function deleteOne(call: Call, key: string, parameters: DeleteParameters)
 export function checkDeletion(call: Call, old: AnyObject, { preconditions = {} }: DeleteParameters): void {
   const { kind } = call.served;
   checkPreconditions(kind, old, preconditions);
-  const refusal = nodeRefusal(call.user, kind, { verb: call.verb, old });
+  const refusal = nodeDenialReason(call.user, kind, { verb: call.verb, old });
   if (refusal) throw forbiddenToNode(call, refusal);
   admitDeletion(call, old);
 }
@@ -112,7 +112,7 @@ function withGrace({ user }: Call, parameters: DeleteParameters): DeleteParamete
   return knows || parameters.gracePeriodSeconds !== 0 ? parameters : { ...parameters, gracePeriodSeconds: 1 };
 }
 
-function goneAnswer({ served: { kind } }: Call, object: CachedObject): ApiResponse {
+function deletedResponse({ served: { kind } }: Call, object: CachedObject): ApiResponse {
   return jsonResponse(200, {
     kind: 'Status',
     apiVersion: 'v1',
@@ -138,12 +138,12 @@ export async function removeNode(call: Call): Promise<ApiResponse> {
   const { name = '' } = path;
   await backend.cache.waitUntilCurrent();
   if (!backend.cache.kind(served.kind).get(keyOfCall(call))) throw notFound(served.kind, name);
-  await remember(call, removalOf(name, timestamp(backend.clock.now())));
+  await recordRemoval(call, removalOf(name, timestamp(backend.clock.now())));
   return deleteObject(call);
 }
 
 /** Stores the removal record of a node, replacing any record of an earlier node with the same name. */
-async function remember({ backend }: Call, removal: ReturnType<typeof removalOf>): Promise<void> {
+async function recordRemoval({ backend }: Call, removal: ReturnType<typeof removalOf>): Promise<void> {
   const { kinds, objects, clock, random } = backend;
   const { group, version, plural } = names.ConfigMap;
   const kind = kinds.byPlural(group, version, plural)?.kind;

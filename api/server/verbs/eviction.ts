@@ -12,9 +12,9 @@ import { anyKind } from '../../kinds/define-kind.ts';
 import {
   isLeaving,
   moveReasonAnnotation,
-  standInAnnotation,
-  standInFirst,
-  whyNoStandIn,
+  surgeAnnotation,
+  replacementFirst,
+  whyCannotSurge,
 } from '../../kinds/disruptions/stand-in.ts';
 import type { Job } from '../../kinds/jobs/job.ts';
 import { names } from '../../kinds/names.ts';
@@ -51,7 +51,7 @@ export async function evict(call: Call): Promise<ApiResponse> {
   // Sync the cache, so that a budget created just before this request is enforced.
   await cache.waitUntilCurrent();
   const answer = { kind: 'Status', apiVersion: 'v1', metadata: {}, status: 'Success', code: 201 };
-  const job = jobWithStandIn(call, body);
+  const job = jobForReplacement(call, body);
   if (job && (await markLeaving(call, { job, parameters, message: reasonIn(body) })))
     return jsonResponse(201, {
       ...answer,
@@ -62,12 +62,12 @@ export async function evict(call: Call): Promise<ApiResponse> {
   await disruptions.keep([{ key, overrides: false }], (guard) =>
     deleteOne(call, key, { ...parameters, guard }),
   );
-  if (before && !parameters.dryRun) await tellWhy(call, before, reasonIn(body));
+  if (before && !parameters.dryRun) await recordEvictionEvent(call, before, reasonIn(body));
   return jsonResponse(201, answer);
 }
 
 /** Records an Event that says which user evicted the task and why. */
-async function tellWhy({ backend, user }: Call, task: Task, reason: string): Promise<void> {
+async function recordEvictionEvent({ backend, user }: Call, task: Task, reason: string): Promise<void> {
   const { metadata, spec, status } = task;
   // Skip tasks that are already terminating, unscheduled or finished.
   if (metadata.deletionTimestamp !== undefined || spec.nodeName === undefined || isTerminal(status.phase))
@@ -85,11 +85,11 @@ function evictionOf(call: Call): EvictionBody {
   const { name = call.path.name, annotations } = eviction.metadata ?? {};
   if (name !== call.path.name)
     throw new ApiError('BadRequest', 'the name of the eviction does not match the name on the URL');
-  const standIn = annotations?.[standInAnnotation];
-  if (standIn !== undefined && standIn !== standInFirst)
+  const standIn = annotations?.[surgeAnnotation];
+  if (standIn !== undefined && standIn !== replacementFirst)
     throw new ApiError(
       'BadRequest',
-      `metadata.annotations[${standInAnnotation}]: Unsupported value: ${JSON.stringify(standIn)}: supported values: "${standInFirst}"`,
+      `metadata.annotations[${surgeAnnotation}]: Unsupported value: ${JSON.stringify(standIn)}: supported values: "${replacementFirst}"`,
     );
   return eviction;
 }
@@ -100,15 +100,15 @@ function reasonIn({ metadata }: EvictionBody): string {
 }
 
 /** Returns the task's job if the eviction should start a replacement first and the job supports that. */
-function jobWithStandIn({ backend: { cache }, path }: Call, { metadata }: EvictionBody): Job | undefined {
+function jobForReplacement({ backend: { cache }, path }: Call, { metadata }: EvictionBody): Job | undefined {
   const task = cache.kind(names.Task).get(`${path.namespace}/${path.name}`)?.parse() as Task | undefined;
   const isAsked = [metadata, task?.metadata].some(
-    (asking) => asking?.annotations?.[standInAnnotation] === standInFirst,
+    (asking) => asking?.annotations?.[surgeAnnotation] === replacementFirst,
   );
   if (!isAsked || task?.spec.job === undefined) return undefined;
   const job = cache.kind(names.Job).get(`${path.namespace}/${task.spec.job}`)?.parse() as Job | undefined;
   const isOurs = job !== undefined && controllerOf(task)?.uid === job.metadata.uid;
-  return isOurs && whyNoStandIn(job) === undefined ? job : undefined;
+  return isOurs && whyCannotSurge(job) === undefined ? job : undefined;
 }
 
 const taskKind = anyKind(taskDefinition);

@@ -9,7 +9,7 @@ import { isGranted } from '../access/authorize.ts';
 import { isNamedByGateway } from '../access/gateway-references.ts';
 import { isNamedByIngress, isProxyMetricsSecret } from '../access/ingress-references.ts';
 import { isReferencedFrom } from '../access/node-references.ts';
-import { nodeRefusal } from '../access/node-restriction.ts';
+import { nodeDenialReason } from '../access/node-restriction.ts';
 import { type Call, forbiddenToNode, keyOfCall } from '../call.ts';
 import { refuseUnreadable } from '../encryption/unreadable.ts';
 import { readParameters } from '../http/parameters.ts';
@@ -17,14 +17,14 @@ import type { ApiResponse } from '../http/request.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { kindId, storeKey } from '../objects/keys.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
-import { objectAnswer } from '../responses/answer.ts';
+import { objectResponse } from '../responses/answer.ts';
 import { isIngressProxy, nodeNameOf } from '../user.ts';
 import { tooLargeVersion } from '../watch/watch-cache.ts';
-import { formerRevisionError, pastBegins, readOf } from '../writes/former-namespaces.ts';
-import { pastSetting } from '../writes/past-settings.ts';
+import { formerRevisionError, historyStartTime, readOf } from '../writes/former-namespaces.ts';
+import { configAtRevision } from '../writes/past-settings.ts';
 
 export async function getObject(call: Call): Promise<ApiResponse> {
-  return objectAnswer(call, await readObject(call));
+  return objectResponse(call, await readObject(call));
 }
 
 /**
@@ -33,14 +33,14 @@ export async function getObject(call: Call): Promise<ApiResponse> {
  */
 export async function readObject(call: Call): Promise<CachedObject> {
   const { served, path, user } = call;
-  const asOf = askedAsOf(call);
+  const asOf = requestedAsOf(call);
   const found = await (asOf === undefined
     ? find(call)
-    : pastSetting(call.backend, {
+    : configAtRevision(call.backend, {
         kind: served.kind,
         key: keyOfCall(call),
         asOf,
-        since: await pastBegins(call.backend, readOf(call)),
+        since: await historyStartTime(call.backend, readOf(call)),
       }));
   const { kind } = served;
   const object =
@@ -52,7 +52,7 @@ export async function readObject(call: Call): Promise<CachedObject> {
   if (!object && mayTell) throw notFound(kind, path.name ?? '');
   if (nodeNameOf(user) !== undefined) {
     const { namespace, name = '' } = path;
-    const refusal = nodeRefusal(user, kind, {
+    const refusal = nodeDenialReason(user, kind, {
       verb: 'get',
       ...(object ? { old: object.parse() } : {}),
       isReferenced: (node) =>
@@ -89,7 +89,7 @@ function mayProxyRead({ user, path: { namespace, name = '' }, backend: { cache, 
 const settings = [names.ConfigMap, names.Secret].map(kindId);
 
 /** Parses the `asOf` parameter, which requests a ConfigMap or Secret as it was at an earlier revision. */
-function askedAsOf({ query, served: { kind } }: Call): number | undefined {
+function requestedAsOf({ query, served: { kind } }: Call): number | undefined {
   const revision = countOf(query, 'asOf');
   if (revision !== undefined && !settings.includes(kindId(kind)))
     throw badParameter('asOf', String(revision), 'is supported only for ConfigMaps and Secrets');
@@ -102,7 +102,7 @@ async function find(call: Call): Promise<CachedObject | undefined> {
   const { revision, match } = readParameters(call.query);
   const key = keyOfCall(call);
   if (match === 'Exact' && !cache.isComputed(kind)) {
-    await refuseFormerRevision(call, revision!);
+    await rejectFormerRevision(call, revision!);
     const { kv } = await store.get(storeKey(kind, key), { revision: revision! }).catch(asReadError);
     return kv && CachedObject.fromStore(key, kv);
   }
@@ -115,7 +115,7 @@ async function find(call: Call): Promise<CachedObject | undefined> {
  * Throws ApiError Expired if the revision belongs to an earlier namespace with the same name. Call it before
  * every store read at a client-supplied revision.
  */
-export async function refuseFormerRevision(call: Call, revision: number): Promise<void> {
+export async function rejectFormerRevision(call: Call, revision: number): Promise<void> {
   const error = await formerRevisionError(call.backend, readOf(call), revision);
   if (error) throw error;
 }

@@ -12,12 +12,12 @@ import { forbiddenOption, readParameters } from '../http/parameters.ts';
 import type { ApiResponse } from '../http/request.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { kindPrefix } from '../objects/keys.ts';
-import { listAnswer } from '../responses/answer.ts';
+import { listResponse } from '../responses/answer.ts';
 import { ExpiredPage } from '../responses/status-answer.ts';
 import { selected } from '../watch/selected.ts';
 import { parseSelection, type Selection, selects, selectsAll, selectsConverted } from '../watch/selection.ts';
 import { decodeContinue, encodeContinue } from './continue-token.ts';
-import { asReadError, refuseFormerRevision } from './get.ts';
+import { asReadError, rejectFormerRevision } from './get.ts';
 
 interface Page {
   objects: CachedObject[];
@@ -38,7 +38,7 @@ export async function listObjects(call: Call): Promise<ApiResponse> {
   const { objects, ...page } = await readPage(call);
   const { kind } = call.served;
   const shown = kind.conversion ? converted(call, objects) : shownAs(kind, objects);
-  return listAnswer(call, await shown, listMetaOf(objects, page));
+  return listResponse(call, await shown, listMetaOf(objects, page));
 }
 
 async function converted(call: Call, objects: readonly CachedObject[]): Promise<CachedObject[]> {
@@ -134,7 +134,7 @@ async function storePage(call: Call, request: PageRequest, revision: Revision): 
     await call.backend.cache.waitFor(revision);
     return cachePage(call, request);
   }
-  await refuseFormerRevision(call, revision);
+  await rejectFormerRevision(call, revision);
   const { selection, limit } = request;
   const kindKeys = kindPrefix(call.served.kind);
   const prefix = selection.namespace === undefined ? kindKeys : `${kindKeys}${selection.namespace}/`;

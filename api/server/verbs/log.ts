@@ -12,7 +12,7 @@ import { agentClient, agentUrl, type TaskRoute, taskUrlOn } from '../agents/task
 import type { Call } from '../call.ts';
 import { type ApiResponse, bytesResponse } from '../http/request.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
-import { pastBegins, readOf } from '../writes/former-namespaces.ts';
+import { historyStartTime, readOf } from '../writes/former-namespaces.ts';
 import { containerOf, runningTaskOf } from './task-container.ts';
 
 const passedOn = [
@@ -29,15 +29,15 @@ const passedOn = [
   'grep',
 ];
 
-const maxAsked = 3;
+const maxNodesTried = 3;
 
 export async function taskLog(call: Call): Promise<ApiResponse> {
-  const gone = goneTask(call);
+  const gone = deletedTask(call);
   if (!gone) return logOf(call, { task: await runningTaskOf(call) });
-  return logOf(call, { task: gone, notBefore: await pastBegins(call.backend, readOf(call)) });
+  return logOf(call, { task: gone, notBefore: await historyStartTime(call.backend, readOf(call)) });
 }
 
-interface WantedLog {
+interface LogRequest {
   task: Task;
   /**
    * The agent rejects requests for tasks older than this time, because they belonged to an earlier namespace
@@ -51,7 +51,7 @@ interface WantedLog {
  * journal. The node may still have the log. Returns undefined if the parameters are unset or the task still
  * exists.
  */
-function goneTask({ backend, query, path, served }: Call): Task | undefined {
+function deletedTask({ backend, query, path, served }: Call): Task | undefined {
   const uid = validParameter(query, 'uid', dnsLabelError);
   const nodeName = validParameter(query, 'node', dnsSubdomainError);
   if (uid === undefined || nodeName === undefined) return undefined;
@@ -74,9 +74,9 @@ function validParameter(
   return value;
 }
 
-async function logOf(call: Call, wanted: WantedLog): Promise<ApiResponse> {
+async function logOf(call: Call, wanted: LogRequest): Promise<ApiResponse> {
   const text = await ownLog(call, wanted).catch(async (error: unknown) => {
-    const copy = hasReason(error, 'NotFound', 'ServiceUnavailable') && (await copiedLog(call, wanted));
+    const copy = hasReason(error, 'NotFound', 'ServiceUnavailable') && (await archivedLog(call, wanted));
     if (copy) return copy;
     throw error;
   });
@@ -84,7 +84,7 @@ async function logOf(call: Call, wanted: WantedLog): Promise<ApiResponse> {
   return { ...response, messages: 'chunks' };
 }
 
-async function ownLog(call: Call, { task, notBefore }: WantedLog): Promise<AsyncIterable<Buffer>> {
+async function ownLog(call: Call, { task, notBefore }: LogRequest): Promise<AsyncIterable<Buffer>> {
   const { backend, request } = call;
   const url = agentUrl(backend, task, { ...logRoute(call, task), what: 'logs' });
   return agentClient(backend).stream(withQuery(call, url, notBefore), request.signal);
@@ -95,9 +95,9 @@ async function ownLog(call: Call, { task, notBefore }: WantedLog): Promise<Async
  * the log. Agents with `--log-archive` share one archive. Tries a few nodes in case one is down, and returns
  * undefined if no copy is found.
  */
-async function copiedLog(
+async function archivedLog(
   call: Call,
-  { task, notBefore }: WantedLog,
+  { task, notBefore }: LogRequest,
 ): Promise<AsyncIterable<Buffer> | undefined> {
   const { backend, request, query } = call;
   if (flagOf(query, 'follow') || !backend.nodeClient || !task.metadata.uid) return undefined;
@@ -118,7 +118,7 @@ function someReadyNodes(cache: WatchCache): Node[] {
     const node = object.parse<Node>();
     const isReal = node.metadata.labels?.[simulatedLabel] === undefined;
     if (isReal && isConditionTrue(node.status.conditions, 'Ready')) found.push(node);
-    if (found.length === maxAsked) break;
+    if (found.length === maxNodesTried) break;
   }
   return found;
 }

@@ -11,16 +11,16 @@ import type { Call } from '../call.ts';
 
 const ownKinds: readonly KindNames[] = [names.Job, names.CronJob];
 
-export async function orNamesake<T>(call: Call, handle: (call: Call) => Promise<T>): Promise<T> {
-  if (call.verb === 'list') warnOfNamesakes(call);
+export async function withJobGroupHints<T>(call: Call, handle: (call: Call) => Promise<T>): Promise<T> {
+  if (call.verb === 'list') warnOfGantryJobs(call);
   try {
     return await handle(call);
   } catch (error) {
-    const namesake = hasReason(error, 'NotFound') ? namesakeOf(call) : undefined;
-    if (!namesake) throw error;
+    const gantryKind = hasReason(error, 'NotFound') ? gantryKindWithName(call) : undefined;
+    if (!gantryKind) throw error;
     const { message, details } = error as ApiError;
-    const [shortName] = namesake.shortNames;
-    const hint = `an object with this name exists in ${namesake.group}: kubectl get ${shortName} ${call.path.name}`;
+    const [shortName] = gantryKind.shortNames;
+    const hint = `an object with this name exists in ${gantryKind.group}: kubectl get ${shortName} ${call.path.name}`;
     throw new ApiError('NotFound', `${message}; ${hint}`, details);
   }
 }
@@ -29,7 +29,7 @@ export async function orNamesake<T>(call: Call, handle: (call: Call) => Promise<
  * Warns that a batch/v1 list omits Gantry's jobs. Only kubectl gets the warning, because other clients
  * specify the API group explicitly.
  */
-function warnOfNamesakes({ backend, path: { resource, namespace }, request, user, warnings }: Call): void {
+function warnOfGantryJobs({ backend, path: { resource, namespace }, request, user, warnings }: Call): void {
   const kind = ownKinds.find(({ plural }) => plural === resource);
   if (!kind || !String(request.headers['user-agent']).startsWith('kubectl')) return;
   const scope = namespace === undefined ? {} : { namespace };
@@ -58,7 +58,11 @@ function isUsersOwn(object: AnyObject): boolean {
 /**
  * Returns the gantry.dev kind that has an object with the requested name, if the user may read that object.
  */
-function namesakeOf({ backend, path: { resource, namespace, name }, user }: Call): KindNames | undefined {
+function gantryKindWithName({
+  backend,
+  path: { resource, namespace, name },
+  user,
+}: Call): KindNames | undefined {
   const kind = ownKinds.find(({ plural }) => plural === resource);
   if (!kind || namespace === undefined || name === undefined) return undefined;
   if (!backend.cache.kind(kind).get(`${namespace}/${name}`)) return undefined;

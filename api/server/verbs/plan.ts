@@ -9,7 +9,7 @@ import { ApiError, type Status } from '../../meta/api-error.ts';
 import { commitPlan, type Plan, type PlannedBind } from '../binding/plan.ts';
 import type { EvictionRequest } from '../binding/plan-evictions.ts';
 import type { Backend, Call } from '../call.ts';
-import { refuseDryRun } from '../http/parameters.ts';
+import { rejectDryRun } from '../http/parameters.ts';
 import { type ApiResponse, jsonResponse } from '../http/request.ts';
 import { jsonBody } from './body.ts';
 
@@ -19,7 +19,7 @@ const maxItems = 10_000;
 
 export async function bindTask(call: Call): Promise<ApiResponse> {
   const { path, backend } = call;
-  refuseDryRun(call.query);
+  rejectDryRun(call.query);
   const body = jsonBody(call);
   const metadata = fieldsOf(isJsonObject(body) ? body['metadata'] : undefined);
   const target = fieldsOf(isJsonObject(body) ? body['target'] : undefined);

@@ -14,7 +14,7 @@ import { ApiError, asApiError } from '../../meta/api-error.ts';
 import type { ApiRequest, ApiResponse } from '../http/request.ts';
 import { locationBelow, withLinksBelow } from './proxied-links.ts';
 
-export interface Passage {
+export interface ProxyTarget {
   /** The path of the proxy endpoint, such as `/api/v1/namespaces/default/pods/web:8080/proxy`. */
   prefix: string;
   /** The path and query to request from the backend. */
@@ -30,11 +30,11 @@ const hopHeaders = ['connection', 'keep-alive', 'proxy-connection', 'te', 'trail
 const ownHeaders = ['authorization', 'accept-encoding'];
 
 /** Forwards the request. Throws ApiError ServiceUnavailable if the backend is unreachable. */
-export async function passOn(request: ApiRequest, passage: Passage): Promise<ApiResponse> {
+export async function forwardRequest(request: ApiRequest, passage: ProxyTarget): Promise<ApiResponse> {
   const port = await passage.connect();
   // Skip certificate verification, because there is no CA against which to verify a task's own server.
   const socket = passage.isSecure ? connectTls({ socket: port, rejectUnauthorized: false }) : port;
-  readOnWhenUnheard(socket);
+  ignoreWriteResets(socket);
   const sent = httpRequest({
     createConnection: () => socket,
     method: request.method,
@@ -42,14 +42,14 @@ export async function passOn(request: ApiRequest, passage: Passage): Promise<Api
     headers: headersOf(request, passage),
     signal: request.signal,
   });
-  const answered = answerOf(sent);
+  const answered = responseOf(sent);
   const body = Readable.from(request.mayUpgrade ? [] : (request.bodyStream?.() ?? [request.body]));
   // Avoid stream.pipeline: if the backend responds early, it would destroy the request and the unread part of
   // the response.
   body.on('error', (error) => sent.destroy(error)).pipe(sent);
   sent.once('close', () => body.destroy());
   const { response, upgraded } = await answered;
-  const headers = answerHeaders(response.headers, request, passage);
+  const headers = responseHeaders(response.headers, request, passage);
   if (upgraded)
     return { status: 101, headers, body: Buffer.alloc(0), stream: { over: 'bytes', server: upgraded } };
   const isPage = headers['content-type']?.toString().startsWith('text/html');
@@ -65,7 +65,7 @@ export async function passOn(request: ApiRequest, passage: Passage): Promise<Api
  * Ignores EPIPE and ECONNRESET on writes. A backend may respond and close before reading the whole request,
  * and Node.js would then destroy the socket and lose the unread response.
  */
-function readOnWhenUnheard(socket: Duplex): void {
+function ignoreWriteResets(socket: Duplex): void {
   const unlessHungUp = (done: (error?: Error | null) => void) => (error?: NodeJS.ErrnoException | null) =>
     done(error?.code === 'EPIPE' || error?.code === 'ECONNRESET' ? null : error);
   const { _write: write, _writev: writeMany } = socket;
@@ -75,7 +75,7 @@ function readOnWhenUnheard(socket: Duplex): void {
 
 function headersOf(
   { headers, mayUpgrade }: ApiRequest,
-  { prefix, path, headers: own }: Passage,
+  { prefix, path, headers: own }: ProxyTarget,
 ): IncomingHttpHeaders {
   const isPassed = (name: string): boolean =>
     !hopHeaders.includes(name) && !ownHeaders.includes(name) && !/^(impersonate|x-remote)-/.test(name);
@@ -90,7 +90,7 @@ function headersOf(
   };
 }
 
-function answerOf(sent: ClientRequest): Promise<{ response: IncomingMessage; upgraded?: Duplex }> {
+function responseOf(sent: ClientRequest): Promise<{ response: IncomingMessage; upgraded?: Duplex }> {
   return new Promise((resolve, reject) => {
     sent.once('response', (response) => resolve({ response }));
     sent.once('upgrade', (response, socket, head) => {
@@ -110,10 +110,10 @@ function answerOf(sent: ClientRequest): Promise<{ response: IncomingMessage; upg
   });
 }
 
-function answerHeaders(
+function responseHeaders(
   headers: IncomingHttpHeaders,
   { headers: { host } }: ApiRequest,
-  { prefix }: Passage,
+  { prefix }: ProxyTarget,
 ): ApiResponse['headers'] {
   const isUpgrade = headers.upgrade !== undefined;
   const passed = Object.entries(headers).filter(

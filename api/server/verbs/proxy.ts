@@ -11,14 +11,20 @@ import type { Node } from '../../kinds/nodes/node.ts';
 import type { Service } from '../../kinds/services/service.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { agentAddress } from '../agents/agent-address.ts';
-import { agentClient, behindService, openPort, portOfTask, type TaskPort } from '../agents/task-ports.ts';
+import {
+  agentClient,
+  pickServiceBackend,
+  openPort,
+  portOfTask,
+  type TaskPort,
+} from '../agents/task-ports.ts';
 import type { Call } from '../call.ts';
 import { type ApiResponse, bytesResponse } from '../http/request.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import { PortSocket } from '../streams/port-socket.ts';
 import { WebSocketStream } from '../streams/web-socket-stream.ts';
 import { readObject } from './get.ts';
-import { passOn } from './proxied-request.ts';
+import { forwardRequest } from './proxied-request.ts';
 import { taskOf } from './task-container.ts';
 
 interface Addressed {
@@ -50,7 +56,7 @@ export async function proxyToTask(call: Call): Promise<ApiResponse> {
 export async function proxyToService(call: Call): Promise<ApiResponse> {
   const { name, port, isSecure } = addressed(call);
   const service = (await readObject(named(call, name))).parse<Service>();
-  return toPort(call, { ...behindService(call.backend, service, port), isSecure });
+  return toPort(call, { ...pickServiceBackend(call.backend, service, port), isSecure });
 }
 
 async function toPort(
@@ -61,7 +67,7 @@ async function toPort(
   if (path.proxied === '' && ['GET', 'HEAD'].includes(request.method)) return withSlash(request.url);
   const connect = async () =>
     new PortSocket(new WebSocketStream(await openPort(call.backend, target, request)));
-  return passOn(request, { ...placeOf(call), isSecure, connect });
+  return forwardRequest(request, { ...placeOf(call), isSecure, connect });
 }
 
 /** Redirects to the same URL with a trailing slash, so that the page's relative links resolve correctly. */

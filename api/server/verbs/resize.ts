@@ -8,8 +8,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { names } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
-import { leftIn, type UnitRoom } from '../../kinds/reservations/reservation-units.ts';
-import { lentNames, roomOf } from '../../kinds/scheduling/reclaimed-resources.ts';
+import { freeInUnit, type UnitCapacity } from '../../kinds/reservations/reservation-units.ts';
+import { reclaimedResourceNames, schedulableCapacity } from '../../kinds/scheduling/reclaimed-resources.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal } from '../../kinds/tasks/task-phase.ts';
 import { taskRequests } from '../../kinds/tasks/task-request.ts';
@@ -23,7 +23,7 @@ import { type NewCondition, withCondition } from '../../meta/conditions.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { formatAmount, largerAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
 import { admit } from '../admission/admission.ts';
-import { admitGrowth } from '../admission/queue-use.ts';
+import { admitResizeInQueue } from '../admission/queue-use.ts';
 import { reviewOf } from '../admission/reviews/review.ts';
 import { trackUpdate } from '../apply/tracking.ts';
 import { type Call, keyOfCall } from '../call.ts';
@@ -31,14 +31,14 @@ import { decodeJson } from '../http/decode-body.ts';
 import { writeParameters } from '../http/parameters.ts';
 import type { ApiResponse } from '../http/request.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
-import { checkPreconditions, conflict, countGeneration } from '../objects/object-lifecycle.ts';
+import { checkPreconditions, conflict, bumpGeneration } from '../objects/object-lifecycle.ts';
 import { checkFields, objectOf, validateObject } from '../objects/object-validation.ts';
 import { applyPatch } from '../patch/patch.ts';
-import { objectAnswer } from '../responses/answer.ts';
+import { objectResponse } from '../responses/answer.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { type Allocation, sumOf, type TaskAllocation, withoutTask } from '../writes/allocation.ts';
 import type { AllocatedSpace } from '../writes/object-store.ts';
-import { unitRoom } from '../writes/unit-room.ts';
+import { unitCapacityOf } from '../writes/unit-room.ts';
 import { jsonBody } from './body.ts';
 import { readObject } from './get.ts';
 import { checkNames, requireVisibleToNode } from './update.ts';
@@ -61,20 +61,20 @@ async function resize(call: Call, propose: Proposal): Promise<ApiResponse> {
   const { backend, served, query } = call;
   const { dryRun } = writeParameters(query);
   call.audit.dryRun = dryRun;
-  await askAbout(call, propose);
+  await admitResize(call, propose);
   const { object } = await backend.objects.changeWithAllocation(
     served.kind,
     keyOfCall(call),
     (current, space) => decideResize(call, current, { propose, space }),
     { dryRun },
   );
-  return objectAnswer(call, object);
+  return objectResponse(call, object);
 }
 
 /**
  * Runs admission for a resize against the current task. Admission can reject the resize but cannot modify it.
  */
-async function askAbout(call: Call, propose: Proposal): Promise<void> {
+async function admitResize(call: Call, propose: Proposal): Promise<void> {
   const review = reviewOf(call, 'UPDATE', { isFixed: true });
   if (!review) return;
   const old = (await readObject(call)).parse();
@@ -104,8 +104,8 @@ function decideResize(
   if (causes.length > 0) throw invalidError(kind, before.metadata.name, causes);
   validateObject(call.served, next);
   admit(call, next, old);
-  admitGrowth(call, next, before);
-  countGeneration(kind, next, old);
+  admitResizeInQueue(call, next, before);
+  bumpGeneration(kind, next, old);
   const decided = isUnit
     ? unitOfSize(next, space, current.key)
     : reserve(call, next, { before, space, key: current.key });
@@ -122,7 +122,7 @@ function unitOfSize(unit: Task, { allocation, node }: AllocatedSpace, key: strin
   if (!held || !node) return allocation;
   const requests = taskRequests(unit.spec);
   const next = { ...allocation, tasks: { ...allocation.tasks, [key]: { ...held, requests } } };
-  const room = roomOf(node.parse<Node>().status);
+  const room = schedulableCapacity(node.parse<Node>().status);
   const [before, after] = [sumOf(allocation), sumOf(next)];
   const short = Object.keys(requests).find(
     (name) => after[name]! > Math.max(before[name] ?? 0, room[name] ?? 0),
@@ -149,10 +149,10 @@ function reserve(
   const held = allocation.tasks[key];
   if (!held || !node) return allocation;
   const wanted = taskRequests(next.spec);
-  const room = roomOf(node.parse<Node>().status);
+  const room = schedulableCapacity(node.parse<Node>().status);
   const nowMs = backend.clock.now();
   const beside = withoutTask(allocation, key) ?? allocation;
-  const unit = held.unit === undefined ? undefined : unitRoom(beside.tasks, held.unit);
+  const unit = held.unit === undefined ? undefined : unitCapacityOf(beside.tasks, held.unit);
   const problem = shortage(wanted, held, { room, used: sumOf(beside), unit });
   const others = (next.status.conditions ?? []).filter(({ type }) => type !== resizePending);
   if (problem) {
@@ -170,11 +170,11 @@ function reserve(
 function shortage(
   wanted: ResourceAmounts,
   { requests: held, lent }: TaskAllocation,
-  { room, used, unit }: { room: ResourceAmounts; used: ResourceAmounts; unit: UnitRoom | undefined },
+  { room, used, unit }: { room: ResourceAmounts; used: ResourceAmounts; unit: UnitCapacity | undefined },
 ): NewCondition | undefined {
   const pending = { type: resizePending, status: 'True' as const };
   for (const name of ['cpu', 'memory'] as const) {
-    const from = lent ? lentNames[name] : name;
+    const from = lent ? reclaimedResourceNames[name] : name;
     const [want = 0, has = 0, total = 0] = [wanted[name], held[name], room[from]];
     if (want <= has) continue;
     const wants = `the task requests ${name} ${formatAmount(name, want)}`;
@@ -184,7 +184,7 @@ function shortage(
         reason: 'Infeasible',
         message: `${wants}, but its node has only ${formatAmount(name, total)}`,
       };
-    const free = Math.max(0, total - (used[from] ?? 0) + (unit ? Math.max(0, leftIn(unit, name)) : 0));
+    const free = Math.max(0, total - (used[from] ?? 0) + (unit ? Math.max(0, freeInUnit(unit, name)) : 0));
     if (want > free)
       return {
         ...pending,

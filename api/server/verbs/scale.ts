@@ -8,7 +8,7 @@ import { isJsonObject } from '../../../lib/json.ts';
 import { forbidden } from '../../kinds/causes.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { JobScale } from '../../kinds/jobs/job-scale.ts';
-import { wantedTasks } from '../../kinds/jobs/job-state.ts';
+import { desiredTaskCount } from '../../kinds/jobs/job-state.ts';
 import { names } from '../../kinds/names.ts';
 import type { Job } from '../../kinds/resources.ts';
 import { ApiError } from '../../meta/api-error.ts';
@@ -26,7 +26,7 @@ import { readObject } from './get.ts';
 import { changeObject } from './update.ts';
 
 export async function getScale(call: Call): Promise<ApiResponse> {
-  return scaleAnswer(call, await readObject(call));
+  return scaleResponse(call, await readObject(call));
 }
 
 export async function updateScale(call: Call): Promise<ApiResponse> {
@@ -50,7 +50,7 @@ async function changeScale(call: Call, propose: (scale: AnyObject) => unknown): 
     checkPreconditions(kind, stored, preconditions);
     return withReplicas(kind, stored, replicas);
   });
-  return scaleAnswer(call, object);
+  return scaleResponse(call, object);
 }
 
 /**
@@ -63,7 +63,7 @@ export function withReplicas(kind: AnyKind, stored: AnyObject, replicas: number)
   throw invalidError(kind, stored.metadata.name, [forbidden('spec.replicas', refusal)]);
 }
 
-export function scaleAnswer({ served: { kind } }: Call, object: CachedObject): ApiResponse {
+export function scaleResponse({ served: { kind } }: Call, object: CachedObject): ApiResponse {
   return jsonResponse(200, scaleOf(kind, object.parse()));
 }
 
@@ -92,10 +92,10 @@ export function readScale(
 export async function noteDemand(call: Call): Promise<ApiResponse> {
   const nowMs = call.backend.clock.now();
   const known = call.backend.cache.kind(names.Job).get(keyOfCall(call))?.parse<Job>();
-  if (!known || isNews(known, nowMs))
+  if (!known || shouldRecordDemand(known, nowMs))
     await changeObject(call, (stored) => {
       const job = stored as Job;
-      return isNews(job, nowMs) ? withDemand(job, nowMs) : job;
+      return shouldRecordDemand(job, nowMs) ? withDemand(job, nowMs) : job;
     });
   return jsonResponse(201, { kind: 'Status', apiVersion: 'v1', metadata: {}, status: 'Success', code: 201 });
 }
@@ -104,7 +104,7 @@ export async function noteDemand(call: Call): Promise<ApiResponse> {
  * Returns whether `lastDemandTime` needs an update. Many nodes report demand constantly, so it is written
  * only a few times per `idleAfter` period, or after the clock has moved backward.
  */
-function isNews({ spec: { scale }, status }: Job, nowMs: number): boolean {
+function shouldRecordDemand({ spec: { scale }, status }: Job, nowMs: number): boolean {
   if (!scale || scale.min > 0) return false;
   const { lastDemandTime } = status.scale ?? {};
   return lastDemandTime === undefined || Math.abs(nowMs - Date.parse(lastDemandTime)) > precisionMs(scale);
@@ -115,6 +115,6 @@ function precisionMs({ idleAfter }: JobScale): number {
 }
 
 function withDemand(job: Job, nowMs: number): Job {
-  const before = job.status.scale ?? { replicas: wantedTasks(job) };
+  const before = job.status.scale ?? { replicas: desiredTaskCount(job) };
   return { ...job, status: { ...job.status, scale: { ...before, lastDemandTime: timestamp(nowMs) } } };
 }

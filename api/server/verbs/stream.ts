@@ -37,10 +37,13 @@ export async function taskAttach(call: Call): Promise<ApiResponse> {
 }
 
 /** Streams the executor's messages, one per line, until the client disconnects. */
-export async function hearMessages(call: Call): Promise<ApiResponse> {
+export async function streamMessages(call: Call): Promise<ApiResponse> {
   const { backend, request } = call;
-  const said = await agentClient(backend).stream(messagesUrl(call, await taskOf(call)), request.signal);
-  return bytesResponse(200, said);
+  const messageStream = await agentClient(backend).stream(
+    messagesUrl(call, await taskOf(call)),
+    request.signal,
+  );
+  return bytesResponse(200, messageStream);
 }
 
 /** Sends one message (`{ data }`, base64-encoded) to the executor. Delivery is best effort. */

@@ -1,7 +1,7 @@
 /** The dispatch table from verb and subresource to handler, shared by all kinds. */
 import { names } from '../../kinds/names.ts';
 import type { Verb } from '../access/authorize.ts';
-import { connecting, posting } from '../admission/reviews/parts.ts';
+import { withConnectAdmission, withPostAdmission } from '../admission/reviews/parts.ts';
 import type { Call, VerbFunction } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { applyObject, applyOr, applyScale } from './apply.ts';
@@ -17,7 +17,7 @@ import { bindTask } from './plan.ts';
 import { proxyToNode, proxyToService, proxyToTask } from './proxy.ts';
 import { patchResize, updateResize } from './resize.ts';
 import { getScale, noteDemand, patchScale, updateScale } from './scale.ts';
-import { hearMessages, sendMessage, taskAttach, taskExec, taskPortForward } from './stream.ts';
+import { streamMessages, sendMessage, taskAttach, taskExec, taskPortForward } from './stream.ts';
 import { createToken } from './token.ts';
 import { patchObject, updateObject } from './update.ts';
 import { watchObjects } from './watch.ts';
@@ -41,7 +41,7 @@ const scaleVerbs: Verbs = { get: getScale, update: updateScale, patch: applyOr(a
 const tokenRequest = { group: 'authentication.k8s.io', version: 'v1', kind: 'TokenRequest' };
 const eviction = { group: 'policy', version: 'v1', kind: 'Eviction' };
 const binding = { group: '', version: 'v1', kind: 'Binding' };
-const tokenVerbs: Verbs = { create: posting(tokenRequest, createToken, jsonBody) };
+const tokenVerbs: Verbs = { create: withPostAdmission(tokenRequest, createToken, jsonBody) };
 const everyMethod = (handle: VerbFunction): Verbs => ({
   get: handle,
   create: handle,
@@ -49,20 +49,20 @@ const everyMethod = (handle: VerbFunction): Verbs => ({
   patch: handle,
   delete: handle,
 });
-const serviceVerbs = everyMethod(connecting(proxyToService));
+const serviceVerbs = everyMethod(withConnectAdmission(proxyToService));
 
 /** The subresources that only tasks have. */
 const taskSubresources: ReadonlyMap<string, Verbs> = new Map<string, Verbs>([
-  ['binding', { create: posting(binding, bindTask, jsonBody) }],
+  ['binding', { create: withPostAdmission(binding, bindTask, jsonBody) }],
   ['ephemeralcontainers', { get: getObject, update: updateObject, patch: patchObject }],
-  ['eviction', { create: posting(eviction, evict, jsonBody) }],
+  ['eviction', { create: withPostAdmission(eviction, evict, jsonBody) }],
   ['resize', { get: getObject, update: updateResize, patch: patchResize }],
   ['log', { get: taskLog }],
-  ['exec', { create: connecting(taskExec) }],
-  ['attach', { create: connecting(taskAttach) }],
-  ['messages', { get: hearMessages, create: sendMessage }],
-  ['portforward', { create: connecting(taskPortForward) }],
-  ['proxy', everyMethod(connecting(proxyToTask))],
+  ['exec', { create: withConnectAdmission(taskExec) }],
+  ['attach', { create: withConnectAdmission(taskAttach) }],
+  ['messages', { get: streamMessages, create: sendMessage }],
+  ['portforward', { create: withConnectAdmission(taskPortForward) }],
+  ['proxy', everyMethod(withConnectAdmission(proxyToTask))],
 ]);
 
 export function verbFor({ served, path, verb }: Call): VerbFunction | 'no such subresource' | 'no such verb' {
@@ -85,7 +85,7 @@ function verbsOf(kind: Call['served']['kind'], subresource: string | undefined):
     case 'token':
       return kindId(kind) === kindId(names.ServiceAccount) ? tokenVerbs : undefined;
     case 'proxy':
-      if (kindId(kind) === kindId(names.Node)) return { get: connecting(proxyToNode) };
+      if (kindId(kind) === kindId(names.Node)) return { get: withConnectAdmission(proxyToNode) };
       return kindId(kind) === kindId(names.Service) ? serviceVerbs : ofTask(kind, subresource);
     case 'demand':
       return kindId(kind) === kindId(names.Job) ? { create: noteDemand } : undefined;

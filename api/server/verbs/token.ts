@@ -11,7 +11,7 @@ import { ApiError, type Cause } from '../../meta/api-error.ts';
 import { timestamp } from '../../meta/object-meta.ts';
 import {
   type Account,
-  type BoundTask,
+  type BoundObject,
   isAudiences,
   maxAudiences,
   tokenAudience,
@@ -23,8 +23,8 @@ import { isAdmin, nodeNameOf } from '../user.ts';
 import { jsonBody } from './body.ts';
 
 const defaultSeconds = 3600;
-const leastSeconds = 600;
-const mostSeconds = 365 * 24 * 3600;
+const minSeconds = 600;
+const maxSeconds = 365 * 24 * 3600;
 
 /** Throws ApiError NotFound, BadRequest or Invalid. */
 export async function createToken(call: Call): Promise<ApiResponse> {
@@ -34,7 +34,7 @@ export async function createToken(call: Call): Promise<ApiResponse> {
   await call.backend.cache.waitUntilCurrent();
   const account = accountOf(call);
   const task = bound && boundTask(call, account, bound);
-  refuseToNode(call, task);
+  checkNodeAccess(call, task);
   const { token, expiresMs } = call.backend.tokens.issue(account, {
     seconds,
     audiences,
@@ -65,7 +65,7 @@ function accountOf(call: Call): Account {
  * Returns the task that the token will be bound to. Throws ApiError NotFound, or Conflict if it has
  * terminated or uses another service account.
  */
-function boundTask({ backend }: Call, { namespace, name }: Account, bound: BoundTask): Task {
+function boundTask({ backend }: Call, { namespace, name }: Account, bound: BoundObject): Task {
   const found = backend.cache.kind(names.Task).get(`${namespace}/${bound.name}`);
   const task = found?.parse<Task>();
   if (!task || task.metadata.uid !== bound.uid) throw notFound(names.Task, bound.name);
@@ -78,7 +78,7 @@ function boundTask({ backend }: Call, { namespace, name }: Account, bound: Bound
 }
 
 /** Throws Forbidden if a node requests a token that is not bound to one of its own tasks. */
-function refuseToNode(call: Call, task: Task | undefined): void {
+function checkNodeAccess(call: Call, task: Task | undefined): void {
   const node = nodeNameOf(call.user);
   if (node === undefined || isAdmin(call.user) || task?.spec.nodeName === node) return;
   throw forbiddenToNode(call, 'a node may only request tokens that are bound to its tasks');
@@ -88,7 +88,7 @@ interface TokenSpec {
   seconds: number;
   audiences: string[];
   /** The task that the token is bound to. The token is valid only for the lifetime of that task. */
-  bound?: BoundTask;
+  bound?: BoundObject;
 }
 
 function readSpec(spec: JsonObject): TokenSpec {
@@ -100,9 +100,9 @@ function readSpec(spec: JsonObject): TokenSpec {
   const refuse = (field: string, message: string): void =>
     void causes.push({ field: `spec.${field}`, message, reason: 'FieldValueInvalid' });
   if (!Number.isSafeInteger(seconds)) refuse('expirationSeconds', 'must be a whole number');
-  else if (Number(seconds) < leastSeconds)
+  else if (Number(seconds) < minSeconds)
     refuse('expirationSeconds', 'may not specify a duration less than 10 minutes');
-  else if (Number(seconds) > mostSeconds)
+  else if (Number(seconds) > maxSeconds)
     refuse('expirationSeconds', 'may not specify a duration of more than a year');
   if (!isAudiences(audiences)) refuse('audiences', `must be a list of at most ${maxAudiences} names`);
   const bound = boundRef(boundObjectRef);
@@ -116,7 +116,7 @@ function readSpec(spec: JsonObject): TokenSpec {
   };
 }
 
-function boundRef(value: unknown): BoundTask | 'unknown' | undefined {
+function boundRef(value: unknown): BoundObject | 'unknown' | undefined {
   if (value === undefined || value === null) return undefined;
   if (!isJsonObject(value)) return 'unknown';
   const { kind, apiVersion, name, uid } = value;

@@ -5,7 +5,7 @@
 import { type EphemeralContainer, ephemeralChangeCauses } from '../../kinds/tasks/task-ephemeral.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';
-import { nodeRefusal } from '../access/node-restriction.ts';
+import { nodeDenialReason } from '../access/node-restriction.ts';
 import { admit } from '../admission/admission.ts';
 import { type Review, reviewOf } from '../admission/reviews/review.ts';
 import { authorOf, refuseForce } from '../apply/field-manager.ts';
@@ -18,7 +18,7 @@ import type { CachedObject } from '../objects/cached-object.ts';
 import {
   carryServerFields,
   checkPreconditions,
-  countGeneration,
+  bumpGeneration,
   deletionCauses,
   isDoneDeleting,
   withStatusOf,
@@ -32,7 +32,7 @@ import {
   warningsOf,
 } from '../objects/object-validation.ts';
 import { applyPatch } from '../patch/patch.ts';
-import { objectAnswer } from '../responses/answer.ts';
+import { objectResponse } from '../responses/answer.ts';
 import { keepEmptyFields } from '../schema/empty-fields.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { copyOf } from '../schema/json-schema.ts';
@@ -58,7 +58,7 @@ export async function updateObject(call: Call): Promise<ApiResponse> {
     if (!isCustom) keepEmptyFields(schema.json, proposed, stored);
     return proposed;
   });
-  return objectAnswer(call, object);
+  return objectResponse(call, object);
 }
 
 export async function patchObject(call: Call): Promise<ApiResponse> {
@@ -75,7 +75,7 @@ export async function patchObject(call: Call): Promise<ApiResponse> {
     call.warnings = checkFields(served, patched, fieldValidation);
     return patched;
   });
-  return objectAnswer(call, object);
+  return objectResponse(call, object);
 }
 
 /** Updates the managedFields of the object that is about to be stored. */
@@ -112,7 +112,7 @@ export function changeObject(call: Call, propose: Proposal, track: Track = track
  * patch, because patch errors can reveal the object's content.
  */
 export function requireVisibleToNode(call: Call, old: AnyObject): void {
-  const refusal = nodeRefusal(call.user, call.served.kind, { verb: 'get', old });
+  const refusal = nodeDenialReason(call.user, call.served.kind, { verb: 'get', old });
   if (refusal) throw forbiddenToNode(call, refusal);
 }
 
@@ -130,7 +130,7 @@ function decideChange(
   call: Call,
   { old, proposed, track }: { old: AnyObject; proposed: AnyObject; track: Track },
 ): Change {
-  const nextOf = nextByPart[call.path.subresource ?? ''] ?? nextObject;
+  const nextOf = nextBySubresource[call.path.subresource ?? ''] ?? nextObject;
   const next = nextOf(call, proposed, old);
   if (isDoneDeleting(next)) return { type: 'remove' };
   track(call, { old, next, given: proposed.metadata.managedFields });
@@ -183,13 +183,13 @@ function nextObject(call: Call, proposed: AnyObject, old: AnyObject): AnyObject 
   const causes = deletionCauses(next, old);
   if (causes.length > 0) throw invalidError(kind, old.metadata.name, causes);
   admit(call, next, old);
-  countGeneration(kind, next, old);
+  bumpGeneration(kind, next, old);
   call.warnings.push(...warningsOf(call.served, next, old));
   return next;
 }
 
 /** For each subresource, the function that computes the updated object. */
-const nextByPart: Readonly<Record<string, typeof nextObject>> = {
+const nextBySubresource: Readonly<Record<string, typeof nextObject>> = {
   status: nextStatus,
   demand: nextStatus,
   ephemeralcontainers: nextEphemeral,
@@ -197,7 +197,7 @@ const nextByPart: Readonly<Record<string, typeof nextObject>> = {
   approval: nextApproval,
 };
 
-interface Verdict {
+interface ApprovalCondition {
   lastUpdateTime?: string;
   lastTransitionTime?: string;
 }
@@ -207,7 +207,7 @@ interface Verdict {
  * missing timestamps are filled in.
  */
 function nextApproval(call: Call, proposed: AnyObject, old: AnyObject): AnyObject {
-  const { conditions = [] } = (proposed['status'] ?? {}) as { conditions?: Verdict[] };
+  const { conditions = [] } = (proposed['status'] ?? {}) as { conditions?: ApprovalCondition[] };
   const now = timestamp(call.backend.clock.now());
   const dated = conditions.map((one) => ({ lastUpdateTime: now, lastTransitionTime: now, ...one }));
   return nextStatus(call, { ...proposed, status: { ...(old['status'] as object), conditions: dated } }, old);
@@ -237,7 +237,7 @@ function nextEphemeral(call: Call, proposed: AnyObject, old: AnyObject): AnyObje
   const causes = ephemeralChangeCauses(added, ephemeralContainers);
   if (causes.length > 0) throw invalidError(kind, old.metadata.name, causes);
   admit(call, next, old);
-  countGeneration(kind, next, old);
+  bumpGeneration(kind, next, old);
   return next;
 }
 

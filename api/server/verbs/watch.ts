@@ -39,7 +39,7 @@ export async function watchObjects(call: Call): Promise<ApiResponse> {
       );
     await cache.waitFor(revision);
     const former = !sendInitialEvents && (await formerRevisionError(backend, readOf(call), revision));
-    if (former) return streamAnswer([errorFrame(former)]);
+    if (former) return streamResponse([errorFrame(former)]);
   }
 
   // Do not await below this line, so that live events start exactly where the initial events end.
@@ -48,7 +48,7 @@ export async function watchObjects(call: Call): Promise<ApiResponse> {
   const kindCache = cache.kind(served.kind);
   const replay = revision === undefined || revision === 0 || sendInitialEvents === true;
   const events = replay ? [] : kindCache.eventsAfter(revision);
-  if (!events) return streamAnswer([errorFrame(tooOld(revision!, kindCache))]);
+  if (!events) return streamResponse([errorFrame(tooOld(revision!, kindCache))]);
   const initial = replay
     ? sendInitialEvents === false
       ? []
@@ -63,7 +63,7 @@ export async function watchObjects(call: Call): Promise<ApiResponse> {
   if (request.signal.aborted) queue.end();
   else request.signal.addEventListener('abort', () => queue.end(), { once: true });
   queue.onEnd(() => timer.cancel());
-  return streamAnswer(
+  return streamResponse(
     served.kind.conversion ? convertedFrames(queue, { call, selection, format: asked }) : queue,
   );
 }
@@ -132,7 +132,7 @@ function* chained(...parts: Iterable<Buffer>[]): Generator<Buffer> {
   for (const part of parts) yield* part;
 }
 
-function streamAnswer(body: Iterable<Buffer> | AsyncIterable<Buffer>): ApiResponse {
+function streamResponse(body: Iterable<Buffer> | AsyncIterable<Buffer>): ApiResponse {
   const response = bytesResponse(200, Symbol.asyncIterator in body ? body : asynchronous(body));
   return { ...response, messages: 'lines' };
 }

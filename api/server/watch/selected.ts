@@ -17,8 +17,8 @@ interface Remembered {
   keys: Set<string>;
 }
 
-const mostSelections = 64;
-const mostKeys = 1000;
+const maxSelections = 64;
+const maxKeys = 1000;
 
 /** The remembered results for each cache, keyed by selector text, least recently used first. */
 const memories = new WeakMap<KindCache, Map<string, Remembered>>();
@@ -41,7 +41,7 @@ export function* selected(cache: KindCache, selection: Selection): Generator<Cac
   const keys = new Set<string>();
   for (const object of cache.list({ namespace: selection.namespace })) {
     if (!selects(selection, object)) continue;
-    if (keys.size <= mostKeys) keys.add(object.key);
+    if (keys.size <= maxKeys) keys.add(object.key);
     yield object;
   }
   remember(cache, selection, keys);
@@ -51,6 +51,6 @@ function remember(cache: KindCache, { text, kind }: Selection, keys: Set<string>
   const memory = memories.get(cache) ?? new Map<string, Remembered>();
   memories.set(cache, memory);
   memory.delete(text);
-  if (keys.size <= mostKeys) memory.set(text, { kind, changes: cache.changes, keys });
-  if (memory.size > mostSelections) memory.delete(memory.keys().next().value!);
+  if (keys.size <= maxKeys) memory.set(text, { kind, changes: cache.changes, keys });
+  if (memory.size > maxSelections) memory.delete(memory.keys().next().value!);
 }

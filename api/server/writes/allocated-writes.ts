@@ -82,10 +82,10 @@ export class AllocatedWrites {
         if (result.succeeded) allocations.wrote(node, write.operation, result.revision);
         if (result.succeeded || attempt === maxAttempts) return result;
         const { current } = result;
-        const isOutrun = transaction.compares.some(
+        const hasOwnConflict = transaction.compares.some(
           ({ modRevision }, at) => (current[at]?.modRevision ?? 0) !== modRevision,
         );
-        if (isOutrun) return result;
+        if (hasOwnConflict) return result;
         record = allocations.after(node, current[transaction.compares.length]);
       }
     });

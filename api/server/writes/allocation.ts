@@ -4,16 +4,22 @@
  * therefore lists exactly the bound tasks that have not terminated (guarantees R6 and R8).
  */
 
-import { reservationOf, takenBesideUnit } from '../../kinds/reservations/reservation-units.ts';
-import { asLent } from '../../kinds/scheduling/reclaimed-resources.ts';
-import { chooseDevices, type DeviceShares, freeOf, gpuMilli, sharesOf } from '../../kinds/tasks/devices.ts';
+import { reservationOf, requestsOutsideUnit } from '../../kinds/reservations/reservation-units.ts';
+import { asReclaimedRequests } from '../../kinds/scheduling/reclaimed-resources.ts';
+import {
+  chooseDevices,
+  type DeviceShares,
+  freeDeviceCapacity,
+  gpuMilli,
+  chosenDeviceShares,
+} from '../../kinds/tasks/devices.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal } from '../../kinds/tasks/task-phase.ts';
-import { areSamePort, taskHostPorts, taskRequests } from '../../kinds/tasks/task-request.ts';
+import { hostPortsConflict, taskHostPorts, taskRequests } from '../../kinds/tasks/task-request.ts';
 import { addAmounts, formatAmount, type ResourceAmounts } from '../../meta/quantity.ts';
 import type { Compare, KeyValue, Operation } from '../../store/store.ts';
 import { allocationKey } from '../objects/keys.ts';
-import { addInsiders } from './unit-room.ts';
+import { addTasksInUnits } from './unit-room.ts';
 
 export interface Allocation {
   /** The allocation of each task, keyed by `namespace/name`. */
@@ -116,8 +122,8 @@ export function takenBy({
   lent,
   unit,
 }: Pick<TaskAllocation, 'requests' | 'lent' | 'unit'>): ResourceAmounts {
-  if (unit !== undefined) return takenBesideUnit(requests);
-  return lent ? asLent(requests) : requests;
+  if (unit !== undefined) return requestsOutsideUnit(requests);
+  return lent ? asReclaimedRequests(requests) : requests;
 }
 
 /** Returns the total resources used by all tasks and volumes in the record. */
@@ -131,7 +137,7 @@ export function sumOf({ tasks, volumes = {} }: Allocation): ResourceAmounts {
     // The task's reservation unit was deleted, so its requests count directly against the node.
     else addAmounts(sum, task.requests);
   }
-  if (insiders.length > 0) addInsiders(sum, tasks, insiders);
+  if (insiders.length > 0) addTasksInUnits(sum, tasks, insiders);
   return sum;
 }
 
@@ -150,7 +156,10 @@ export interface NodeSpace {
 }
 
 /** Returns a message that explains why the task does not fit on the node, or undefined if it fits. */
-export function misfit({ allocation, used, room }: NodeSpace, task: TaskAllocation): string | undefined {
+export function whyNotFitting(
+  { allocation, used, room }: NodeSpace,
+  task: TaskAllocation,
+): string | undefined {
   for (const [name, amount] of Object.entries(takenBy(task))) {
     const total = room[name] ?? (name === 'pods' ? Number.POSITIVE_INFINITY : 0);
     const free = total - (used[name] ?? 0);
@@ -161,7 +170,7 @@ export function misfit({ allocation, used, room }: NodeSpace, task: TaskAllocati
   }
   for (const port of task.ports) {
     const holder = Object.entries(allocation.tasks).find(([, { ports }]) =>
-      ports.some((other) => areSamePort(port, other)),
+      ports.some((other) => hostPortsConflict(port, other)),
     );
     if (holder) return `port ${port} is taken by task ${holder[0]}`;
   }
@@ -176,8 +185,8 @@ export function withDevices(
   const milli = task.requests[gpuMilli] ?? 0;
   if (milli === 0) return task;
   const shares = Object.values(allocation.tasks).map((one) => one.devices ?? {});
-  const chosen = chooseDevices(freeOf(devices, shares), milli);
-  return chosen && { ...task, devices: sharesOf(devices, chosen, milli) };
+  const chosen = chooseDevices(freeDeviceCapacity(devices, shares), milli);
+  return chosen && { ...task, devices: chosenDeviceShares(devices, chosen, milli) };
 }
 
 export interface AllocationWrite {

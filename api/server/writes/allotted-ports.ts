@@ -8,16 +8,22 @@
  */
 import { createHash } from 'node:crypto';
 import type { Task } from '../../kinds/tasks/task.ts';
-import { allottedPorts, hostPortKey, wantsAnyPort, withoutAddress } from '../../kinds/tasks/task-request.ts';
+import {
+  dynamicHostPorts,
+  hostPortKey,
+  requestsDynamicPort,
+  withoutAddress,
+} from '../../kinds/tasks/task-request.ts';
 import type { Allocation } from './allocation.ts';
 
 /**
  * Returns the task with each `hostPort: 0` replaced by a free port, or undefined if the node has none left.
  * `apart` salts the choice, for nodes that must not pick the same ports as other nodes.
  */
-export function withAllottedPorts(task: Task, { tasks }: Allocation, apart?: string): Task | undefined {
+export function withAllocatedPorts(task: Task, { tasks }: Allocation, apart?: string): Task | undefined {
   const { containers, initContainers = [] } = task.spec;
-  if (![...containers, ...initContainers].some(({ ports = [] }) => ports.some(wantsAnyPort))) return task;
+  if (![...containers, ...initContainers].some(({ ports = [] }) => ports.some(requestsDynamicPort)))
+    return task;
   const taken = new Set(Object.values(tasks).flatMap(({ ports }) => ports.map(withoutAddress)));
   const choices = candidates(task, apart);
   let isShort = false;
@@ -26,30 +32,30 @@ export function withAllottedPorts(task: Task, { tasks }: Allocation, apart?: str
     isShort ||= found === undefined;
     return found ?? 0;
   };
-  const allot = <C extends Task['spec']['containers'][number]>(container: C): C => ({
+  const allocate = <C extends Task['spec']['containers'][number]>(container: C): C => ({
     ...container,
     ...(container.ports
       ? {
           ports: container.ports.map((port) => {
-            if (!wantsAnyPort(port)) return port;
-            const allotted = { ...port, hostPort: anyPort(port.protocol) };
-            taken.add(withoutAddress(hostPortKey(allotted)));
-            return allotted;
+            if (!requestsDynamicPort(port)) return port;
+            const allocated = { ...port, hostPort: anyPort(port.protocol) };
+            taken.add(withoutAddress(hostPortKey(allocated)));
+            return allocated;
           }),
         }
       : {}),
   });
   const spec = {
     ...task.spec,
-    containers: containers.map(allot),
-    ...(task.spec.initContainers ? { initContainers: initContainers.map(allot) } : {}),
+    containers: containers.map(allocate),
+    ...(task.spec.initContainers ? { initContainers: initContainers.map(allocate) } : {}),
   };
   return isShort ? undefined : { ...task, spec };
 }
 
 /** Returns all ports of the range, starting at the task's preferred port. */
 function candidates({ metadata, spec }: Task, apart = ''): number[] {
-  const { first, count } = allottedPorts;
+  const { first, count } = dynamicHostPorts;
   const owner = `${metadata.namespace}/${spec.job ?? metadata.name}${apart}`;
   // Jump far between attempts, because a process that holds one port often holds adjacent ones too.
   const start = createHash('sha256').update(owner).digest().readUInt32BE(0) + (spec.attempt ?? 0) * 97;

@@ -45,7 +45,7 @@ export function claimChange(
  * Throws ApiError Invalid if another object holds one of the claims. `current` holds the values that the
  * failed compares found.
  */
-export function refuseTaken(
+export function rejectTakenClaims(
   kind: AnyKind,
   name: string,
   { taken }: ClaimChange,

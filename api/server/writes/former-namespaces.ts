@@ -12,7 +12,7 @@ import { timestamp } from '../../meta/object-meta.ts';
 import type { Revision, Store } from '../../store/store.ts';
 import { authorize } from '../access/authorize.ts';
 import type { Grants } from '../access/grants.ts';
-import { allUnder } from '../objects/all-under.ts';
+import { scanPrefix } from '../objects/all-under.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import { storeKey, versionsKey } from '../objects/keys.ts';
 import { nodeNameOf, type User } from '../user.ts';
@@ -37,13 +37,13 @@ export interface NamespacedRead {
  * Returns the earliest time (RFC 3339) for which the user may read history, or undefined if there is no
  * limit.
  */
-export async function pastBegins(sources: Sources, read: NamespacedRead): Promise<string | undefined> {
+export async function historyStartTime(sources: Sources, read: NamespacedRead): Promise<string | undefined> {
   const namespace = confinedTo(sources, read);
   if (!namespace) return undefined;
   const { creationTimestamp: created = '', uid } = namespace.parse().metadata;
   // Timestamps have one-second resolution, so hide the second in which both the old and the new namespace
   // existed.
-  for await (const kv of allUnder(sources.store, versionsKey(names.Namespace, namespace.key))) {
+  for await (const kv of scanPrefix(sources.store, versionsKey(names.Namespace, namespace.key))) {
     const { before, time } = readVersion(kv);
     if (before && before.metadata.uid !== uid && time >= created) return timestamp(Date.parse(time) + 1000);
   }

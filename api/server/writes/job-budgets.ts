@@ -3,7 +3,7 @@
  * disruption-guard.ts protects the result against concurrent disruptions.
  */
 import { anyKind } from '../../kinds/define-kind.ts';
-import { relievedTasks } from '../../kinds/disruptions/stand-in.ts';
+import { tasksWithReadyReplacement } from '../../kinds/disruptions/stand-in.ts';
 import { disruptionBudget } from '../../kinds/jobs/job-state.ts';
 import { names } from '../../kinds/names.ts';
 import type { Job, Task } from '../../kinds/resources.ts';
@@ -55,13 +55,13 @@ function jobRefusal(
     .filter((object) => object.field(selectableTask, 'spec.job') === name)
     .map((object) => object.parse<Task>())
     .filter(isServing);
-  const relieved = relievedTasks(tasks, isServing);
+  const relieved = tasksWithReadyReplacement(tasks, isServing);
   const serving = new Set(tasks.filter((task) => !relieved.has(task)).map(keyOf));
   // Tasks that are already unavailable do not count as new disruptions.
   const leaving = disruptions.filter(({ key }) => serving.has(key));
   const first = leaving.find(({ overrides }) => !overrides);
-  const away = Math.max(0, budget.wanted - serving.size);
-  if (!first || away + leaving.length <= budget.maxUnavailable) return undefined;
+  const unavailable = Math.max(0, budget.wanted - serving.size);
+  if (!first || unavailable + leaving.length <= budget.maxUnavailable) return undefined;
   const counts = `${serving.size} of ${budget.wanted} tasks are available, and at most ${budget.maxUnavailable} may be unavailable`;
   return new ApiError(
     'TooManyRequests',

@@ -15,7 +15,7 @@ import { encodeObject, withRevision } from '../objects/object-bytes.ts';
 import { conflict, notFound, qualified } from '../objects/object-lifecycle.ts';
 import type { VersionConverter } from '../objects/version-converter.ts';
 import type { Expiry } from '../transactions/expiry.ts';
-import { fitted } from '../transactions/fitted.ts';
+import { fitTransaction } from '../transactions/fitted.ts';
 import { type Lock, noLock } from '../transactions/keyed-lock.ts';
 import type { WriteStore } from '../transactions/transaction-batcher.ts';
 import type { User } from '../user.ts';
@@ -24,11 +24,11 @@ import { AllocatedWrites, compareObject, maxAttempts, type Placement } from './a
 import { type Allocation, allocationWrite, readAllocation } from './allocation.ts';
 import { allocationEdit } from './allocation-edit.ts';
 import { type AllocationRecords, JointAllocationRecords } from './allocation-records.ts';
-import { claimChange, refuseTaken } from './claims.ts';
+import { claimChange, rejectTakenClaims } from './claims.ts';
 import type { Guard } from './disruption-guard.ts';
 import { type Change, type Decision, isNoOp, type Proposal, propose, proposeOnCached } from './proposal.ts';
 import type { SizedWrite, StorageLimits } from './storage-limits.ts';
-import { type Author, type ObjectChange, rememberedSeconds, versionOperation } from './versions.ts';
+import { type Author, type ObjectChange, historyRetentionSeconds, versionOperation } from './versions.ts';
 
 export interface Changed {
   type: 'unchanged' | 'changed' | 'removed';
@@ -83,7 +83,7 @@ export interface WriteObserver {
   note(write: ObjectChange & { kind: AnyKind; author?: Author | undefined }): void;
 }
 
-export interface ObjectStoreParts {
+export interface ObjectStoreDependencies {
   store: WriteStore;
   cache: WatchCache;
   converter: VersionConverter;
@@ -104,9 +104,9 @@ export class ObjectStore {
   readonly #allocations: AllocationRecords;
   readonly #allocated: AllocatedWrites;
   readonly #lock: Lock;
-  readonly #journal: ObjectStoreParts['journal'];
+  readonly #journal: ObjectStoreDependencies['journal'];
   readonly #storage: StorageLimits;
-  readonly #history: ObjectStoreParts['history'];
+  readonly #history: ObjectStoreDependencies['history'];
 
   constructor({
     store,
@@ -118,7 +118,7 @@ export class ObjectStore {
     journal,
     storage,
     history,
-  }: ObjectStoreParts) {
+  }: ObjectStoreDependencies) {
     this.#storage = storage;
     this.#history = history;
     this.#converter = converter;
@@ -186,7 +186,7 @@ export class ObjectStore {
       const guarded = await guard?.();
       if (dryRun) return this.#dryCreate(kind, key, value);
       const own = [{ key: storeKey(kind, key), modRevision: 0 }, ...claims.compares];
-      const transaction = fitted({
+      const transaction = fitTransaction({
         compares: [
           ...own,
           ...compareObject(names.Namespace, namespace),
@@ -208,7 +208,7 @@ export class ObjectStore {
         return created.inVersion(kind);
       }
       if (result.current[0]) throw alreadyExists(kind, object.metadata.name);
-      refuseTaken(kind, object.metadata.name, claims, result.current.slice(1));
+      rejectTakenClaims(kind, object.metadata.name, claims, result.current.slice(1));
       namespace = undefined;
       if (definition) await this.#cache.waitUntilCurrent();
     }
@@ -305,7 +305,7 @@ export class ObjectStore {
     const edit = allocationEdit(kind, current, object);
     const claims = claimChange(kind, current, object);
     const past = await this.#past(kind, { current, old, next: object }, author);
-    const transaction = fitted({
+    const transaction = fitTransaction({
       compares: [...compareObject(kind, current), ...claims.compares, ...(guarded?.compares ?? [])],
       operations: [operation, ...claims.operations, ...past, ...(guarded?.operations ?? [])],
     });
@@ -322,7 +322,7 @@ export class ObjectStore {
     const [stored, ...claimed] = result.current;
     const { name } = splitKey(key);
     if (!stored) throw notFound(kind, name);
-    if (stored.modRevision === current.revision) refuseTaken(kind, name, claims, claimed);
+    if (stored.modRevision === current.revision) rejectTakenClaims(kind, name, claims, claimed);
     return { type: 'undecided', object: CachedObject.fromStore(key, stored) };
   }
 
@@ -365,7 +365,7 @@ export class ObjectStore {
   async #past(kind: AnyKind, change: ObjectChange, author: Author | undefined): Promise<Operation[]> {
     const operation = author && versionOperation(kind, change, author);
     if (operation) this.#history.noteVersion(operation.value.length);
-    return operation ? [{ ...operation, leaseId: await this.#expiry.lease(rememberedSeconds) }] : [];
+    return operation ? [{ ...operation, leaseId: await this.#expiry.lease(historyRetentionSeconds) }] : [];
   }
 
   #cachedNamespace({ metadata }: AnyObject): CachedObject | undefined {

@@ -4,13 +4,13 @@
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { KeyValue, Revision, Store } from '../../store/store.ts';
-import { allUnder } from '../objects/all-under.ts';
+import { scanPrefix } from '../objects/all-under.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { versionsKey } from '../objects/keys.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 import { readVersion } from './versions.ts';
 
-export interface PastSetting {
+export interface ConfigHistoryQuery {
   kind: AnyKind;
   key: string;
   asOf: Revision;
@@ -22,15 +22,15 @@ export interface PastSetting {
  * Returns the object as of `asOf`. Its resourceVersion is 0 if the exact version is known to be lost and a
  * later one is returned instead.
  */
-export async function pastSetting(
+export async function configAtRevision(
   { cache, store }: { cache: WatchCache; store: Store },
-  { kind, key, asOf, since = '' }: PastSetting,
+  { kind, key, asOf, since = '' }: ConfigHistoryQuery,
 ): Promise<CachedObject | undefined> {
   await cache.waitUntilCurrent();
   const current = cache.kind(kind).get(key);
   if (current && current.revision <= asOf) return current;
   const later: KeyValue[] = [];
-  for await (const kv of allUnder(store, versionsKey(kind, key))) if (kv.modRevision > asOf) later.push(kv);
+  for await (const kv of scanPrefix(store, versionsKey(kind, key))) if (kv.modRevision > asOf) later.push(kv);
   let isLost = false;
   for (const kv of later.sort((left, right) => left.modRevision - right.modRevision)) {
     const { before, unreadable, time } = readVersion(kv);

@@ -5,7 +5,7 @@
  */
 import { anyKind } from '../../kinds/define-kind.ts';
 import { coversLabels, podBudgetCounts } from '../../kinds/disruptions/pod-budget-counts.ts';
-import { relievedTasks } from '../../kinds/disruptions/stand-in.ts';
+import { tasksWithReadyReplacement } from '../../kinds/disruptions/stand-in.ts';
 import { names } from '../../kinds/names.ts';
 import type { PodDisruptionBudget, Task } from '../../kinds/resources.ts';
 import { taskKind } from '../../kinds/tasks/task.ts';
@@ -14,7 +14,7 @@ import { ApiError } from '../../meta/api-error.ts';
 import { splitKey } from '../../meta/object-meta.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 import type { Disruption, DisruptionBudget } from './disruption.ts';
-import { keeperOf } from './task-keepers.ts';
+import { owningWorkloadOf } from './task-keepers.ts';
 
 const selectableTask = anyKind(taskKind);
 
@@ -51,11 +51,11 @@ function podRefusal(
   const counts = podBudgetCounts(
     budget,
     tasks.map(({ task }) => task),
-    (task) => keeperOf(cache, task),
+    (task) => owningWorkloadOf(cache, task),
   );
   const { currentHealthy = 0, desiredHealthy = 0, disruptionsAllowed = 0 } = counts ?? {};
   const keysOf = (members: typeof tasks): Set<string> => new Set(members.map(({ key }) => key));
-  const relieved = relievedTasks(
+  const relieved = tasksWithReadyReplacement(
     tasks.map(({ task }) => task),
     isServing,
   );

@@ -2,7 +2,7 @@
  * Finds the workload that owns a task, for disruption budgets. This is the task's job or, if
  * kube-controller-manager runs instead of Gantry's controllers, the Kubernetes workload that created its Pod.
  */
-import { type Keeper, keptByJob } from '../../kinds/disruptions/pod-budget-counts.ts';
+import { type TaskController, jobAsTaskController } from '../../kinds/disruptions/pod-budget-counts.ts';
 import { names } from '../../kinds/names.ts';
 import type { Job, Task } from '../../kinds/resources.ts';
 import { type AnyObject, controllerOf, type KubeObject } from '../../meta/object-meta.ts';
@@ -11,10 +11,10 @@ import type { WatchCache } from '../watch/watch-cache.ts';
 /** Workload kinds with a replica count. A Deployment owns its Pods through ReplicaSets. */
 const workloads = [names.ReplicaSet, names.StatefulSet, names.ReplicationController, names.Deployment];
 
-export function keeperOf(cache: WatchCache, task: Task): Keeper | undefined {
+export function owningWorkloadOf(cache: WatchCache, task: Task): TaskController | undefined {
   const { namespace = '' } = task.metadata;
   const job = cache.kind(names.Job).get(`${namespace}/${task.spec.job}`)?.parse() as Job | undefined;
-  if (job) return keptByJob(job);
+  if (job) return jobAsTaskController(job);
   let keeper: AnyObject | undefined;
   for (let next = workloadOver(cache, task); next; next = workloadOver(cache, next)) keeper = next;
   if (!keeper) return undefined;

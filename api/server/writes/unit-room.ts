@@ -6,11 +6,11 @@
  */
 import {
   chooseUnit,
-  partlyAnnotation,
+  partlyReservedAnnotation,
   reservationFor,
-  takenBesideUnit,
-  takenBeyond,
-  type UnitRoom,
+  requestsOutsideUnit,
+  unitOverflow,
+  type UnitCapacity,
 } from '../../kinds/reservations/reservation-units.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
@@ -28,13 +28,13 @@ type Tasks = Readonly<Record<string, Held>>;
  * Adds to `sum` the node resources used by tasks in reservation units: their pod slots, and any requests that
  * exceed their unit.
  */
-export function addInsiders(sum: ResourceAmounts, tasks: Tasks, insiders: readonly Held[]): void {
-  for (const { requests } of insiders) addAmounts(sum, takenBesideUnit(requests));
+export function addTasksInUnits(sum: ResourceAmounts, tasks: Tasks, insiders: readonly Held[]): void {
+  for (const { requests } of insiders) addAmounts(sum, requestsOutsideUnit(requests));
   for (const key of new Set(insiders.map(({ unit = '' }) => unit)))
-    addAmounts(sum, takenBeyond(unitRoom(tasks, key)));
+    addAmounts(sum, unitOverflow(unitCapacityOf(tasks, key)));
 }
 
-export function unitRoom(tasks: Tasks, key: string): UnitRoom {
+export function unitCapacityOf(tasks: Tasks, key: string): UnitCapacity {
   const inside: ResourceAmounts = {};
   for (const task of Object.values(tasks)) if (task.unit === key) addAmounts(inside, task.requests);
   return { key, size: tasks[key]?.requests ?? {}, inside };
@@ -48,17 +48,17 @@ export function unitFor(task: Task, tasks: Tasks, requests: ResourceAmounts): st
   const reservation = reservationFor(task);
   if (reservation === undefined) return undefined;
   const units = Object.keys(tasks).filter((key) => tasks[key]?.reservation === reservation);
-  const rooms = units.map((key) => unitRoom(tasks, key));
-  const isContent = task.metadata.annotations?.[partlyAnnotation] !== undefined;
-  return (chooseUnit(rooms, requests) ?? (isContent ? rooms[0] : undefined))?.key;
+  const rooms = units.map((key) => unitCapacityOf(tasks, key));
+  const acceptsPartialFit = task.metadata.annotations?.[partlyReservedAnnotation] !== undefined;
+  return (chooseUnit(rooms, requests) ?? (acceptsPartialFit ? rooms[0] : undefined))?.key;
 }
 
 /** Returns the additional node resources that a task consumes when it is bound into the unit. */
 export function takenWithUnit(tasks: Tasks, key: string, requests: ResourceAmounts): ResourceAmounts {
-  const before = unitRoom(tasks, key);
+  const before = unitCapacityOf(tasks, key);
   const inside = { ...before.inside };
   addAmounts(inside, requests);
-  const taken = takenBeyond({ ...before, inside });
-  addAmounts(taken, takenBeyond(before), -1);
-  return { ...taken, ...takenBesideUnit(requests) };
+  const taken = unitOverflow({ ...before, inside });
+  addAmounts(taken, unitOverflow(before), -1);
+  return { ...taken, ...requestsOutsideUnit(requests) };
 }

@@ -14,7 +14,7 @@ import { kindId, versionsKey } from '../objects/keys.ts';
 import { sameJson } from '../objects/object-bytes.ts';
 
 /** How long object history is retained. */
-export const rememberedSeconds = 30 * 86_400;
+export const historyRetentionSeconds = 30 * 86_400;
 /**
  * The largest object whose content is recorded in the history. Larger ones would make every write too
  * expensive.
@@ -25,7 +25,7 @@ const largestBytes = 256 * 1024;
  * Records up to this size are not compressed. Setting up the compressor would dominate their cost and save
  * only a kilobyte or two.
  */
-const mostPlainBytes = 4096;
+const maxUncompressedBytes = 4096;
 /**
  * Low-memory zlib settings. With the defaults, each call allocates 268 KiB off the heap, which triggers
  * garbage collection.
@@ -33,7 +33,7 @@ const mostPlainBytes = 4096;
 const small = { level: 1, windowBits: 12, memLevel: 5 };
 
 /** Kinds without history. Their objects are numerous and machine-generated. */
-const forgotten = new Set(
+const kindsWithoutHistory = new Set(
   [
     names.Task,
     names.Event,
@@ -51,8 +51,8 @@ const forgotten = new Set(
 const revocable = new Set<unknown>([bootstrapSecretType, 'kubernetes.io/service-account-token']);
 
 /** Returns whether history is recorded for the kind. */
-export function isRemembered(kind: AnyKind): boolean {
-  return !forgotten.has(kindId(kind)) && kind.strategy.ttlSeconds === undefined;
+export function hasHistory(kind: AnyKind): boolean {
+  return !kindsWithoutHistory.has(kindId(kind)) && kind.strategy.ttlSeconds === undefined;
 }
 
 export interface Author {
@@ -62,7 +62,7 @@ export interface Author {
   nowMs: number;
 }
 
-export interface PastVersion {
+export interface HistoryRecord {
   /** The store revision of the change. */
   revision: number;
   time: string;
@@ -97,7 +97,7 @@ export function versionOperation(
   { current, old, next }: ObjectChange,
   { user, manager, nowMs }: Author,
 ): Extract<Operation, { type: 'put' }> | undefined {
-  if (!isRemembered(kind)) return undefined;
+  if (!hasHistory(kind)) return undefined;
   const before = old ?? current?.parse();
   const object = next ?? before;
   if (before && whyUnreadable(before) !== undefined) return undefined;
@@ -131,7 +131,7 @@ function recordOf(facts: string, before: Buffer | undefined): Buffer[] {
  */
 function packed(parts: readonly Buffer[]): Buffer {
   const length = parts.reduce((sum, part) => sum + part.length, 0);
-  if (length > mostPlainBytes) return deflateRawSync(Buffer.concat(parts), small);
+  if (length > maxUncompressedBytes) return deflateRawSync(Buffer.concat(parts), small);
   // Avoid Node's shared buffer pool, because an in-process store keeps this buffer for a long time.
   const block = Buffer.allocUnsafeSlow(5 + length);
   let at = block.writeUInt8(1);
@@ -154,6 +154,6 @@ function contentOf({ metadata: _metadata, status: _status, ...content }: AnyObje
   return content;
 }
 
-export function readVersion({ value, modRevision }: Pick<KeyValue, 'value' | 'modRevision'>): PastVersion {
+export function readVersion({ value, modRevision }: Pick<KeyValue, 'value' | 'modRevision'>): HistoryRecord {
   return { revision: modRevision, ...JSON.parse(inflateRawSync(value).toString()) };
 }

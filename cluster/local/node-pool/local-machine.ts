@@ -17,7 +17,7 @@ import { allocatable } from '../../../nodeagent/node/allocatable.ts';
 import { writeJson } from '../../host/json-file.ts';
 import { ReservedPorts } from '../../host/ports.ts';
 import { isAlive, signal } from '../../host/process-identity.ts';
-import { readParts } from '../../supervisor.ts';
+import { readComponents } from '../../supervisor.ts';
 import { ensureCertificates, kubeconfigOf, nodePki } from '../certificates.ts';
 import { type ClusterHome, type ClusterRecord, type NodeRecord, readRecord } from '../cluster-home.ts';
 import { withMachineLock } from '../machine-lock.ts';
@@ -38,15 +38,15 @@ interface Place {
 const firstIndex = 101;
 const lastIndex = 189;
 /** How long to wait for a node agent to exit. */
-const endsWithinMs = 30_000;
-const lookEveryMs = 50;
+const exitTimeoutMs = 30_000;
+const pollMs = 50;
 const containerGraceMs = 5_000;
 
 /**
  * Provisions a node: adds it to cluster.json, creates its certificates and network, and signals the
  * supervisor to run its agent.
  */
-export function fetchMachine(request: MachineRequest, { home, clock }: Place): Promise<void> {
+export function provisionMachine(request: MachineRequest, { home, clock }: Place): Promise<void> {
   return withMachineLock(clock, async () => {
     const record = await runningRecord(home);
     const known = record.nodes.find(({ name }) => name === request.machine);
@@ -59,7 +59,7 @@ export function fetchMachine(request: MachineRequest, { home, clock }: Place): P
     if (bridge && node.networkNamespace)
       await ensureNamespace(node.networkNamespace, [node.address, node.secondAddress], bridge);
     await ensureRoutes(next);
-    await tellSupervisor(home);
+    await reloadSupervisor(home);
     ports.release();
   });
 }
@@ -68,7 +68,7 @@ export function fetchMachine(request: MachineRequest, { home, clock }: Place): P
  * Deprovisions a node: stops its agent, removes its containers, network and files, and deletes it from
  * cluster.json.
  */
-export function returnMachine({ machine: name }: MachineRequest, { home, clock }: Place): Promise<void> {
+export function deprovisionMachine({ machine: name }: MachineRequest, { home, clock }: Place): Promise<void> {
   return withMachineLock(clock, async () => {
     const record = await runningRecord(home);
     const node = record.nodes.find((one) => one.name === name);
@@ -81,8 +81,8 @@ export function returnMachine({ machine: name }: MachineRequest, { home, clock }
     const leaving = { ...node, machine: { ...node.machine, isLeaving: true } };
     const others = record.nodes.filter((one) => one !== node);
     await writeJson(home.recordFile, { ...record, nodes: [...others, leaving] });
-    await tellSupervisor(home);
-    await untilEnded(home, { part: `node-${name}`, clock });
+    await reloadSupervisor(home);
+    await waitForExit(home, { part: `node-${name}`, clock });
     await destroyNode({
       rootDirectory: nodeDirectory(home, node),
       runDirectory: nodeRunDirectory(home, node),
@@ -108,7 +108,7 @@ export function returnMachine({ machine: name }: MachineRequest, { home, clock }
  */
 async function runningRecord(home: ClusterHome): Promise<ClusterRecord> {
   const record = await readRecord(home);
-  const { supervisor } = await readParts(home);
+  const { supervisor } = await readComponents(home);
   if (record && supervisor && isAlive(supervisor)) return record;
   throw new ApiError(
     'ServiceUnavailable',
@@ -154,22 +154,25 @@ function capacityFor(wanted: MachineRequest['resources'], args: readonly string[
     .join(',');
 }
 
-async function tellSupervisor(home: ClusterHome): Promise<void> {
-  const { supervisor } = await readParts(home);
+async function reloadSupervisor(home: ClusterHome): Promise<void> {
+  const { supervisor } = await readComponents(home);
   if (supervisor && signal(supervisor, 'SIGHUP')) return;
   throw new ApiError('ServiceUnavailable', `the supervisor of cluster ${home.name} is not running`);
 }
 
-async function untilEnded(home: ClusterHome, { part, clock }: { part: string; clock: Clock }): Promise<void> {
-  const deadline = clock.monotonicMs() + endsWithinMs;
+async function waitForExit(
+  home: ClusterHome,
+  { part, clock }: { part: string; clock: Clock },
+): Promise<void> {
+  const deadline = clock.monotonicMs() + exitTimeoutMs;
   for (;;) {
-    const running = (await readParts(home)).parts[part];
+    const running = (await readComponents(home)).parts[part];
     if (!running) return;
     if (clock.monotonicMs() > deadline)
       throw new ApiError(
         'Timeout',
-        `${part} (pid ${running.pid}) did not exit within ${endsWithinMs / 1000} s`,
+        `${part} (pid ${running.pid}) did not exit within ${exitTimeoutMs / 1000} s`,
       );
-    await sleep(clock, lookEveryMs);
+    await sleep(clock, pollMs);
   }
 }

@@ -10,7 +10,7 @@ import { systemClock } from '../../../lib/clock.ts';
 import { runProcess } from '../../../lib/process-life.ts';
 import { createSimulatedMachine } from '../../../nodeagent/simulated/simulated-nodes.ts';
 import { clusterHome, readRecord } from '../cluster-home.ts';
-import { fetchMachine, returnMachine } from './local-machine.ts';
+import { provisionMachine, deprovisionMachine } from './local-machine.ts';
 
 const [name = '', gantryHome = ''] = process.argv.slice(2);
 const home = clusterHome(name, { home: '', gantryHome, isRoot: process.getuid?.() === 0 });
@@ -20,7 +20,7 @@ async function main(): Promise<void> {
   const record = await readRecord(home);
   const isSimulated = (record?.simulated ?? 0) > 0;
   if (!isSimulated) {
-    const act = request.do === 'provision' ? fetchMachine : returnMachine;
+    const act = request.do === 'provision' ? provisionMachine : deprovisionMachine;
     await act(request, { home, clock: systemClock });
     return;
   }

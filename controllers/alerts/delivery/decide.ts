@@ -5,20 +5,20 @@
  */
 import type { Notification } from '../../../api/kinds/alerts/notify.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
-import type { Told } from './message.ts';
+import type { ObjectNotification } from './message.ts';
 
 /** How long to wait before sending, so that related alerts are batched into one message. */
 const gatherMs = 5_000;
 const pauseMs = 60_000;
 const firstRetryMs = 10_000;
-const mostRetryMs = 600_000;
+const maxRetryMs = 600_000;
 const giveUpMs = 24 * 3_600_000;
 /** This many attempts take about a day, so retries stop even if the clock is wrong. */
-const mostAttempts = 150;
+const maxAttempts = 150;
 
 export interface Delivery {
   /** The notifications that have not been sent yet. */
-  pending: Told[];
+  pending: ObjectNotification[];
   /** The time until the pending notifications should be sent. */
   waitMs: number;
 }
@@ -27,7 +27,7 @@ export interface Delivery {
  * Returns the pending notifications and when to send them. `all` holds every notification of one receiver,
  * sent or not.
  */
-export function decideDelivery(all: readonly Told[], nowMs: number): Delivery {
+export function decideDelivery(all: readonly ObjectNotification[], nowMs: number): Delivery {
   // A future timestamp was written by a wrong clock. Ignore it, so that it cannot delay notifications.
   const past = (time = ''): number => {
     const ms = Date.parse(time) || 0;
@@ -35,16 +35,16 @@ export function decideDelivery(all: readonly Told[], nowMs: number): Delivery {
   };
   const pending = all.filter(({ notification }) => notification.state === 'Pending');
   const first = Math.min(...pending.map(({ notification }) => past(notification.time)));
-  const lastMs = (told: readonly Told[]): number =>
+  const lastMs = (told: readonly ObjectNotification[]): number =>
     Math.max(0, ...told.map(({ notification }) => past(notification.lastAttemptTime)));
   const sent = all.filter(({ notification }) => notification.state === 'Sent');
   const attempts = Math.max(0, ...pending.map(({ notification }) => notification.attempts ?? 0));
-  const retryMs = attempts === 0 ? 0 : Math.min(mostRetryMs, firstRetryMs * 2 ** (attempts - 1));
+  const retryMs = attempts === 0 ? 0 : Math.min(maxRetryMs, firstRetryMs * 2 ** (attempts - 1));
   const dueMs = Math.max(first + gatherMs, lastMs(sent) + pauseMs, lastMs(pending) + retryMs);
   return { pending, waitMs: Math.max(0, dueMs - nowMs) };
 }
 
-export interface Outcome {
+export interface DeliveryResult {
   isSent: boolean;
   /** Why sending failed or, after a partial success, which recipients were rejected. */
   error?: string | undefined;
@@ -52,12 +52,12 @@ export interface Outcome {
 
 export function afterAttempt(
   notification: Notification,
-  { isSent, error }: Outcome,
+  { isSent, error }: DeliveryResult,
   nowMs: number,
 ): Notification {
   const { error: _before, ...rest } = notification;
   const attempts = (notification.attempts ?? 0) + 1;
-  const isTooOld = nowMs - Date.parse(notification.time) >= giveUpMs || attempts >= mostAttempts;
+  const isTooOld = nowMs - Date.parse(notification.time) >= giveUpMs || attempts >= maxAttempts;
   return {
     ...rest,
     state: isSent ? 'Sent' : isTooOld ? 'GivenUp' : 'Pending',

@@ -3,7 +3,7 @@ import { systemNamespace } from '../../../api/kinds/names.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
-import { textsOf } from './secret-texts.ts';
+import { decodeSecretValues } from './secret-texts.ts';
 
 export interface Mail {
   to: readonly string[];
@@ -79,7 +79,7 @@ async function serverOf(client: Client): Promise<{ url: string; from: string }> 
       `${where} not found; create it with the keys "url" and "from" to configure the mail server`,
     );
   });
-  const { url = '', from = '' } = textsOf(secret);
+  const { url = '', from = '' } = decodeSecretValues(secret);
   if (!URL.canParse(url) || !/^smtps?:$/.test(new URL(url).protocol) || new URL(url).hostname === '')
     throw new ApiError(
       'BadRequest',

@@ -4,15 +4,15 @@
 import type { Notification } from '../../../api/kinds/alerts/notify.ts';
 import { shortHash } from '../../../api/kinds/alerts/receiver.ts';
 import { defaultNamespace } from '../../../api/kinds/names.ts';
-import type { Alarmed } from '../decide.ts';
+import type { AlertingObject } from '../decide.ts';
 
-export interface Told {
-  object: Alarmed;
+export interface ObjectNotification {
+  object: AlertingObject;
   notification: Notification;
 }
 
 /** A single alert, as it appears in the JSON body of a webhook request. */
-export interface AlarmFields {
+export interface AlertPayload {
   /** Stays the same when the alert is resent, so that receivers can deduplicate. */
   id: string;
   on: string;
@@ -31,38 +31,47 @@ export interface AlarmFields {
   command: string;
 }
 
-export interface Message {
+export interface AlertMessage {
   id: string;
   /** A one-line summary. */
   title: string;
   text: string;
-  alarms: AlarmFields[];
+  alarms: AlertPayload[];
   /** The number of further alerts that did not fit into `alarms`. */
   more: number;
 }
 
-const mostListed = 50;
-const mostNamed = 20;
+const maxListed = 50;
+const maxNamed = 20;
 
 /**
  * Builds one message from the notifications in `all`, which must be non-empty and belong to one namespace.
  */
-export function messageOf(all: readonly Told[]): Message {
-  const alarms = all.slice(0, mostListed).map(fieldsOf);
+export function buildAlertMessage(all: readonly ObjectNotification[]): AlertMessage {
+  const alarms = all.slice(0, maxListed).map(fieldsOf);
   const id = shortHash(all.map(({ notification }) => notification.id).sort());
   const [first] = alarms;
-  const words = all.length === 1 && first ? wordsOfOne(first) : wordsOfMany(all);
+  const words = all.length === 1 && first ? describeOne(first) : describeMany(all);
   return { id, ...words, alarms, more: all.length - alarms.length };
 }
 
-type Words = Pick<Message, 'title' | 'text'>;
+type MessageText = Pick<AlertMessage, 'title' | 'text'>;
 
-function wordsOfOne({ kind, namespace, name, on, message, reason, since, command }: AlarmFields): Words {
-  const title = `${wordsOf(kind)} ${namespace}/${name} ${verbs[on]}`;
+function describeOne({
+  kind,
+  namespace,
+  name,
+  on,
+  message,
+  reason,
+  since,
+  command,
+}: AlertPayload): MessageText {
+  const title = `${humanizeKind(kind)} ${namespace}/${name} ${verbs[on]}`;
   return { title, text: `${title}: ${message || reason}\nSince ${since}. Next: ${command}` };
 }
 
-function wordsOfMany(all: readonly Told[]): Words {
+function describeMany(all: readonly ObjectNotification[]): MessageText {
   const groups = new Map<string, { kind: string; on: string; names: Set<string> }>();
   for (const { object, notification } of all) {
     const { kind } = object;
@@ -72,13 +81,13 @@ function wordsOfMany(all: readonly Told[]): Words {
     group.names.add(object.metadata.name);
   }
   const told = [...groups.values()].map(({ kind, on, names }) => {
-    const count = `${names.size} ${wordsOf(kind)}${names.size === 1 ? '' : 's'} ${verbs[on]}`;
-    const rest = names.size > mostNamed ? ` and ${names.size - mostNamed} more` : '';
-    return { count, line: `${count}: ${[...names].slice(0, mostNamed).join(', ')}${rest}` };
+    const count = `${names.size} ${humanizeKind(kind)}${names.size === 1 ? '' : 's'} ${verbs[on]}`;
+    const rest = names.size > maxNamed ? ` and ${names.size - maxNamed} more` : '';
+    return { count, line: `${count}: ${[...names].slice(0, maxNamed).join(', ')}${rest}` };
   });
   const { namespace = '' } = all[0]?.object.metadata ?? {};
   const kinds = [...new Set(all.map(({ object }) => `${object.kind.toLowerCase()}s`))].join(',');
-  const next = `Next: gantry get ${kinds}${placeOf(namespace)}`;
+  const next = `Next: gantry get ${kinds}${namespaceFlag(namespace)}`;
   return {
     title: `${told.map(({ count }) => count).join(', ')} in ${namespace}`,
     text: [`In ${namespace}:`, ...told.map(({ line }) => line), next].join('\n'),
@@ -94,11 +103,11 @@ const verbs: Record<string, string> = {
 };
 
 /** Converts a kind to lowercase words: `CronJob` becomes `cron job`. */
-function wordsOf(kind: string): string {
+function humanizeKind(kind: string): string {
   return kind.replace(/(?<=[a-z])(?=[A-Z])/g, ' ').toLowerCase();
 }
 
-function fieldsOf({ object, notification }: Told): AlarmFields {
+function fieldsOf({ object, notification }: ObjectNotification): AlertPayload {
   const { namespace = '', name } = object.metadata;
   const { id, on, reason, message, since, receiver } = notification;
   const told = (object.status.notifications ?? []).filter((each) => each.receiver === receiver);
@@ -122,15 +131,15 @@ function fieldsOf({ object, notification }: Told): AlarmFields {
   };
 }
 
-function commandFor({ kind, metadata }: Alarmed, { on, job }: Notification): string {
+function commandFor({ kind, metadata }: AlertingObject, { on, job }: Notification): string {
   const { namespace = '', name } = metadata;
-  const place = placeOf(namespace);
+  const place = namespaceFlag(namespace);
   if (on === 'Failed' && (kind === 'Job' || job !== undefined))
     return `gantry logs job/${job ?? name}${place}`;
   if (on === 'Stuck') return `gantry why job/${name}${place}`;
   return `gantry describe ${kind.toLowerCase()}/${name}${place}`;
 }
 
-function placeOf(namespace: string): string {
+function namespaceFlag(namespace: string): string {
   return namespace === defaultNamespace ? '' : ` -n ${namespace}`;
 }

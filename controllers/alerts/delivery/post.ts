@@ -17,7 +17,7 @@ export interface Post {
 }
 
 /** Headers that users may not set, because they control request framing and routing. */
-const ownHeaders =
+const reservedHeaders =
   /^(host|connection|content-length|content-type|transfer-encoding|upgrade|te|trailer|expect)$/i;
 
 /** Sends the request. Throws an error with the cause if it was not delivered. */
@@ -44,9 +44,9 @@ export async function post({ url, headers, body, outgoing, signal }: Post): Prom
       agent: false,
       signal,
     };
-    const request = open(url, options, (answer) => {
-      resolve(answer.statusCode ?? 0);
-      answer.destroy();
+    const request = open(url, options, (response) => {
+      resolve(response.statusCode ?? 0);
+      response.destroy();
     });
     request.on('error', reject);
     request.end(text);
@@ -70,7 +70,7 @@ function checkHeader(name: string, value: string): void {
       `key ${JSON.stringify(name)} in the receiver's Secret is not a valid HTTP header; check its name and value`,
     );
   }
-  if (ownHeaders.test(name))
+  if (reservedHeaders.test(name))
     throw new ApiError(
       'BadRequest',
       `key ${JSON.stringify(name)} in the receiver's Secret is a reserved HTTP header; remove it`,

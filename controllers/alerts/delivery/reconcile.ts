@@ -18,14 +18,14 @@ import {
 import type { AddressGuardOptions } from '../../../lib/address-guard.ts';
 import { messageOf as wordsOfError } from '../../../lib/errors.ts';
 import { isWritten } from '../../ignoring-changes.ts';
-import { wordsOf } from '../../node-pool/provider/request.ts';
-import { outgoing, outgoingReads } from '../../outgoing/outgoing.ts';
-import type { Alarmed } from '../decide.ts';
-import { afterAttempt, decideDelivery, type Outcome } from './decide.ts';
-import { messageOf, type Told } from './message.ts';
+import { sanitizeOutput } from '../../node-pool/provider/request.ts';
+import { outgoing, outgoingCachedKinds } from '../../outgoing/outgoing.ts';
+import type { AlertingObject } from '../decide.ts';
+import { afterAttempt, decideDelivery, type DeliveryResult } from './decide.ts';
+import { buildAlertMessage, type ObjectNotification } from './message.ts';
 import { type Send, send as sendToReceiver } from './send.ts';
 
-const kinds = [Job, CronJob, Probe] as readonly Resource<Alarmed>[];
+const kinds = [Job, CronJob, Probe] as readonly Resource<AlertingObject>[];
 
 export interface DeliveryOptions {
   /**
@@ -41,10 +41,10 @@ export interface DeliveryOptions {
  * delay others, in any namespace.
  */
 const concurrency = 256;
-const mostOfNamespace = 16;
+const maxCallsPerNamespace = 16;
 const busyMs = 1_000;
 
-export function alarmDeliveryController({
+export function alertDeliveryController({
   allowed,
   send = sendToReceiver,
 }: DeliveryOptions = {}): ControllerDefinition {
@@ -53,7 +53,7 @@ export function alarmDeliveryController({
   const definition = controller(Node)
     .when(() => false)
     .options({ name: 'alarm-delivery', concurrency, timeoutMs: 300_000 });
-  for (const kind of outgoingReads) definition.reads(kind);
+  for (const kind of outgoingCachedKinds) definition.reads(kind);
   for (const kind of kinds)
     definition
       .index(kind, receiverIndex, ({ metadata, status }) =>
@@ -67,7 +67,7 @@ export function alarmDeliveryController({
   return definition.reconcileKey(async (key, context) => {
     const { namespace = '' } = splitKey(key);
     const calls = busy.get(namespace) ?? 0;
-    if (calls >= mostOfNamespace) return { requeueAfterMs: busyMs };
+    if (calls >= maxCallsPerNamespace) return { requeueAfterMs: busyMs };
     busy.set(namespace, calls + 1);
     try {
       return await deliver(key, context, { allowed, send, unwritten });
@@ -83,7 +83,7 @@ const receiverIndex = 'receiver';
 const keyFor = (namespace = '', receiver: string): string =>
   keyOf({ metadata: { namespace, name: receiver } });
 
-interface Means {
+interface DeliveryDependencies {
   allowed: DeliveryOptions['allowed'];
   send: Send;
   /**
@@ -94,15 +94,15 @@ interface Means {
 }
 
 interface Attempt {
-  told: readonly Told[];
-  outcome: Outcome;
+  told: readonly ObjectNotification[];
+  outcome: DeliveryResult;
   atMs: number;
 }
 
 async function deliver(
   key: string,
   context: ReconcileContext,
-  { allowed, send, unwritten }: Means,
+  { allowed, send, unwritten }: DeliveryDependencies,
 ): Promise<Result | undefined> {
   const { cache, client, clock, signal } = context;
   const { namespace = '', name: receiver } = splitKey(key);
@@ -111,7 +111,7 @@ async function deliver(
     const all = kinds.flatMap((kind) =>
       cache(kind)
         .by(receiverIndex, key)
-        .flatMap((object) => toldOf(object, receiver)),
+        .flatMap((object) => notificationsFor(object, receiver)),
     );
     const { pending, waitMs } = decideDelivery(all, clock.now());
     // An object that is being deleted can have pending notifications for a receiver that it no longer lists.
@@ -120,43 +120,43 @@ async function deliver(
     const known = told[0] && receiverIn(told[0].object, receiver);
     if (!known) return undefined;
     if (waitMs > 0) return { requeueAfterMs: waitMs };
-    const way = {
+    const sendContext = {
       namespace,
       client,
       signal,
       nowMs: clock.now(),
       outgoing: outgoing({ namespace, allowed }, context),
     };
-    const outcome: Outcome = await send(known, messageOf(told), way).then(
+    const outcome: DeliveryResult = await send(known, buildAlertMessage(told), sendContext).then(
       (error) => ({ isSent: true, error }),
-      (thrown: unknown) => ({ isSent: false, error: wordsOf(wordsOfError(thrown)) }),
+      (thrown: unknown) => ({ isSent: false, error: sanitizeOutput(wordsOfError(thrown)) }),
     );
     // The reconcile was cancelled, so this does not count as a failed attempt.
     if (!outcome.isSent && signal.aborted) return undefined;
     unwritten.set(key, { told, outcome, atMs: clock.now() });
   }
-  await noteAttempt(unwritten.get(key)!, client);
+  await recordAttempt(unwritten.get(key)!, client);
   unwritten.delete(key);
   // If this run only recorded an earlier attempt, requeue to send the notifications that arrived since.
   return before && { requeueAfterMs: busyMs };
 }
 
-function toldOf(object: Alarmed, receiver: string): Told[] {
+function notificationsFor(object: AlertingObject, receiver: string): ObjectNotification[] {
   return (object.status.notifications ?? [])
     .filter((notification) => notification.receiver === receiver)
     .map((notification) => ({ object, notification }));
 }
 
-function receiverIn({ spec }: Alarmed, key: string): Receiver | undefined {
+function receiverIn({ spec }: AlertingObject, key: string): Receiver | undefined {
   return (spec.notify ?? []).flatMap(receiversOf).find((named) => named.key === key)?.receiver;
 }
 
 const writesAtOnce = 16;
 
-async function noteAttempt(attempt: Attempt, client: Client): Promise<void> {
+async function recordAttempt(attempt: Attempt, client: Client): Promise<void> {
   const objects = new Set(attempt.told.map(({ object }) => object)).values();
   const write = async (): Promise<void> => {
-    for (const object of objects) await noteIn(object, attempt, client);
+    for (const object of objects) await recordAttemptIn(object, attempt, client);
   };
   await Promise.all(Array.from({ length: writesAtOnce }, write));
 }
@@ -165,16 +165,20 @@ async function noteAttempt(attempt: Attempt, client: Client): Promise<void> {
  * Records the attempt in the object's status. Other controllers write the same status, so a conflict is
  * retried on the latest version until the write succeeds.
  */
-async function noteIn(object: Alarmed, { told, outcome, atMs }: Attempt, client: Client): Promise<void> {
+async function recordAttemptIn(
+  object: AlertingObject,
+  { told, outcome, atMs }: Attempt,
+  client: Client,
+): Promise<void> {
   const resource = kinds.find(({ kind }) => kind === object.kind)!;
   const own = told.filter((each) => each.object === object).map(({ notification }) => notification);
   const isMeant = (each: Notification): boolean =>
     each.state === 'Pending' && own.some(({ id, receiver }) => id === each.id && receiver === each.receiver);
-  for (let live: Alarmed | undefined = object; live && live.metadata.uid === object.metadata.uid; ) {
+  for (let live: AlertingObject | undefined = object; live && live.metadata.uid === object.metadata.uid; ) {
     const notifications: Notification[] = (live.status.notifications ?? []).map((each) =>
       isMeant(each) ? afterAttempt(each, outcome, atMs) : each,
     );
-    const next: Alarmed = { ...live, status: { ...live.status, notifications } };
+    const next: AlertingObject = { ...live, status: { ...live.status, notifications } };
     if (await isWritten(() => client.updateStatus(resource, next))) return;
     live = await client.get(resource, object.metadata).catch(undefinedIfNotFound);
   }

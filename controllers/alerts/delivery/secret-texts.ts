@@ -1,7 +1,7 @@
 /** Returns a Secret's values as strings, without the trailing newline that editors add. */
 import type { Secret } from '../../../api/kinds/resources.ts';
 
-export function textsOf({ data = {} }: Secret): Record<string, string> {
+export function decodeSecretValues({ data = {} }: Secret): Record<string, string> {
   return Object.fromEntries(
     Object.entries(data).map(([key, value]) => [
       key,

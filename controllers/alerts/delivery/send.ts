@@ -6,11 +6,11 @@ import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import type { Outgoing } from '../../outgoing/outgoing.ts';
 import { sendMail } from './mail.ts';
-import type { AlarmFields, Message } from './message.ts';
+import type { AlertPayload, AlertMessage } from './message.ts';
 import { post } from './post.ts';
-import { textsOf } from './secret-texts.ts';
+import { decodeSecretValues } from './secret-texts.ts';
 
-export interface Way {
+export interface SendContext {
   /** The namespace in which the receiver's Secrets are looked up. */
   namespace: string;
   client: Client;
@@ -26,29 +26,34 @@ const timeoutMs = 10_000;
  * Sends a message. If only some recipients were rejected, returns a message that lists them. Throws an error
  * with the cause if the message was not delivered at all.
  */
-export type Send = (receiver: Receiver, message: Message, way: Way) => Promise<string | undefined>;
+export type Send = (
+  receiver: Receiver,
+  message: AlertMessage,
+  context: SendContext,
+) => Promise<string | undefined>;
 
-export const send: Send = async ({ webhook, email, alertmanager }, message, way) => {
+export const send: Send = async ({ webhook, email, alertmanager }, message, context) => {
   const { id, title, text, alarms, more } = message;
-  if (email) return sendMail({ to: email.to, id, subject: title, text }, { client: way.client, timeoutMs });
-  const { url: secretUrl, ...headers } = await secretOf(webhook?.secret ?? alertmanager?.secret, way);
-  const signal = AbortSignal.any([way.signal, AbortSignal.timeout(timeoutMs)]);
+  if (email)
+    return sendMail({ to: email.to, id, subject: title, text }, { client: context.client, timeoutMs });
+  const { url: secretUrl, ...headers } = await secretOf(webhook?.secret ?? alertmanager?.secret, context);
+  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(timeoutMs)]);
   const call = {
     headers: { ...headers, 'idempotency-key': id },
-    outgoing: way.outgoing,
+    outgoing: context.outgoing,
     signal,
   };
   try {
     if (alertmanager) {
       const url = `${alertmanager.url.replace(/\/$/, '')}/api/v2/alerts`;
-      await post({ ...call, url, body: alarms.flatMap((alarm) => alertsOf(alarm, way.nowMs)) });
+      await post({ ...call, url, body: alarms.flatMap((alarm) => alertsOf(alarm, context.nowMs)) });
       return undefined;
     }
-    const body = { id, text: inSlacksWords(text), alarms, ...(more > 0 ? { more } : {}) };
+    const body = { id, text: escapeForSlack(text), alarms, ...(more > 0 ? { more } : {}) };
     await post({ ...call, url: webhook?.url ?? secretUrl ?? '', body });
     return undefined;
   } catch (error) {
-    if (signal.aborted && !way.signal.aborted)
+    if (signal.aborted && !context.signal.aborted)
       throw new ApiError('Timeout', `the receiver did not respond within ${timeoutMs / 1000} s`);
     throw error;
   }
@@ -56,21 +61,21 @@ export const send: Send = async ({ webhook, email, alertmanager }, message, way)
 
 async function secretOf(
   name: string | undefined,
-  { namespace, client }: Way,
+  { namespace, client }: SendContext,
 ): Promise<Record<string, string>> {
   if (name === undefined) return {};
   const secret = await client.get(Secret, { namespace, name }).catch((error: unknown) => {
     if (!hasReason(error, 'NotFound')) throw error;
     throw new ApiError('NotFound', `Secret ${namespace}/${name} not found`);
   });
-  return textsOf(secret);
+  return decodeSecretValues(secret);
 }
 
 /**
  * Escapes `&`, `<` and `>`, which Slack would interpret in `text` as links or as mentions such as
  * `<!channel>`.
  */
-function inSlacksWords(text: string): string {
+function escapeForSlack(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 }
 
@@ -81,7 +86,7 @@ function inSlacksWords(text: string): string {
 const alertMs = 24 * 3_600_000;
 
 function alertsOf(
-  { id, on, kind, namespace, name, reason, message, since, after, command }: AlarmFields,
+  { id, on, kind, namespace, name, reason, message, since, after, command }: AlertPayload,
   nowMs: number,
 ) {
   // A recovery resolves one Alertmanager alert for each alert type that has cleared.

@@ -8,7 +8,7 @@ import { ApiError } from '../../../api/meta/api-error.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { isHttpsUrl } from '../../../lib/https-url.ts';
 import { type ProviderFetch, ProviderUnavailableError, providerFetch } from '../../../lib/provider-fetch.ts';
-import { type Problem, Refusal } from './refusal.ts';
+import { type AcmeProblem, AcmeError } from './refusal.ts';
 
 export interface AcmeOptions {
   /** The URL of the ACME directory. */
@@ -42,7 +42,7 @@ interface Directory {
   meta?: { termsOfService?: string; externalAccountRequired?: boolean };
 }
 
-export interface Answer<T> {
+export interface AcmeResponse<T> {
   body: T;
   location: string;
   /** The delay from the Retry-After header, if the server sent one. */
@@ -53,7 +53,7 @@ export interface Answer<T> {
  * The maximum number of attempts after badNonce errors. Nonces are single-use, and the server may expire them
  * at any time.
  */
-const mostNonces = 5;
+const maxNonceAttempts = 5;
 const timeoutMs = 30_000;
 
 export class AcmeClient {
@@ -76,7 +76,7 @@ export class AcmeClient {
    * ApiError.
    */
   async register({ email, agreesToTerms, binding }: Registration): Promise<string> {
-    const { newAccount, meta = {} } = await this.#known();
+    const { newAccount, meta = {} } = await this.#getDirectory();
     if (meta.termsOfService && !agreesToTerms)
       throw new ApiError(
         'Forbidden',
@@ -106,16 +106,16 @@ export class AcmeClient {
     return calculateJwkThumbprint(this.#publicKey);
   }
 
-  async newOrder<T>(hosts: readonly string[]): Promise<Answer<T>> {
-    const { newOrder } = await this.#known();
+  async newOrder<T>(hosts: readonly string[]): Promise<AcmeResponse<T>> {
+    const { newOrder } = await this.#getDirectory();
     return this.#post(newOrder, { identifiers: hosts.map((value) => ({ type: 'dns', value })) });
   }
 
-  read<T>(url: string): Promise<Answer<T>> {
+  read<T>(url: string): Promise<AcmeResponse<T>> {
     return this.#post(url);
   }
 
-  tell<T>(url: string, payload: object): Promise<Answer<T>> {
+  tell<T>(url: string, payload: object): Promise<AcmeResponse<T>> {
     return this.#post(url, payload);
   }
 
@@ -123,49 +123,49 @@ export class AcmeClient {
     return createPublicKey(this.#key).export({ format: 'jwk' }) as JWK;
   }
 
-  async #known(): Promise<Directory> {
+  async #getDirectory(): Promise<Directory> {
     this.#directory ??= await this.#readDirectory();
     return this.#directory;
   }
 
   async #readDirectory(): Promise<Directory> {
     const { directory } = this.#options;
-    const answer = await this.#send(directory, {});
-    const found = (await answer.json().catch(() => undefined)) as Directory | undefined;
+    const response = await this.#send(directory, {});
+    const found = (await response.json().catch(() => undefined)) as Directory | undefined;
     const urls = [found?.newNonce, found?.newAccount, found?.newOrder];
-    if (!answer.ok || !found || !urls.every(isHttpsUrl))
+    if (!response.ok || !found || !urls.every(isHttpsUrl))
       throw new ApiError('ServiceUnavailable', `${directory} did not return a valid ACME directory`);
     return found;
   }
 
   /** Sends a signed request. Without a payload it is a read-only POST-as-GET (RFC 8555, section 6.3). */
-  async #post<T>(url: string, payload?: object): Promise<Answer<T>> {
+  async #post<T>(url: string, payload?: object): Promise<AcmeResponse<T>> {
     for (let tries = 1; ; tries++) {
       const nonce = this.#nonce ?? (await this.#newNonce());
       this.#nonce = undefined;
-      const answer = await this.#send(url, {
+      const response = await this.#send(url, {
         method: 'POST',
         headers: { 'content-type': 'application/jose+json' },
         body: JSON.stringify(await this.#signed(url, { payload, nonce })),
       });
-      this.#nonce = answer.headers.get('replay-nonce') ?? undefined;
-      const retryAfterMs = this.#retryAfterMs(answer);
-      if (answer.ok) {
-        const isJson = answer.headers.get('content-type')?.includes('json');
-        const body = (await (isJson ? answer.json() : answer.text())) as T;
-        return { body, location: answer.headers.get('location') ?? '', retryAfterMs };
+      this.#nonce = response.headers.get('replay-nonce') ?? undefined;
+      const retryAfterMs = this.#retryAfterMs(response);
+      if (response.ok) {
+        const isJson = response.headers.get('content-type')?.includes('json');
+        const body = (await (isJson ? response.json() : response.text())) as T;
+        return { body, location: response.headers.get('location') ?? '', retryAfterMs };
       }
-      const problem = (await answer.json().catch(() => ({}))) as Problem;
-      const refusal = new Refusal(
-        { detail: `the ACME server responded with HTTP ${answer.status}`, ...problem },
+      const problem = (await response.json().catch(() => ({}))) as AcmeProblem;
+      const refusal = new AcmeError(
+        { detail: `the ACME server responded with HTTP ${response.status}`, ...problem },
         retryAfterMs,
       );
-      if (refusal.kind !== 'badNonce' || tries >= mostNonces) throw refusal;
+      if (refusal.kind !== 'badNonce' || tries >= maxNonceAttempts) throw refusal;
     }
   }
 
   async #newNonce(): Promise<string> {
-    const { newNonce } = await this.#known();
+    const { newNonce } = await this.#getDirectory();
     const nonce = (await this.#send(newNonce, { method: 'HEAD' })).headers.get('replay-nonce');
     if (!nonce)
       throw new ApiError('ServiceUnavailable', `the ACME server did not return a nonce from ${newNonce}`);
@@ -174,9 +174,9 @@ export class AcmeClient {
 
   async #signed(url: string, { payload, nonce }: { payload: object | undefined; nonce: string }) {
     const { FlattenedSign } = await import('jose');
-    const who = this.#account ? { kid: this.#account } : { jwk: this.#publicKey };
+    const keyHeader = this.#account ? { kid: this.#account } : { jwk: this.#publicKey };
     return new FlattenedSign(Buffer.from(payload ? JSON.stringify(payload) : ''))
-      .setProtectedHeader({ alg: 'ES256', nonce, url, ...who })
+      .setProtectedHeader({ alg: 'ES256', nonce, url, ...keyHeader })
       .sign(this.#key);
   }
 

@@ -5,8 +5,8 @@
  */
 import { createHash } from 'node:crypto';
 import { type Clock, sleep } from '../../../lib/clock.ts';
-import type { AcmeClient, Answer } from './acme-client.ts';
-import { type Problem, Refusal } from './refusal.ts';
+import type { AcmeClient, AcmeResponse } from './acme-client.ts';
+import { type AcmeProblem, AcmeError } from './refusal.ts';
 
 export type ChallengeType = 'http-01' | 'dns-01';
 
@@ -19,7 +19,7 @@ export interface Challenge {
   txt: string;
 }
 
-export interface Prover {
+export interface ChallengeSolver {
   typeFor: (name: { host: string; isWildcard: boolean }) => ChallengeType;
   /**
    * Sets up the challenge responses, and resolves once the ACME server can validate them. Throws if that
@@ -30,7 +30,7 @@ export interface Prover {
   remove: (challenges: readonly Challenge[]) => Promise<void>;
 }
 
-export interface OrderWork {
+export interface OrderOptions {
   client: AcmeClient;
   hosts: readonly string[];
   /** The certificate signing request (PKCS #10), DER-encoded. */
@@ -39,7 +39,7 @@ export interface OrderWork {
   known?: string | undefined;
   /** Called with the URL of a new order, before any challenge is attempted. */
   onOrder: (url: string) => Promise<void>;
-  prover: Prover;
+  prover: ChallengeSolver;
   clock: Clock;
   signal: AbortSignal;
 }
@@ -49,14 +49,14 @@ interface Order {
   authorizations: string[];
   finalize: string;
   certificate?: string;
-  error?: Problem;
+  error?: AcmeProblem;
 }
 
 interface Authorization {
   status: 'pending' | 'valid' | 'invalid' | 'deactivated' | 'expired' | 'revoked';
   identifier: { value: string };
   wildcard?: boolean;
-  challenges: { type: string; url: string; token: string; status: string; error?: Problem }[];
+  challenges: { type: string; url: string; token: string; status: string; error?: AcmeProblem }[];
 }
 
 const firstPauseMs = 500;
@@ -65,34 +65,34 @@ const longestPauseMs = 15_000;
  * How long to poll for a status change. A CA validates from several locations, and normally signs within
  * seconds.
  */
-const patienceMs = 180_000;
+const pollTimeoutMs = 180_000;
 
 /** Returns the certificate and its chain as PEM. Throws AcmeError if the ACME server does not issue it. */
-export async function obtainByOrder(work: OrderWork): Promise<string> {
+export async function obtainByOrder(work: OrderOptions): Promise<string> {
   const { client, request } = work;
   const { url, order } = await beginOrder(work);
   let now = order;
   if (now.status === 'pending') {
-    await prove(now, work);
-    now = await follow<Order>(url, ['pending'], work);
+    await solveChallenges(now, work);
+    now = await pollWhile<Order>(url, ['pending'], work);
   }
   if (now.status === 'ready') {
     const csr = request.toString('base64url');
     now = (await client.tell<Order>(now.finalize, { csr })).body;
   }
-  if (now.status !== 'valid') now = await follow<Order>(url, ['ready', 'processing'], work);
+  if (now.status !== 'valid') now = await pollWhile<Order>(url, ['ready', 'processing'], work);
   if (now.status === 'valid' && now.certificate) return (await client.read<string>(now.certificate)).body;
-  throw new Refusal(
+  throw new AcmeError(
     now.error ?? { detail: `no certificate was issued; the ACME order has status ${now.status}` },
   );
 }
 
-async function beginOrder(work: OrderWork): Promise<{ url: string; order: Order }> {
+async function beginOrder(work: OrderOptions): Promise<{ url: string; order: Order }> {
   const { client, hosts, known, onOrder } = work;
   if (known) {
     // If the old order is invalid or the server no longer has it, create a new one.
     const order = await client.read<Order>(known).catch((error: unknown) => {
-      if (!(error instanceof Refusal)) throw error;
+      if (!(error instanceof AcmeError)) throw error;
       return undefined;
     });
     if (order && order.body.status !== 'invalid') return { url: known, order: order.body };
@@ -102,7 +102,7 @@ async function beginOrder(work: OrderWork): Promise<{ url: string; order: Order 
   return { url, order: body };
 }
 
-async function prove({ authorizations }: Order, work: OrderWork): Promise<void> {
+async function solveChallenges({ authorizations }: Order, work: OrderOptions): Promise<void> {
   const { client, prover } = work;
   const thumbprint = await client.thumbprint();
   const open: { url: string; at: string; challenge: Challenge }[] = [];
@@ -113,7 +113,7 @@ async function prove({ authorizations }: Order, work: OrderWork): Promise<void> 
     const type = prover.typeFor({ host, isWildcard: body.wildcard === true });
     const offered = body.challenges.find((each) => each.type === type);
     if (!offered)
-      throw new Refusal({ detail: `the ACME server does not offer the ${type} challenge for ${host}` });
+      throw new AcmeError({ detail: `the ACME server does not offer the ${type} challenge for ${host}` });
     const txt = createHash('sha256').update(`${offered.token}.${thumbprint}`).digest('base64url');
     open.push({ url, at: offered.url, challenge: { type, host, token: offered.token, txt } });
   }
@@ -122,10 +122,10 @@ async function prove({ authorizations }: Order, work: OrderWork): Promise<void> 
     await prover.prepare(challenges);
     for (const { at } of open) await client.tell(at, {});
     for (const { url } of open) {
-      const { status, identifier, challenges } = await follow<Authorization>(url, ['pending'], work);
+      const { status, identifier, challenges } = await pollWhile<Authorization>(url, ['pending'], work);
       if (status === 'valid') continue;
       const problem = challenges.find(({ error }) => error)?.error;
-      throw new Refusal({ ...problem, detail: `${identifier.value}: ${problem?.detail ?? status}` });
+      throw new AcmeError({ ...problem, detail: `${identifier.value}: ${problem?.detail ?? status}` });
     }
   } finally {
     await prover.remove(challenges);
@@ -133,18 +133,18 @@ async function prove({ authorizations }: Order, work: OrderWork): Promise<void> 
 }
 
 /** Polls the URL while the resource's status is one of `pendingStatuses`, then returns the resource. */
-async function follow<T extends { status: string }>(
+async function pollWhile<T extends { status: string }>(
   url: string,
-  until: readonly string[],
-  { client, clock, signal }: OrderWork,
+  pendingStatuses: readonly string[],
+  { client, clock, signal }: OrderOptions,
 ): Promise<T> {
-  const endMs = clock.monotonicMs() + patienceMs;
+  const endMs = clock.monotonicMs() + pollTimeoutMs;
   for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, longestPauseMs)) {
-    const { body, retryAfterMs = 0 }: Answer<T> = await client.read<T>(url);
-    if (!until.includes(body.status)) return body;
+    const { body, retryAfterMs = 0 }: AcmeResponse<T> = await client.read<T>(url);
+    if (!pendingStatuses.includes(body.status)) return body;
     if (clock.monotonicMs() > endMs || signal.aborted)
-      throw new Refusal({
-        detail: `timed out after ${patienceMs / 60_000} minutes waiting for the ACME server to process the order`,
+      throw new AcmeError({
+        detail: `timed out after ${pollTimeoutMs / 60_000} minutes waiting for the ACME server to process the order`,
       });
     await sleep(clock, Math.max(pauseMs, Math.min(retryAfterMs, longestPauseMs)), signal);
   }

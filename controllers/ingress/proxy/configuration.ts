@@ -6,10 +6,10 @@
 import { broken, forbidden, type Retry, type Routes, refused, type Server, unavailable } from '../routes.ts';
 import { ingressFrontend, portFrontends } from './frontends.ts';
 import { metricsScript, metricsSections } from './metrics.ts';
-import { type Paths, type Place, pathsIn } from './place.ts';
+import { type ProxyPaths, type ProxyLayout, pathsIn } from './place.ts';
 import { planScript } from './plan-script.ts';
 import { planText, targetText } from './plan-text.ts';
-import { watchOptions } from './watched-servers.ts';
+import { healthCheckOptions } from './watched-servers.ts';
 
 /** HAProxy limits a crt-list line to 64 KiB, so a certificate with many hosts is split over several lines. */
 const hostsInLine = 200;
@@ -32,14 +32,21 @@ export const spareBackends: readonly string[] = Array.from({ length: 50 }, (_, i
  * Returns the HAProxy options that follow a server's address, both in the configuration file and in socket
  * commands.
  */
-export function serverOptions(server: Server, { serviceAuthority }: Pick<Paths, 'serviceAuthority'>): string {
+export function serverOptions(
+  server: Server,
+  { serviceAuthority }: Pick<ProxyPaths, 'serviceAuthority'>,
+): string {
   const { protocol, verified, weight } = server;
-  const asked =
+  const verifyOption =
     verified === undefined
       ? 'none' // a task's self-managed certificate has no known CA, so it cannot be verified
       : `required ca-file ${serviceAuthority} verifyhost ${verified}`;
-  const spoken = { http: '', h2c: ' proto h2', https: ` ssl verify ${asked} alpn h2,http/1.1` }[protocol];
-  return `${spoken}${weight === undefined ? '' : ` weight ${weight}`}${watchOptions(server)}`;
+  const protocolOptions = {
+    http: '',
+    h2c: ' proto h2',
+    https: ` ssl verify ${verifyOption} alpn h2,http/1.1`,
+  }[protocol];
+  return `${protocolOptions}${weight === undefined ? '' : ` weight ${weight}`}${healthCheckOptions(server)}`;
 }
 
 /**
@@ -48,10 +55,10 @@ export function serverOptions(server: Server, { serviceAuthority }: Pick<Paths, 
  */
 export function filesFor(
   routes: Routes,
-  { place, generation, ownCertificate }: { place: Place; generation: string; ownCertificate: string },
+  { place, generation, ownCertificate }: { place: ProxyLayout; generation: string; ownCertificate: string },
 ): Map<string, string> {
   const { ports, hosts, plans, backends, retries, certificates, challenges, serviceAuthority } = routes;
-  const { exact, prefixes } = placeTexts(routes);
+  const { exact, prefixes } = pathMapEntries(routes);
   const paths = pathsIn(place);
   const lines = (map: ReadonlyMap<string, string>): string =>
     [...map].map(([key, value]) => `${key} ${value}\n`).join('');
@@ -59,7 +66,7 @@ export function filesFor(
     certificateLines(paths.certificateOf(secret), hosts),
   );
   const usual = [...certificates].find(([, { isDefault }]) => isDefault)?.[0];
-  const entrances = ports ? portFrontends(ports, place) : ingressFrontend(place);
+  const frontends = ports ? portFrontends(ports, place) : ingressFrontend(place);
   return new Map([
     [paths.hosts, lines(hosts)],
     [paths.exact, lines(exact)],
@@ -78,7 +85,7 @@ export function filesFor(
       paths.configuration,
       [
         settings(place, generation),
-        entrances,
+        frontends,
         metricsSections(place, routes.metricsTokenDigest),
         backendsText(backends, retries, paths),
       ].join(''),
@@ -97,7 +104,7 @@ export function planTexts(plans: Routes['plans'], nameOf?: (backend: string) => 
  * Returns the entries of the exact-path and prefix maps. `nameOf` maps a backend to its name in the running
  * HAProxy process.
  */
-export function placeTexts(
+export function pathMapEntries(
   { exact, prefixes, rules }: Routes,
   nameOf = (backend: string): string => backend,
 ): Pick<Routes, 'exact' | 'prefixes'> {
@@ -109,35 +116,36 @@ export function placeTexts(
 }
 
 /** The directive that applies a route rule's backend timeout. */
-const patience = '  http-request set-timeout server var(txn.timeout) if { var(txn.timeout) -m found }\n';
+const timeoutDirective =
+  '  http-request set-timeout server var(txn.timeout) if { var(txn.timeout) -m found }\n';
 
 /**
  * Returns a backend's timeout and retry directives. Only safe methods (GET, HEAD, OPTIONS) are retried unless
  * the rule configures retries. HAProxy can retry a request only if it was fully buffered before being
  * forwarded.
  */
-function forRequests(retry?: Retry): string {
-  if (!retry) return `${patience}  http-request disable-l7-retry if !{ method GET HEAD OPTIONS }\n`;
+function httpBackendDirectives(retry?: Retry): string {
+  if (!retry) return `${timeoutDirective}  http-request disable-l7-retry if !{ method GET HEAD OPTIONS }\n`;
   const { attempts, codes, afterSilence } = retry;
-  return `${patience}  retries ${attempts}
+  return `${timeoutDirective}  retries ${attempts}
   retry-on ${['conn-failure', 'empty-response', ...(afterSilence ? ['response-timeout'] : []), ...codes].join(' ')}
   http-request wait-for-body time 60s if { req.hdr_val(content-length) 1:15000 }
 `;
 }
 
 /** The name suffix of backends that forward raw TCP connections. */
-export const connectionsOnly = ':tcp';
+export const tcpBackendSuffix = ':tcp';
 
-function backendsText(backends: Routes['backends'], retries: Routes['retries'], paths: Paths): string {
+function backendsText(backends: Routes['backends'], retries: Routes['retries'], paths: ProxyPaths): string {
   const wanted = [...backends].map(([name, servers]) => {
     const lines = [...servers].map(
       ([server, at]) => `  server ${server} ${at.address}:${at.port}${serverOptions(at, paths)}\n`,
     );
-    return `backend ${name}\n${name.endsWith(connectionsOnly) ? '  mode tcp\n' : forRequests(retries?.get(name))}${lines.join('')}`;
+    return `backend ${name}\n${name.endsWith(tcpBackendSuffix) ? '  mode tcp\n' : httpBackendDirectives(retries?.get(name))}${lines.join('')}`;
   });
   return [
     ...wanted,
-    ...spareBackends.map((name) => `backend ${name}\n${forRequests()}`),
+    ...spareBackends.map((name) => `backend ${name}\n${httpBackendDirectives()}`),
     `backend ${unavailable}\n`,
     // This unused backend loads the service CA file at startup, because servers added at runtime can only use
     // files that are already loaded.
@@ -155,7 +163,7 @@ function backendsText(backends: Routes['backends'], retries: Routes['retries'], 
  * image) could listen on the same port and receive the requests of all namespaces. Reloads do not need
  * SO_REUSEPORT, because new workers inherit the listening sockets.
  */
-const settings = (place: Place, generation: string, paths = pathsIn(place)): string => `global
+const settings = (place: ProxyLayout, generation: string, paths = pathsIn(place)): string => `global
   description ${generation}
   log stdout format raw local0 info
   stats socket ${paths.worker} mode 600 level admin expose-fd listeners

@@ -6,7 +6,7 @@ import { createConnection } from 'node:net';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { Clock } from '../../../lib/clock.ts';
 
-export type Ask = (socket: string, command: string) => Promise<string>;
+export type SendCommand = (socket: string, command: string) => Promise<string>;
 
 const timeoutMs = 10_000;
 /** Keeps a command line well within HAProxy's 16 KiB buffer. */
@@ -16,7 +16,7 @@ const maxLineBytes = 12_000;
  * Returns a function that sends a command and returns HAProxy's response. That function throws ApiError
  * ServiceUnavailable if the connection fails or times out.
  */
-export function askWith(clock: Clock): Ask {
+export function createCommandSender(clock: Clock): SendCommand {
   return (path, command) =>
     new Promise((resolve, reject) => {
       const socket = createConnection({ path });
@@ -52,10 +52,10 @@ export function linesOf(commands: readonly string[]): string[] {
   return lines;
 }
 
-const wellDone =
+const successPattern =
   /^(New server registered\.|Server deleted\.|New empty certificate store .*|Transaction (created|updated) for certificate .*|Committing .*|Inserting certificate .*|Success!|\.*)$/;
 
 /** Returns the first line of HAProxy's response that is not a known success message. */
-export function complaintIn(answer: string): string | undefined {
-  return answer.split('\n').find((line) => !wellDone.test(line.trim()));
+export function firstErrorLine(response: string): string | undefined {
+  return response.split('\n').find((line) => !successPattern.test(line.trim()));
 }

@@ -7,12 +7,18 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Certificate, Routes, Server } from '../routes.ts';
-import { certificateLines, connectionsOnly, placeTexts, planTexts, serverOptions } from './configuration.ts';
-import type { Paths } from './place.ts';
-import { isWatched } from './watched-servers.ts';
+import {
+  certificateLines,
+  tcpBackendSuffix,
+  pathMapEntries,
+  planTexts,
+  serverOptions,
+} from './configuration.ts';
+import type { ProxyPaths } from './place.ts';
+import { isHealthChecked } from './watched-servers.ts';
 
 /** The state of the running HAProxy process. */
-export interface Running extends Routes {
+export interface RunningState extends Routes {
   /** Maps a backend to the spare backend that it is using. */
   aliases: ReadonlyMap<string, string>;
   spares: readonly string[];
@@ -20,26 +26,30 @@ export interface Running extends Routes {
   leaving: ReadonlyMap<string, Server>;
 }
 
-export interface Changes {
+export interface RuntimeChanges {
   commands: string[];
-  next: Running;
+  next: RunningState;
 }
 
 /**
  * Enables connection pooling. Servers in the configuration file have it by default, but servers added at
  * runtime would otherwise open a connection per request.
  */
-const keepsConnections = ' pool-max-conn -1 pool-purge-delay 5s';
+const poolOptions = ' pool-max-conn -1 pool-purge-delay 5s';
 
 /** Above this number of commands, a reload is faster. */
 const maxCommands = 1_000;
 
-export function freshlyRead(routes: Routes, spares: readonly string[]): Running {
+export function stateAfterReload(routes: Routes, spares: readonly string[]): RunningState {
   return { ...routes, aliases: new Map(), spares, leaving: new Map() };
 }
 
 /** Returns the commands to send and the resulting state, or undefined if the change requires a reload. */
-export function decideChanges(running: Running, routes: Routes, paths: Paths): Changes | undefined {
+export function decideChanges(
+  running: RunningState,
+  routes: Routes,
+  paths: ProxyPaths,
+): RuntimeChanges | undefined {
   if (!isDeepStrictEqual(running.ports, routes.ports)) return undefined;
   if (running.serviceAuthority !== routes.serviceAuthority) return undefined;
   if (running.metricsTokenDigest !== routes.metricsTokenDigest) return undefined;
@@ -64,9 +74,9 @@ type FileMap = readonly [file: string, map: ReadonlyMap<string, string>];
  * Returns the maps in dependency order, so that an entry exists before another refers to it. For example, a
  * host is added after its paths.
  */
-function mapsOf(routes: Routes, aliases: ReadonlyMap<string, string>, paths: Paths): FileMap[] {
+function mapsOf(routes: Routes, aliases: ReadonlyMap<string, string>, paths: ProxyPaths): FileMap[] {
   const nameOf = (target: string): string => aliases.get(target) ?? target;
-  const { exact, prefixes } = placeTexts(routes, nameOf);
+  const { exact, prefixes } = pathMapEntries(routes, nameOf);
   return [
     [paths.plans, planTexts(routes.plans, nameOf)],
     [paths.exact, exact],
@@ -77,10 +87,12 @@ function mapsOf(routes: Routes, aliases: ReadonlyMap<string, string>, paths: Pat
 }
 
 function backendCommands(
-  running: Running,
+  running: RunningState,
   routes: Routes,
-  paths: Paths,
-): { commands: string[]; next: Pick<Running, 'aliases' | 'spares' | 'leaving' | 'backends'> } | undefined {
+  paths: ProxyPaths,
+):
+  | { commands: string[]; next: Pick<RunningState, 'aliases' | 'spares' | 'leaving' | 'backends'> }
+  | undefined {
   const [aliases, leaving, spares] = [
     new Map(running.aliases),
     new Map(running.leaving),
@@ -98,7 +110,7 @@ function backendCommands(
     if (!running.backends.has(name)) {
       const spare = spares.shift();
       // Spare backends support only HTTP with the default retry policy.
-      if (spare === undefined || name.endsWith(connectionsOnly) || routes.retries?.has(name))
+      if (spare === undefined || name.endsWith(tcpBackendSuffix) || routes.retries?.has(name))
         return undefined;
       aliases.set(name, spare);
     }
@@ -128,7 +140,7 @@ function serverCommands(
     known: ReadonlyMap<string, Server>;
     servers: ReadonlyMap<string, Server>;
     leaving: Map<string, Server>;
-    paths: Paths;
+    paths: ProxyPaths;
   },
 ): string[] | undefined {
   const commands: string[] = [];
@@ -143,8 +155,8 @@ function serverCommands(
     const { address, port } = server;
     if (!old)
       commands.push(
-        `add server ${place} ${address}:${port}${serverOptions(server, paths)}${keepsConnections}`,
-        ...(isWatched(server) ? [`enable health ${place}`] : []),
+        `add server ${place} ${address}:${port}${serverOptions(server, paths)}${poolOptions}`,
+        ...(isHealthChecked(server) ? [`enable health ${place}`] : []),
       );
     else {
       if (old.address !== address || old.port !== port)
@@ -185,7 +197,7 @@ function mapCommands(
 function certificateCommands(
   known: ReadonlyMap<string, Certificate>,
   wanted: ReadonlyMap<string, Certificate>,
-  paths: Paths,
+  paths: ProxyPaths,
 ): string[] | undefined {
   for (const [secret, { hosts, isDefault }] of known) {
     const next = wanted.get(secret);

@@ -18,7 +18,7 @@ export interface DemandOptions {
   service(key: string): Service | undefined;
 }
 
-export class Demand {
+export class DemandReporter {
   readonly #options: DemandOptions;
   /** The total request count of each backend at the last poll. */
   #totals: ReadonlyMap<string, number> = new Map();
@@ -35,7 +35,7 @@ export class Demand {
     const used = requests.filter(
       ([backend, { open, total }]) => open > 0 || (total > 0 && total !== this.#totals.get(backend)),
     );
-    for (const job of new Set(used.flatMap(([backend]) => this.#jobsOf(backend)))) await this.#tell(job);
+    for (const job of new Set(used.flatMap(([backend]) => this.#jobsOf(backend)))) await this.#report(job);
     this.#totals = new Map(requests.map(([backend, { total }]) => [backend, total]));
   }
 
@@ -47,7 +47,7 @@ export class Demand {
   }
 
   /** Reports demand for one job. A deleted job is ignored. */
-  async #tell(job: string): Promise<void> {
+  async #report(job: string): Promise<void> {
     try {
       await this.#options.client.raw(objectPath(Job, splitKey(job), 'demand'), { method: 'POST', body: {} });
     } catch (error) {

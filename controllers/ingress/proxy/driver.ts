@@ -12,14 +12,14 @@ import { type Clock, sleep } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import type { Routes } from '../routes.ts';
 import { filesFor, spareBackends } from './configuration.ts';
-import { type Ask, complaintIn, linesOf } from './control-socket.ts';
-import { decideChanges, freshlyRead, type Running } from './decide-changes.ts';
-import { type Paths, type Place, pathsIn } from './place.ts';
+import { type SendCommand, firstErrorLine, linesOf } from './control-socket.ts';
+import { decideChanges, stateAfterReload, type RunningState } from './decide-changes.ts';
+import { type ProxyPaths, type ProxyLayout, pathsIn } from './place.ts';
 import { withStandbys } from './watched-servers.ts';
 
 export interface DriverOptions {
-  place: Place;
-  ask: Ask;
+  place: ProxyLayout;
+  ask: SendCommand;
   clock: Clock;
   logger: Logger;
   /** The fallback certificate and key (PEM) for hosts that have no certificate. */
@@ -38,7 +38,7 @@ const reloadTimeoutMs = 30_000;
  * How often to repeat the reload command. The HAProxy master drops a reload request that arrives while it is
  * starting a worker.
  */
-const askAgainMs = 5_000;
+const reloadRetryMs = 5_000;
 /**
  * A marker that is added to the hosts map at runtime only. If it is missing, HAProxy has restarted since the
  * driver's last reload.
@@ -47,14 +47,14 @@ const mark = '=told';
 
 export class Driver {
   readonly #options: DriverOptions;
-  readonly #paths: Paths;
+  readonly #paths: ProxyPaths;
   readonly #written = new Map<string, string>();
   /**
    * Makes this driver's generation IDs differ from those of a previous driver, whose routes HAProxy may still
    * be running.
    */
   readonly #startedMs: number;
-  #running: Running | undefined;
+  #running: RunningState | undefined;
   #reloads = 0;
 
   constructor(options: DriverOptions) {
@@ -102,7 +102,7 @@ export class Driver {
     const changes = this.#running && !tidily && decideChanges(this.#running, routes, this.#paths);
     if (changes) {
       await this.#write(routes);
-      if (await this.#tell(changes.commands)) {
+      if (await this.#sendCommands(changes.commands)) {
         this.#running = changes.next;
         return;
       }
@@ -158,13 +158,13 @@ export class Driver {
    * Sends the commands to HAProxy. Returns false if a reload is needed, because HAProxy has restarted or
    * rejected a command.
    */
-  async #tell(commands: readonly string[]): Promise<boolean> {
+  async #sendCommands(commands: readonly string[]): Promise<boolean> {
     if (commands.length === 0) return true;
     const { ask, logger } = this.#options;
     if (!(await ask(this.#paths.worker, `get map ${this.#paths.hosts} ${mark}`)).includes('found=yes'))
       return false;
     for (const line of linesOf(commands)) {
-      const complaint = complaintIn(await ask(this.#paths.worker, line));
+      const complaint = firstErrorLine(await ask(this.#paths.worker, line));
       if (complaint === undefined) continue;
       logger.warn({ complaint }, 'HAProxy rejected a runtime command; reloading it instead');
       return false;
@@ -182,7 +182,7 @@ export class Driver {
       );
     let askedMs = Number.NEGATIVE_INFINITY;
     while (!(await isRead())) {
-      if (clock.monotonicMs() - askedMs > askAgainMs) {
+      if (clock.monotonicMs() - askedMs > reloadRetryMs) {
         askedMs = clock.monotonicMs();
         // Ignore errors: an HAProxy that has not started yet will read the files when it starts.
         await ask(this.#paths.master, 'reload').catch(() => {});
@@ -195,6 +195,6 @@ export class Driver {
       await sleep(clock, 20);
     }
     await ask(this.#paths.worker, `add map ${this.#paths.hosts} ${mark} ${mark}`);
-    this.#running = freshlyRead(routes, spareBackends);
+    this.#running = stateAfterReload(routes, spareBackends);
   }
 }

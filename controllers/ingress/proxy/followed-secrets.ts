@@ -14,7 +14,7 @@ const usualPauseMs = 10_000;
 /** With many Secrets, this limits polling to about twenty reads per second. */
 const pauseForEachMs = 50;
 
-export class FollowedSecrets {
+export class SecretPoller {
   readonly #known = new Map<string, Secret | undefined>();
   readonly #client: Client;
   readonly #onChange: () => void;

@@ -2,7 +2,7 @@
  * Watches the routing objects and applies them to HAProxy through the driver. Changes that arrive close
  * together are applied in one batch.
  */
-import { serviceAuthority } from '../../../api/kinds/certificates/certificate-names.ts';
+import { serviceCaConfigMap } from '../../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, EndpointSlice, type Secret, Service } from '../../../api/kinds/resources.ts';
 import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
@@ -13,10 +13,10 @@ import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { metricsSecretKey, metricsTokenDigest } from '../metrics-token.ts';
 import type { Routes } from '../routes.ts';
-import { isOnlyReport } from '../summary.ts';
-import { Demand } from './demand.ts';
+import { isStatusOnlyChange } from '../summary.ts';
+import { DemandReporter } from './demand.ts';
 import type { Driver } from './driver.ts';
-import { FollowedSecrets } from './followed-secrets.ts';
+import { SecretPoller } from './followed-secrets.ts';
 
 /** Looks up the Services, Secrets and EndpointSlices that routes reference. */
 export interface Backends {
@@ -26,7 +26,7 @@ export interface Backends {
 }
 
 /** The part of an informer that does not depend on the object kind. */
-interface Informed {
+interface AnyInformer {
   onChange(handler: (change: Change<KubeObject>) => void): unknown;
   start(): void;
   whenSynced(): Promise<unknown>;
@@ -35,15 +35,15 @@ interface Informed {
 
 /** The source of the routes: either all Ingresses, or one Gateway and its routes. */
 export interface RouteSource {
-  informers: readonly Informed[];
+  informers: readonly AnyInformer[];
   /** Returns the `namespace/name` of each Secret that the routes need. */
   secrets(): readonly string[];
   routes(backends: Backends): Routes;
 }
 
-export type Informing = Pick<FollowerOptions, 'client' | 'clock' | 'logger'>;
+export type InformerDependencies = Pick<RouteSyncerOptions, 'client' | 'clock' | 'logger'>;
 
-export interface FollowerOptions {
+export interface RouteSyncerOptions {
   client: Client;
   driver: Pick<Driver, 'apply' | 'removeLeft' | 'isMakeshift' | 'backends' | 'requests'>;
   clock: Clock;
@@ -59,21 +59,21 @@ const demandMs = 3_000;
 /**
  * How long a Service may appear under a spare backend's name in logs and metrics before a reload is forced.
  */
-const makeshiftMs = 30_000;
+const maxSpareBackendMs = 30_000;
 
-export class Follower {
-  readonly #options: FollowerOptions;
+export class RouteSyncer {
+  readonly #options: RouteSyncerOptions;
   readonly #services: Informer<Service>;
   readonly #slices: Informer<EndpointSlice>;
-  readonly #secrets: FollowedSecrets;
-  readonly #informers: readonly Informed[];
+  readonly #secrets: SecretPoller;
+  readonly #informers: readonly AnyInformer[];
   readonly #loop: Loop;
   readonly #demand: Loop;
   #isChanged = true;
   #tidiedMs = 0;
   #authority: string | undefined;
 
-  constructor(options: FollowerOptions) {
+  constructor(options: RouteSyncerOptions) {
     const { client, clock, logger, source, driver } = options;
     this.#options = options;
     const wake = (): void => {
@@ -88,7 +88,7 @@ export class Follower {
       return service === undefined ? [] : [`${namespace}/${service}`];
     });
     this.#informers = [...source.informers, this.#services, this.#slices];
-    this.#secrets = new FollowedSecrets({ ...common, onChange: wake });
+    this.#secrets = new SecretPoller({ ...common, onChange: wake });
     this.#loop = new Loop({
       name: 'routes',
       step: () => this.#step(),
@@ -97,7 +97,7 @@ export class Follower {
       clock,
       logger,
     });
-    const demand = new Demand({ client, driver, service: (key) => this.#services.cache.get(key) });
+    const demand = new DemandReporter({ client, driver, service: (key) => this.#services.cache.get(key) });
     this.#demand = new Loop({
       name: 'demand',
       step: () => demand.look(),
@@ -105,7 +105,8 @@ export class Follower {
       clock,
       logger,
     });
-    for (const informer of this.#informers) informer.onChange((change) => isOnlyReport(change) || wake());
+    for (const informer of this.#informers)
+      informer.onChange((change) => isStatusOnlyChange(change) || wake());
   }
 
   /** Resolves once the informers have synced. The initial routes are applied right afterwards. */
@@ -134,7 +135,7 @@ export class Follower {
     if (!isVerified) return this.#authority;
     const { client } = this.#options;
     // If the read fails, keep using the last known CA.
-    const record = await client.get(ConfigMap, serviceAuthority).catch(() => undefined);
+    const record = await client.get(ConfigMap, serviceCaConfigMap).catch(() => undefined);
     this.#authority = record?.data?.['ca.crt'] ?? this.#authority;
     if (this.#authority === undefined) this.#isChanged = true;
     return this.#authority;
@@ -142,7 +143,7 @@ export class Follower {
 
   async #step(): Promise<void> {
     const { driver, clock, source } = this.#options;
-    const isDue = driver.isMakeshift && clock.monotonicMs() - this.#tidiedMs > makeshiftMs;
+    const isDue = driver.isMakeshift && clock.monotonicMs() - this.#tidiedMs > maxSpareBackendMs;
     if (!this.#isChanged && !isDue) return driver.removeLeft();
     await sleep(clock, gatherMs);
     this.#isChanged = false;

@@ -4,13 +4,13 @@
  */
 import { fallback, type PortProtocol, refused } from '../routes.ts';
 import { rulesTable } from './metrics.ts';
-import { binds, type Paths, type Place, pathsIn } from './place.ts';
+import { binds, type ProxyPaths, type ProxyLayout, pathsIn } from './place.ts';
 
 /** Returns the frontend for Ingresses, which serves all hosts on the standard HTTP and HTTPS ports. */
-export const ingressFrontend = (place: Place, paths = pathsIn(place)): string => `frontend ingress
-${binds(place, place.listen.http)}
-${binds(place, place.listen.https, forHttps(paths))}
-${requests(
+export const ingressFrontend = (layout: ProxyLayout, paths = pathsIn(layout)): string => `frontend ingress
+${binds(layout, layout.listen.http)}
+${binds(layout, layout.listen.https, forHttps(paths))}
+${routeRequestDirectives(
   `  http-request set-var(txn.site) var(txn.host),map_str(${paths.hosts})
   http-request set-var(txn.site) var(txn.host),regsub(^[^.]*,),map_str(${paths.hosts},*) if !{ var(txn.site) -m found }`,
   paths,
@@ -18,29 +18,31 @@ ${requests(
 `;
 
 /** Returns the frontends for a Gateway's listener ports. */
-export function portFrontends(ports: ReadonlyMap<number, PortProtocol>, place: Place): string {
-  return [...ports].map(([port, protocol]) => frontendsOf[protocol](port, pathsIn(place), place)).join('');
+export function portFrontends(ports: ReadonlyMap<number, PortProtocol>, layout: ProxyLayout): string {
+  return [...ports].map(([port, protocol]) => frontendsOf[protocol](port, pathsIn(layout), layout)).join('');
 }
 
-const certificates = (paths: Paths): string => `ssl crt-list ${paths.certificates}`;
-const forHttps = (paths: Paths): string => `${certificates(paths)} alpn h2,http/1.1`;
+const certificates = (paths: ProxyPaths): string => `ssl crt-list ${paths.certificates}`;
+const forHttps = (paths: ProxyPaths): string => `${certificates(paths)} alpn h2,http/1.1`;
 
-const frontendsOf: Readonly<Record<PortProtocol, (port: number, paths: Paths, place: Place) => string>> = {
-  http: (port, paths, place) => httpFrontend(`port-${port}`, binds(place, `:${port}`), { port, paths }),
-  https: (port, paths, place) =>
-    httpFrontend(`port-${port}`, binds(place, `:${port}`, forHttps(paths)), { port, paths }),
-  tcp: (port, paths, place) => `frontend port-${port}
-${connections}${binds(place, `:${port}`)}
+const frontendsOf: Readonly<
+  Record<PortProtocol, (port: number, paths: ProxyPaths, layout: ProxyLayout) => string>
+> = {
+  http: (port, paths, layout) => httpFrontend(`port-${port}`, binds(layout, `:${port}`), { port, paths }),
+  https: (port, paths, layout) =>
+    httpFrontend(`port-${port}`, binds(layout, `:${port}`, forHttps(paths)), { port, paths }),
+  tcp: (port, paths, layout) => `frontend port-${port}
+${connections}${binds(layout, `:${port}`)}
   tcp-request content set-var(txn.backend) str(${port}/),map_str(${paths.exact})
 ${shared}
 `,
   // Connections that the proxy terminates are passed over a Unix socket to a second frontend, which holds the
   // certificates.
-  tls: (port, paths, place) => `frontend port-${port}
-${connections}${binds(place, `:${port}`)}
+  tls: (port, paths, layout) => `frontend port-${port}
+${connections}${binds(layout, `:${port}`)}
   tcp-request inspect-delay 5s
   tcp-request content set-var(txn.host) req.ssl_sni,lower if { req.ssl_hello_type 1 }
-${siteOf('tcp-request content', port, paths)}
+${selectSiteDirectives('tcp-request content', port, paths)}
   tcp-request content set-var(txn.backend) var(txn.site),map_str(${paths.exact})
 ${shared}
 backend https-${port}
@@ -54,7 +56,7 @@ ${httpFrontend(`https-${port}`, `  bind unix@${paths.socketOf(`https-${port}`)} 
 frontend open-${port}
 ${connections}  bind unix@${paths.socketOf(`open-${port}`)} mode 666 accept-proxy ${certificates(paths)}
   tcp-request content set-var(txn.host) ssl_fc_sni,lower
-${siteOf('tcp-request content', port, paths)}
+${selectSiteDirectives('tcp-request content', port, paths)}
   tcp-request content set-var(txn.backend) var(txn.site),concat(/),map_str(${paths.exact})
 ${shared}
 `,
@@ -71,20 +73,20 @@ const shared = `  tcp-request content lua.share_connection if { var(txn.backend)
 const httpFrontend = (
   name: string,
   bind: string,
-  { port, paths }: { port: number; paths: Paths },
+  { port, paths }: { port: number; paths: ProxyPaths },
 ): string => `frontend ${name}
 ${bind}
-${requests(siteOf('http-request', port, paths), paths)}
+${routeRequestDirectives(selectSiteDirectives('http-request', port, paths), paths)}
 `;
 
 /**
  * Returns the directives that select the virtual host: an exact match first, then the longest matching
  * wildcard, then the catch-all host.
  */
-const siteOf = (
+const selectSiteDirectives = (
   action: string,
   port: number,
-  { hosts }: Paths,
+  { hosts }: ProxyPaths,
 ): string => `  ${action} set-var(txn.site) str(${port}/),concat(,txn.host),map_str(${hosts})
   ${action} lua.find_site ${port} if !{ var(txn.site) -m found } { str(${port}/*),map_str(${hosts}) -m found }
   ${action} set-var(txn.site) str(${port}/),map_str(${hosts}) if !{ var(txn.site) -m found }`;
@@ -104,9 +106,9 @@ const siteOf = (
  * with `allow`. Other requests are looked up again after normalization. A regular expression costs more than
  * the whole fast path, so each is guarded by a plain comparison.
  */
-const requests = (
+const routeRequestDirectives = (
   site: string,
-  paths: Paths,
+  paths: ProxyPaths,
 ): string => `  tcp-request session set-var-fmt(sess.client) %[src]
   http-request set-header X-Forwarded-For %[var(sess.client)]
   http-request set-header X-Forwarded-Host %[req.hdr(host)]

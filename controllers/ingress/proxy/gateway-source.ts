@@ -13,21 +13,21 @@ import {
 import { Informer } from '../../../client/informer.ts';
 import { decideGateway } from '../../gateway/decide-gateway.ts';
 import { servedGateways } from '../../gateway/world.ts';
-import type { Informing, RouteSource } from './follower.ts';
+import type { InformerDependencies, RouteSource } from './follower.ts';
 
 /**
  * Returns the route source for the Gateway whose `namespace/name` is `key`. It has no routes while the
  * Gateway does not exist or belongs to another controller's class.
  */
-export function gatewaySource(key: string, informing: Informing): RouteSource {
-  const classes = new Informer({ ...informing, resource: GatewayClass });
-  const gateways = new Informer({ ...informing, resource: Gateway });
-  const httpRoutes = new Informer({ ...informing, resource: HTTPRoute });
-  const grpcRoutes = new Informer({ ...informing, resource: GRPCRoute });
-  const tlsRoutes = new Informer({ ...informing, resource: TLSRoute });
-  const tcpRoutes = new Informer({ ...informing, resource: TCPRoute });
-  const grants = new Informer({ ...informing, resource: ReferenceGrant });
-  const namespaces = new Informer({ ...informing, resource: Namespace });
+export function gatewaySource(key: string, dependencies: InformerDependencies): RouteSource {
+  const classes = new Informer({ ...dependencies, resource: GatewayClass });
+  const gateways = new Informer({ ...dependencies, resource: Gateway });
+  const httpRoutes = new Informer({ ...dependencies, resource: HTTPRoute });
+  const grpcRoutes = new Informer({ ...dependencies, resource: GRPCRoute });
+  const tlsRoutes = new Informer({ ...dependencies, resource: TLSRoute });
+  const tcpRoutes = new Informer({ ...dependencies, resource: TCPRoute });
+  const grants = new Informer({ ...dependencies, resource: ReferenceGrant });
+  const namespaces = new Informer({ ...dependencies, resource: Namespace });
   const own = (): Gateway | undefined => {
     const gateway = gateways.cache.get(key);
     return gateway && servedGateways({ gateways: [gateway], classes: classes.cache.list() })[0];
@@ -39,7 +39,7 @@ export function gatewaySource(key: string, informing: Informing): RouteSource {
       return gateway ? certificatesNamedBy(gateway, grants.cache.list()) : [];
     },
     routes(backends) {
-      const gateway = own() ?? nothing;
+      const gateway = own() ?? emptyGateway;
       return decideGateway(gateway, {
         ...backends,
         classes: classes.cache.list(),
@@ -55,7 +55,7 @@ export function gatewaySource(key: string, informing: Informing): RouteSource {
   };
 }
 
-const nothing = {
+const emptyGateway = {
   metadata: { name: '' },
   spec: { gatewayClassName: '', listeners: [] },
 } as unknown as Gateway;

@@ -2,11 +2,11 @@
 import { Ingress, IngressClass } from '../../../api/kinds/resources.ts';
 import { Informer } from '../../../client/informer.ts';
 import { decideRoutes, secretsOf, servedIngresses } from '../decide-routes.ts';
-import type { Informing, RouteSource } from './follower.ts';
+import type { InformerDependencies, RouteSource } from './follower.ts';
 
-export function ingressSource(informing: Informing): RouteSource {
-  const ingresses = new Informer({ ...informing, resource: Ingress });
-  const classes = new Informer({ ...informing, resource: IngressClass });
+export function ingressSource(dependencies: InformerDependencies): RouteSource {
+  const ingresses = new Informer({ ...dependencies, resource: Ingress });
+  const classes = new Informer({ ...dependencies, resource: IngressClass });
   const served = () => ({ ingresses: ingresses.cache.list(), classes: classes.cache.list() });
   return {
     informers: [ingresses, classes],

@@ -8,30 +8,30 @@ import { connect } from '../../../client/http-client.ts';
 import { systemClock as clock } from '../../../lib/clock.ts';
 import { runProcess, terminated } from '../../../lib/process-life.ts';
 import { stderrLogger as logger } from '../../../lib/stderr-logger.ts';
-import { askWith } from './control-socket.ts';
+import { createCommandSender } from './control-socket.ts';
 import { Driver } from './driver.ts';
-import { Follower } from './follower.ts';
+import { RouteSyncer } from './follower.ts';
 import { gatewaySource } from './gateway-source.ts';
 import { ingressSource } from './ingress-source.ts';
-import { taskPlace } from './place.ts';
+import { taskProxyLayout } from './place.ts';
 import { selfSigned } from './self-signed.ts';
 
 runProcess(async () => {
   const client = connect(await loadClusterConfig([]));
   const ownCertificate = await selfSigned(clock.now());
   const driver = new Driver({
-    place: taskPlace(process.env),
-    ask: askWith(clock),
+    place: taskProxyLayout(process.env),
+    ask: createCommandSender(clock),
     clock,
     logger,
     ownCertificate,
   });
-  const informing = { client, clock, logger };
+  const dependencies = { client, clock, logger };
   const [flag, gateway = ''] = process.argv.slice(2);
-  const source = flag === '--gateway' ? gatewaySource(gateway, informing) : ingressSource(informing);
-  const follower = new Follower({ ...informing, driver, source });
-  await follower.start();
+  const source = flag === '--gateway' ? gatewaySource(gateway, dependencies) : ingressSource(dependencies);
+  const syncer = new RouteSyncer({ ...dependencies, driver, source });
+  await syncer.start();
   await terminated();
-  await follower.stop();
+  await syncer.stop();
   client.close();
 });

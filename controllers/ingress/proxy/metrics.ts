@@ -3,7 +3,7 @@
  * metrics per backend and server, and `/metrics/routes` serves counters per route rule. Has no side effects.
  */
 import { metricsSecretKey } from '../metrics-token.ts';
-import { binds, type Place } from './place.ts';
+import { binds, type ProxyLayout } from './place.ts';
 
 /**
  * The stick table that counts requests by rule name (see ../routes.ts). An entry expires after a day without
@@ -16,7 +16,7 @@ export const rulesTable = 'rules';
  * address, which may be public. Every task can reach this port, so metrics that name routes, Services or
  * tasks require the token. Without the token, `/metrics` returns only process and frontend totals.
  */
-export const metricsSections = (place: Place, tokenDigest?: string): string => `frontend metrics
+export const metricsSections = (place: ProxyLayout, tokenDigest?: string): string => `frontend metrics
 ${binds(place, place.listen.metrics)}
   option dontlog-normal
   http-request deny unless { path / } || { src 127.0.0.0/8 10.0.0.0/8 172.16.0.0/12 192.168.0.0/16 100.64.0.0/10 ::1 fc00::/7 }

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { isIPv6 } from 'node:net';
 
 /** The directory that HAProxy and `gantry-ingress` share, and the addresses that HAProxy listens on. */
-export interface Place {
+export interface ProxyLayout {
   directory: string;
   /** The listen addresses in HAProxy syntax, such as `:80`. */
   listen: { http: string; https: string; metrics: string };
@@ -18,7 +18,7 @@ export interface Place {
  * enabled only if the node is registered with an IPv6 address, because an unregistered address may not be
  * protected by a firewall.
  */
-export const taskPlace = (environment: NodeJS.ProcessEnv): Place => ({
+export const taskProxyLayout = (environment: NodeJS.ProcessEnv): ProxyLayout => ({
   directory: '/run/ingress',
   listen: { http: ':80', https: ':443', metrics: ':8404' },
   hasIpv6: ['GANTRY_NODE_ADDRESS', 'GANTRY_NODE_SECOND_ADDRESS'].some((name) =>
@@ -31,13 +31,13 @@ export const taskPlace = (environment: NodeJS.ProcessEnv): Place => ({
  * Returns HAProxy `bind` lines. Each IP family gets its own socket, so that IPv4 clients appear with IPv4
  * addresses instead of IPv4-mapped ones.
  */
-export function binds({ hasIpv6 }: Pick<Place, 'hasIpv6'>, address: string, options = ''): string {
+export function binds({ hasIpv6 }: Pick<ProxyLayout, 'hasIpv6'>, address: string, options = ''): string {
   const all = hasIpv6 && /^:\d+$/.test(address) ? [address, `::${address} v6only`] : [address];
   return all.map((each) => `  bind ${each} ${options}`.trimEnd()).join('\n');
 }
 
 /** Returns the paths of the proxy's files and sockets. */
-export const pathsIn = ({ directory }: Pick<Place, 'directory'>) => ({
+export const pathsIn = ({ directory }: Pick<ProxyLayout, 'directory'>) => ({
   configuration: `${directory}/haproxy.cfg`,
   hosts: `${directory}/hosts.map`,
   exact: `${directory}/exact.map`,
@@ -54,7 +54,7 @@ export const pathsIn = ({ directory }: Pick<Place, 'directory'>) => ({
   socketOf: (frontend: string): string => `${directory}/${frontend}.sock`,
 });
 
-export type Paths = ReturnType<typeof pathsIn>;
+export type ProxyPaths = ReturnType<typeof pathsIn>;
 
 /**
  * Returns a file name for a Secret that is recognizable in HAProxy's log. It is truncated and hashed, because

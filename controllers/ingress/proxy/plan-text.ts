@@ -6,26 +6,34 @@
  * Invariant: values contain only letters, digits, `-._~` and percent escapes, so they cannot be
  * misinterpreted by the script, in a map file or on the control socket.
  */
-import type { Changes, Header, HeaderChanges, NewPath, Plan, Redirect, Sharing } from '../plans.ts';
+import type {
+  RequestModifiers,
+  Header,
+  HeaderChanges,
+  PathRewrite,
+  Plan,
+  Redirect,
+  CorsPolicy,
+} from '../plans.ts';
 
 /** Serializes a plan. `nameOf` maps a backend to its name in the running HAProxy process. */
 export function planText(plan: Plan, nameOf: (backend: string) => string = (name) => name): string {
   const { when = {}, otherwise, rule, otherRule, redirect, sharing, copies = [], timeoutMs, shares } = plan;
   return [
-    ...(when.method === undefined ? [] : [word('m', when.method)]),
+    ...(when.method === undefined ? [] : [field('m', when.method)]),
     ...pairs('h', when.headers),
     ...pairs('q', when.query),
-    ...(otherwise === undefined ? [] : [word('o', targetText(nameOf(otherwise), otherRule))]),
-    ...(rule === undefined ? [] : [word('n', rule)]),
-    ...(timeoutMs === undefined ? [] : [word('t', String(timeoutMs))]),
-    ...(sharing ? [sharingWord(sharing)] : []),
-    ...copies.map(({ share, servers }) => word('M', String(share), ...servers)),
-    ...changeWords(plan),
-    ...redirectWords(redirect),
+    ...(otherwise === undefined ? [] : [field('o', targetText(nameOf(otherwise), otherRule))]),
+    ...(rule === undefined ? [] : [field('n', rule)]),
+    ...(timeoutMs === undefined ? [] : [field('t', String(timeoutMs))]),
+    ...(sharing ? [corsField(sharing)] : []),
+    ...copies.map(({ share, servers }) => field('M', String(share), ...servers)),
+    ...modifierFields(plan),
+    ...redirectFields(redirect),
     ...shares.flatMap((share) => [
-      word('b', String(share.weight), nameOf(share.backend)),
-      ...changeWords(share),
-      ...redirectWords(share.redirect),
+      field('b', String(share.weight), nameOf(share.backend)),
+      ...modifierFields(share),
+      ...redirectFields(share.redirect),
     ]),
   ].join('|');
 }
@@ -37,43 +45,50 @@ export function planText(plan: Plan, nameOf: (backend: string) => string = (name
 export const targetText = (target: string, rule: string | undefined): string =>
   rule === undefined ? target : `${target}|${rule}`;
 
-function changeWords({ request, answer, host, path }: Changes): string[] {
+function modifierFields({ request, answer, host, path }: RequestModifiers): string[] {
   return [
-    ...headerWords('S', 'A', 'R', request),
-    ...headerWords('s', 'a', 'r', answer),
-    ...(host === undefined ? [] : [word('H', host)]),
-    ...(path === undefined ? [] : [word('P', ...pathValues(path))]),
+    ...headerFields('S', 'A', 'R', request),
+    ...headerFields('s', 'a', 'r', answer),
+    ...(host === undefined ? [] : [field('H', host)]),
+    ...(path === undefined ? [] : [field('P', ...pathValues(path))]),
   ];
 }
 
-function headerWords(set: string, add: string, remove: string, changes: HeaderChanges = {}): string[] {
+function headerFields(set: string, add: string, remove: string, changes: HeaderChanges = {}): string[] {
   return [
     ...pairs(set, changes.set),
     ...pairs(add, changes.add),
-    ...(changes.remove ?? []).map((name) => word(remove, name)),
+    ...(changes.remove ?? []).map((name) => field(remove, name)),
   ];
 }
 
-function redirectWords(redirect: Redirect | undefined): string[] {
+function redirectFields(redirect: Redirect | undefined): string[] {
   if (!redirect) return [];
   const { status, scheme, host = '', port = '', path } = redirect;
-  return [word('L', String(status), scheme, host, String(port), ...(path ? pathValues(path) : []))];
+  return [field('L', String(status), scheme, host, String(port), ...(path ? pathValues(path) : []))];
 }
 
-function sharingWord({ origins, methods, headers, exposed, hasCredentials, maxAgeSeconds }: Sharing): string {
+function corsField({
+  origins,
+  methods,
+  headers,
+  exposed,
+  hasCredentials,
+  maxAgeSeconds,
+}: CorsPolicy): string {
   const lists = [methods, headers, exposed].map((names) => names.join(', '));
-  return word('C', String(maxAgeSeconds), hasCredentials ? 'true' : '', ...lists, ...origins);
+  return field('C', String(maxAgeSeconds), hasCredentials ? 'true' : '', ...lists, ...origins);
 }
 
-const pathValues = ({ path, instead }: NewPath): string[] => [
+const pathValues = ({ path, instead }: PathRewrite): string[] => [
   path,
   ...(instead === undefined ? [] : [instead]),
 ];
 
 const pairs = (letter: string, headers: readonly Header[] = []): string[] =>
-  headers.map(([name, value]) => word(letter, name, value));
+  headers.map(([name, value]) => field(letter, name, value));
 
-function word(letter: string, ...values: string[]): string {
+function field(letter: string, ...values: string[]): string {
   return [letter, ...values.map(encoded)].join(':');
 }
 

@@ -5,10 +5,10 @@
  */
 import type { Routes, Server } from '../routes.ts';
 
-export const isWatched = ({ wakes, isStandby }: Server): boolean => !wakes && !isStandby;
+export const isHealthChecked = ({ wakes, isStandby }: Server): boolean => !wakes && !isStandby;
 
-export function watchOptions(server: Server): string {
-  if (!isWatched(server)) return server.isStandby ? ' backup' : '';
+export function healthCheckOptions(server: Server): string {
+  if (!isHealthChecked(server)) return server.isStandby ? ' backup' : '';
   return ' check inter 24h fastinter 1s downinter 1s rise 1 observe layer4 error-limit 3 on-error mark-down';
 }
 
@@ -19,7 +19,7 @@ export function watchOptions(server: Server): string {
 export function withStandbys(routes: Routes): Routes {
   const backends = [...routes.backends].map(([backend, servers]) => {
     const [name, last] = [...servers].at(-1) ?? [];
-    if (!last || !isWatched(last)) return [backend, servers] as const;
+    if (!last || !isHealthChecked(last)) return [backend, servers] as const;
     const { weight: _weight, ...standby } = last;
     return [backend, new Map(servers).set(`${name}:standby`, { ...standby, isStandby: true })] as const;
   });

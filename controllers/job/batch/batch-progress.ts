@@ -3,12 +3,12 @@
  * result. Pure functions.
  */
 import { parseRanges, sizeOfRanges } from '../../../api/kinds/jobs/index-ranges.ts';
-import { isWorkQueue, wantedTasks } from '../../../api/kinds/jobs/job-state.ts';
+import { isWorkQueue, desiredTaskCount } from '../../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../../api/kinds/resources.ts';
 import type { Outcome } from '../plan.ts';
 import { failuresOf, type RetryPolicy, slotsOf } from '../slots.ts';
 import type { TaskFacts } from '../task-facts.ts';
-import { verdictOn } from './failure-rules.ts';
+import { matchFailurePolicy } from './failure-rules.ts';
 
 export const retryPolicy: RetryPolicy = { freeFailures: 0 };
 
@@ -30,7 +30,7 @@ export function batchProgress(job: Job, facts: readonly TaskFacts[]): BatchProgr
   const { spec, status } = job;
   const { backoffLimitPerIndex = Number.POSITIVE_INFINITY } = spec;
   // Do not limit indexes for a work queue job: its parallelism may have been higher earlier.
-  const below = isWorkQueue(spec) ? Number.POSITIVE_INFINITY : wantedTasks(job);
+  const below = isWorkQueue(spec) ? Number.POSITIVE_INFINITY : desiredTaskCount(job);
   const completed = parseRanges(status.completedIndexes ?? '', below);
   const givenUp = parseRanges(status.failedIndexes ?? '', below);
   for (const { succeeded, index } of facts) if (succeeded && index < below) completed.add(index);
@@ -42,7 +42,7 @@ export function batchProgress(job: Job, facts: readonly TaskFacts[]): BatchProgr
   }
   let fatal: string | undefined;
   for (const { task, index, failed } of spec.podFailurePolicy ? facts : []) {
-    const verdict = failed ? verdictOn(job, task) : undefined;
+    const verdict = failed ? matchFailurePolicy(job, task) : undefined;
     if (verdict?.action === 'FailJob') fatal ??= verdict.message;
     if (verdict?.action === 'FailIndex') givenUp.add(index);
   }
@@ -65,7 +65,7 @@ export function outcomeOf(
   const { completed, failures, failedRuns, fatal, isActive } = progress;
   const { backoffLimit = 6, activeDeadlineSeconds } = job.spec;
   const isQueue = isWorkQueue(job.spec);
-  if (isQueue ? completed.size > 0 && !isActive : completed.size >= wantedTasks(job)) {
+  if (isQueue ? completed.size > 0 && !isActive : completed.size >= desiredTaskCount(job)) {
     const message = isQueue ? 'A task succeeded and all tasks have terminated.' : 'All indexes succeeded.';
     return { type: 'Complete', reason: 'CompletionsReached', message };
   }
@@ -89,7 +89,7 @@ function indexOutcome(job: Job, { completed, givenUp }: BatchProgress): Outcome 
     const message = `${givenUp.size} indexes failed; the limit is ${maxFailedIndexes}.`;
     return { type: 'Failed', reason: 'MaxFailedIndexesExceeded', message };
   }
-  const isOver = completed.size + givenUp.size >= wantedTasks(job);
+  const isOver = completed.size + givenUp.size >= desiredTaskCount(job);
   const message = `${givenUp.size} indexes failed.`;
   return isOver ? { type: 'Failed', reason: 'FailedIndexes', message } : undefined;
 }

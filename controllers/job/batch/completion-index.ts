@@ -14,23 +14,23 @@ const variable = {
 
 export function withCompletionIndex({ metadata, spec }: Draft<Task>): Draft<Task> {
   const { hostname, job, index, containers = [], initContainers } = spec as Task['spec'];
-  const told = { [indexLabel]: String(index) };
+  const indexMetadata = { [indexLabel]: String(index) };
   const host = memberHostName({ containers, job: hostname ?? job, index } as Task['spec']);
-  const tell = <C extends { env?: { name: string }[] }>(container: C): C => ({
+  const withIndexEnv = <C extends { env?: { name: string }[] }>(container: C): C => ({
     ...container,
     env: [variable, ...(container.env ?? []).filter(({ name }) => name !== variable.name)],
   });
   return {
     metadata: {
       ...metadata,
-      labels: { ...metadata.labels, ...told },
-      annotations: { ...metadata.annotations, ...told },
+      labels: { ...metadata.labels, ...indexMetadata },
+      annotations: { ...metadata.annotations, ...indexMetadata },
     },
     spec: {
       ...spec,
       ...(host === undefined ? {} : { hostname: host }),
-      containers: containers.map(tell),
-      ...(initContainers ? { initContainers: initContainers.map(tell) } : {}),
+      containers: containers.map(withIndexEnv),
+      ...(initContainers ? { initContainers: initContainers.map(withIndexEnv) } : {}),
     },
   } as Draft<Task>;
 }

@@ -4,7 +4,7 @@ import type { Job, Task } from '../../../api/kinds/resources.ts';
 import { disruptionCondition } from '../../../api/kinds/tasks/task-phase.ts';
 import { conditionOf, isConditionTrue } from '../../../api/meta/conditions.ts';
 
-interface Verdict {
+interface FailureRuleMatch {
   action: FailureRule['action'];
   /** Describes the matched rule, using the same wording as Kubernetes. */
   message: string;
@@ -14,7 +14,7 @@ interface Verdict {
  * Returns the result of the first podFailurePolicy rule that matches the failed task, or undefined if none
  * matches.
  */
-export function verdictOn({ spec }: Job, task: Task): Verdict | undefined {
+export function matchFailurePolicy({ spec }: Job, task: Task): FailureRuleMatch | undefined {
   if (!spec.podFailurePolicy || task.status.phase !== 'Failed') return undefined;
   for (const [index, rule] of spec.podFailurePolicy.rules.entries()) {
     const match = matchOf(rule, task);
@@ -29,8 +29,8 @@ export function verdictOn({ spec }: Job, task: Task): Verdict | undefined {
  * Returns whether a task's failure is ignored when counting retries: an Ignore rule matches, or no rule
  * matches and the task was disrupted.
  */
-export function isExcused(job: Job, task: Task): boolean {
-  const verdict = verdictOn(job, task);
+export function isIgnoredFailure(job: Job, task: Task): boolean {
+  const verdict = matchFailurePolicy(job, task);
   return verdict ? verdict.action === 'Ignore' : isConditionTrue(task.status.conditions, disruptionCondition);
 }
 

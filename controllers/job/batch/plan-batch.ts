@@ -6,9 +6,14 @@
  * never exceeds `parallelism` or the number that the queue has admitted. Succeeded tasks and the last failed
  * attempt of each index are retained until the job is deleted, so that users can read their logs.
  */
-import { admittedTasks, deadlineOf, isWorkQueue, wantedTasks } from '../../../api/kinds/jobs/job-state.ts';
+import {
+  admittedTasks,
+  jobDeadlineMs,
+  isWorkQueue,
+  desiredTaskCount,
+} from '../../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../../api/kinds/resources.ts';
-import { endAll, remove, removeLost } from '../deletions.ts';
+import { deleteActiveTasks, remove, removeLost } from '../deletions.ts';
 import { type Action, type DeleteTask, earlier, type Plan } from '../plan.ts';
 import { dueRetries, emptySlot, nextAttempt, type Slot, slotsOf } from '../slots.ts';
 import type { TaskFacts } from '../task-facts.ts';
@@ -16,25 +21,25 @@ import { type BatchProgress, batchProgress, outcomeOf, retryPolicy } from './bat
 
 export function planBatch(job: Job, facts: readonly TaskFacts[], nowMs: number): Plan {
   const progress = batchProgress(job, facts);
-  const deadlineMs = deadlineOf(job);
+  const deadlineMs = jobDeadlineMs(job);
   const outcome = outcomeOf(job, progress, { deadlineMs, nowMs });
-  if (outcome) return { actions: endAll(facts, 'JobFinished'), outcome };
+  if (outcome) return { actions: deleteActiveTasks(facts, 'JobFinished'), outcome };
   const slots = slotsOf(facts);
   const isOpen = isOpenIn(job, progress);
   const deletions = [...removeLost(facts), ...leftovers(slots, isOpen)];
   const running = runningSlots(slots, isOpen);
-  const parallelism = Math.min(job.spec.parallelism ?? wantedTasks(job), admittedTasks(job));
+  const parallelism = Math.min(job.spec.parallelism ?? desiredTaskCount(job), admittedTasks(job));
   deletions.push(
     ...running.slice(parallelism).flatMap(({ live }) => live.map((fact) => remove(fact, 'ScaledDown'))),
   );
-  const ending = slotsThatEnd(job, slots);
+  const ending = terminatingIndexes(job, slots);
   const starts = startable(job, slots, progress).filter(({ index }) => !ending.has(index));
   const { due, wakeAtMs } = dueRetries(
     starts.map((slot) => nextAttempt(slot, retryPolicy, nowMs)),
     nowMs,
   );
-  const room = Math.max(0, parallelism - running.length - ending.size);
-  const actions: Action[] = [...deletions, ...due.slice(0, room)];
+  const freeSlots = Math.max(0, parallelism - running.length - ending.size);
+  const actions: Action[] = [...deletions, ...due.slice(0, freeSlots)];
   const nextMs = earlier(wakeAtMs, deadlineMs);
   return { actions, ...(nextMs === undefined ? {} : { wakeAtMs: nextMs }) };
 }
@@ -43,7 +48,7 @@ type IndexTest = (index: number) => boolean;
 
 /** Returns a predicate for the indexes that still need to succeed. */
 function isOpenIn(job: Job, { completed, givenUp }: BatchProgress): IndexTest {
-  const wanted = wantedTasks(job);
+  const wanted = desiredTaskCount(job);
   return (index) => index < wanted && !completed.has(index) && !givenUp.has(index);
 }
 
@@ -51,7 +56,7 @@ function isOpenIn(job: Job, { completed, givenUp }: BatchProgress): IndexTest {
  * Returns the indexes whose previous attempt is still terminating. With podReplacementPolicy Failed, the next
  * attempt must wait for it.
  */
-function slotsThatEnd(job: Job, slots: ReadonlyMap<number, Slot>): ReadonlySet<number> {
+function terminatingIndexes(job: Job, slots: ReadonlyMap<number, Slot>): ReadonlySet<number> {
   if (job.spec.podReplacementPolicy !== 'Failed') return new Set();
   const ending = [...slots.values()].filter(({ live, tasks }) => {
     return live.length === 0 && tasks.some(({ own, mayRun }) => own && mayRun);
@@ -91,7 +96,7 @@ function startable(job: Job, slots: ReadonlyMap<number, Slot>, progress: BatchPr
   if (isWorkQueue(job.spec) && progress.completed.size > 0) return [];
   const isOpen = isOpenIn(job, progress);
   const startable: Slot[] = [];
-  for (let index = 0; index < wantedTasks(job); index++) {
+  for (let index = 0; index < desiredTaskCount(job); index++) {
     const slot = slots.get(index) ?? emptySlot(index);
     if (isOpen(index) && slot.live.length === 0) startable.push(slot);
   }

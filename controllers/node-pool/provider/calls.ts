@@ -10,9 +10,9 @@ import type { Client } from '../../../client/client.ts';
 import { durationMs } from '../../../lib/duration.ts';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
 import { programProblem, runProgram } from '../../operator-program.ts';
-import type { Answer } from '../machine-step.ts';
-import { environmentOf, machineRequest, readAnswer, type Verb } from './request.ts';
-import { askWebhook } from './webhook.ts';
+import type { ProviderResult } from '../machine-step.ts';
+import { environmentOf, machineRequest, parseProviderResponse, type Verb } from './request.ts';
+import { callProviderWebhook } from './webhook.ts';
 
 export interface ProviderOptions {
   /** The directory of provider executables that may be run. If unset, none may be run. */
@@ -33,7 +33,7 @@ export class ProviderCalls {
   /** The dedicated provision and release slots, by pool name. */
   readonly #own = new Map<string, Record<Verb, InFlightLimit>>();
   /** The latest call for each pool and machine. `answer` is unset while the call is in flight. */
-  readonly #calls = new Map<string, { about: string; answer?: Answer }>();
+  readonly #calls = new Map<string, { about: string; answer?: ProviderResult }>();
   #onEnd: (pool: string) => void = () => {};
 
   constructor(options: ProviderOptions) {
@@ -64,7 +64,7 @@ export class ProviderCalls {
   start(pool: NodePool, { verb, machine, client }: { verb: Verb; machine: Machine; client: Client }): void {
     const key = keyOf(pool, machine);
     if (this.isCalled(pool, machine)) return;
-    const call: { about: string; answer?: Answer } = { about: phaseOf(machine) };
+    const call: { about: string; answer?: ProviderResult } = { about: phaseOf(machine) };
     this.#calls.set(key, call);
     const { name } = pool.metadata;
     let isBegun = false;
@@ -95,7 +95,7 @@ export class ProviderCalls {
    * Returns the result of the call for the machine's current phase and attempt. Results of earlier calls are
    * ignored.
    */
-  answerOf(pool: NodePool, machine: Machine): Answer | undefined {
+  answerOf(pool: NodePool, machine: Machine): ProviderResult | undefined {
     const call = this.#calls.get(keyOf(pool, machine));
     return call?.about === phaseOf(machine) ? call.answer : undefined;
   }
@@ -111,18 +111,18 @@ export class ProviderCalls {
   async #call(
     { command, webhook, timeout }: ProviderCall,
     { pool, verb, machine, client }: { pool: NodePool; verb: Verb; machine: Machine; client: Client },
-  ): Promise<Answer> {
+  ): Promise<ProviderResult> {
     const { directory, signal } = this.#options;
     const request = machineRequest(pool, verb, machine);
     const limits = { timeoutMs: durationMs(timeout) ?? 0, signal };
     if (signal.aborted)
       return { ok: false, message: 'was skipped because the controller manager is shutting down' };
-    if (webhook) return askWebhook({ webhook, client, request, ...limits });
+    if (webhook) return callProviderWebhook({ webhook, client, request, ...limits });
     if (directory === undefined || command === undefined)
       return { ok: false, message: 'has no provider command or webhook configured' };
     const environment = environmentOf(request);
-    const said = await runProgram({ directory, command, environment, input: request, ...limits });
-    return said.ok ? readAnswer(said.text) : said;
+    const output = await runProgram({ directory, command, environment, input: request, ...limits });
+    return output.ok ? parseProviderResponse(output.text) : output;
   }
 }
 

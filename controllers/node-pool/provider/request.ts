@@ -3,7 +3,7 @@ import { templateLabels, templateResources } from '../../../api/kinds/autoscalin
 import type { Machine, NodePool } from '../../../api/kinds/resources.ts';
 import { dnsSubdomainError } from '../../../api/meta/names.ts';
 import type { ResourceList } from '../../../api/meta/quantity.ts';
-import type { Answer } from '../machine-step.ts';
+import type { ProviderResult } from '../machine-step.ts';
 
 export type Verb = 'provision' | 'release';
 
@@ -58,28 +58,28 @@ export function environmentOf(request: MachineRequest): Record<string, string> {
 }
 
 /** The maximum number of bytes read from a provider's response or error output. */
-export const maxAnswerBytes = 65_536;
+export const maxResponseBytes = 65_536;
 const maxWords = 500;
 
 /**
  * Parses the output of a successful provider call. The last line may name the node, as in `{"node":
  * "ip-10-0-0-7"}`. Any other output is ignored.
  */
-export function readAnswer(text: string): Answer {
+export function parseProviderResponse(text: string): ProviderResult {
   const last = text.trim().split('\n').at(-1) ?? '';
   if (!last.startsWith('{')) return { ok: true };
-  let said: unknown;
+  let parsed: unknown;
   try {
-    said = JSON.parse(last);
+    parsed = JSON.parse(last);
   } catch {
     return { ok: true };
   }
-  const { node } = said as { node?: unknown };
+  const { node } = parsed as { node?: unknown };
   if (node === undefined || node === null || node === '') return { ok: true };
   if (typeof node !== 'string' || dnsSubdomainError(node))
     return {
       ok: false,
-      message: `got an invalid node name from the provider: ${wordsOf(JSON.stringify(node))}`,
+      message: `got an invalid node name from the provider: ${sanitizeOutput(JSON.stringify(node))}`,
     };
   return { ok: true, node };
 }
@@ -87,7 +87,7 @@ export function readAnswer(text: string): Answer {
 /**
  * Reduces a provider's output to one line of limited length, without escape sequences or control characters.
  */
-export function wordsOf(text: string): string {
+export function sanitizeOutput(text: string): string {
   const plain = text
     // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what is taken out
     .replace(/\u001b\[[0-9;?]*[ -/]*[@-~]/g, '')

@@ -12,8 +12,8 @@ import { hasReason } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
 import { readBody } from '../../../client/transport/bounded-body.ts';
 import { messageOf } from '../../../lib/errors.ts';
-import type { Answer } from '../machine-step.ts';
-import { type MachineRequest, maxAnswerBytes, readAnswer, wordsOf } from './request.ts';
+import type { ProviderResult } from '../machine-step.ts';
+import { type MachineRequest, maxResponseBytes, parseProviderResponse, sanitizeOutput } from './request.ts';
 
 export type Webhook = NonNullable<ProviderCall['webhook']>;
 
@@ -28,24 +28,24 @@ export interface WebhookCall {
 }
 
 /** Sends the request to the webhook. Never rejects: errors are returned as a failed result. */
-export async function askWebhook({
+export async function callProviderWebhook({
   webhook,
   request,
   client,
   timeoutMs,
   signal,
-}: WebhookCall): Promise<Answer> {
+}: WebhookCall): Promise<ProviderResult> {
   const { host } = new URL(webhook.url);
   try {
     const token = await tokenFor(webhook, client);
     const limit = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
     const { status, text } = await post(webhook, { body: JSON.stringify(request), token, signal: limit });
-    if (status >= 200 && status < 300) return readAnswer(text);
-    const words = wordsOf(text);
+    if (status >= 200 && status < 300) return parseProviderResponse(text);
+    const words = sanitizeOutput(text);
     return { ok: false, message: `${host} responded with HTTP ${status}${words && `: ${words}`}` };
   } catch (error) {
     const isLate = error instanceof Error && (error.cause ?? error) instanceof DOMException;
-    const why = isLate ? `did not respond within ${timeoutMs / 1000} s` : wordsOf(messageOf(error));
+    const why = isLate ? `did not respond within ${timeoutMs / 1000} s` : sanitizeOutput(messageOf(error));
     return { ok: false, message: `${host}: ${why}` };
   }
 }
@@ -89,7 +89,7 @@ function post(
   const open = url.startsWith('https:') ? secureRequest : plainRequest;
   return new Promise((resolve, reject) => {
     const request = open(url, { method: 'POST', headers, signal, agent: false, ...ca }, (answer) => {
-      readBody(answer, maxAnswerBytes).then(
+      readBody(answer, maxResponseBytes).then(
         (bytes) => resolve({ status: answer.statusCode ?? 0, text: bytes.toString() }),
         (error: unknown) => {
           answer.destroy();

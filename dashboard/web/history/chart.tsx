@@ -8,7 +8,7 @@ import { timeText } from '../time-text.ts';
 import type { Line, Mark } from './measured-lines.ts';
 import { plotOptions } from './plot-options.ts';
 import { afterKey, type Range } from './range.ts';
-import { followFingers } from './touch.ts';
+import { addTouchGestures } from './touch.ts';
 
 export interface ChartProps {
   title: string;
@@ -65,7 +65,7 @@ export function Chart(props: ChartProps) {
     made.setScale('x', { min: fromMs, max: toMs });
     const sizes = new ResizeObserver(() => made.setSize({ width: element.clientWidth, height }));
     sizes.observe(element);
-    const letGo = followFingers(element, () => latest.current);
+    const letGo = addTouchGestures(element, () => latest.current);
     return () => {
       sizes.disconnect();
       letGo();

@@ -1,7 +1,7 @@
 /** Pure functions that turn metrics history into chart lines, and timeline entries into chart markers. */
 
-import type { Happening } from '../../../api/kinds/history/journal-entry.ts';
-import type { Measure, MeasuredThing, Measurements } from '../../../api/kinds/history/measurements.ts';
+import type { TimelineEntry } from '../../../api/kinds/history/journal-entry.ts';
+import type { Measure, MeasurementScope, Measurements } from '../../../api/kinds/history/measurements.ts';
 
 export interface Line {
   label: string;
@@ -110,9 +110,9 @@ const mostMarks = 200;
  * Returns markers for changes made by users and for node warnings. The chart of a single job, task or node
  * also marks that object's warnings.
  */
-export function marksOf(happened: readonly Happening[], of: MeasuredThing): Mark[] {
+export function marksOf(happened: readonly TimelineEntry[], of: MeasurementScope): Mark[] {
   const isOfOne = of !== 'cluster' && of !== 'queue';
-  const isWorth = (each: Happening): boolean =>
+  const isWorth = (each: TimelineEntry): boolean =>
     isByPerson(each) ? !(each.kind === 'Node' && each.what === 'Created') : isWrong(each, isOfOne);
   return happened
     .filter(isWorth)
@@ -124,11 +124,11 @@ export function marksOf(happened: readonly Happening[], of: MeasuredThing): Mark
     }));
 }
 
-function isByPerson({ user }: Happening): boolean {
+function isByPerson({ user }: TimelineEntry): boolean {
   return user !== undefined && !user.startsWith('system:');
 }
 
-function isWrong({ isWarning, kind }: Happening, isOfOne: boolean): boolean {
+function isWrong({ isWarning, kind }: TimelineEntry, isOfOne: boolean): boolean {
   return isWarning === true && (isOfOne || kind === 'Node');
 }
 
@@ -136,7 +136,7 @@ function isWrong({ isWarning, kind }: Happening, isOfOne: boolean): boolean {
  * Returns a marker's label, such as `image web:1.8 → web:1.9` or `n2 not ready`. It names the object unless
  * the chart is about that kind of object.
  */
-function markText({ kind, name, what, details, user }: Happening, of: MeasuredThing): string {
+function markText({ kind, name, what, details, user }: TimelineEntry, of: MeasurementScope): string {
   const [, field, change] =
     /^(?:\S*\.)?([\w-]+)(?:\[\d+\])?: ([^,]+? → [^,]+?)(?:,| {2}by |$)/.exec(details) ?? [];
   const spoken = what

@@ -4,10 +4,10 @@
  */
 import type { ComponentChildren } from 'preact';
 import { useCallback, useMemo, useState } from 'preact/hooks';
-import type { Happening } from '../../../api/kinds/history/journal-entry.ts';
-import type { MeasuredThing, Measurements } from '../../../api/kinds/history/measurements.ts';
+import type { TimelineEntry } from '../../../api/kinds/history/journal-entry.ts';
+import type { MeasurementScope, Measurements } from '../../../api/kinds/history/measurements.ts';
 import { systemClock } from '../../../lib/clock.ts';
-import { Answer } from '../parts.tsx';
+import { Loaded } from '../parts.tsx';
 import { usePolled } from '../polled.ts';
 import { Chart } from './chart.tsx';
 import { chartsOf, marksOf } from './measured-lines.ts';
@@ -18,8 +18,8 @@ const hourMs = 3_600_000;
 const spans = [1, 6, 24];
 const everyMs = 60_000;
 
-interface Asked {
-  of: MeasuredThing;
+interface HistoryProps {
+  of: MeasurementScope;
   namespace?: string;
   name?: string;
   /** The object whose timeline is shown, such as `job/web`. */
@@ -28,11 +28,11 @@ interface Asked {
   children?: ComponentChildren;
 }
 
-export function Past({ of, namespace, name, target, children }: Asked) {
+export function HistoryView({ of, namespace, name, target, children }: HistoryProps) {
   const query = new URLSearchParams({ of, ...(namespace ? { namespace } : {}), ...(name ? { name } : {}) });
   const measured = usePolled<Measurements>(`/measurements?${query}`, { everyMs });
   const about = new URLSearchParams({ ...(namespace ? { namespace } : {}), ...(target ? { target } : {}) });
-  const happened = usePolled<Happening[]>(`/timeline?${about}`, { everyMs });
+  const happened = usePolled<TimelineEntry[]>(`/timeline?${about}`, { everyMs });
   const [chosen, setChosen] = useState<Range | number>(6);
   const choose = useCallback((range: Range) => setChosen(range), []);
   const data = measured.data;
@@ -49,7 +49,7 @@ export function Past({ of, namespace, name, target, children }: Asked) {
           </button>
         ))}
       </h2>
-      <Answer of={measured}>
+      <Loaded of={measured}>
         {({ times }) =>
           times.length < 2 ? (
             <p class="quiet">Metrics are sampled every minute. The chart appears after the second sample.</p>
@@ -61,9 +61,9 @@ export function Past({ of, namespace, name, target, children }: Asked) {
             </div>
           )
         }
-      </Answer>
+      </Loaded>
       {children}
-      <Answer of={happened}>{(items) => <Timeline items={items} range={range} />}</Answer>
+      <Loaded of={happened}>{(items) => <Timeline items={items} range={range} />}</Loaded>
     </section>
   );
 }

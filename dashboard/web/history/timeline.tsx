@@ -1,6 +1,6 @@
 /** Lists the entries of `gantry timeline`, newest first. */
 
-import type { Happening } from '../../../api/kinds/history/journal-entry.ts';
+import type { TimelineEntry } from '../../../api/kinds/history/journal-entry.ts';
 import { addressOf } from '../address.ts';
 import { Table } from '../parts.tsx';
 import { timeText } from '../time-text.ts';
@@ -8,7 +8,7 @@ import type { Range } from './range.ts';
 
 const mostShown = 100;
 
-export function Timeline({ items, range }: { items: readonly Happening[]; range: Range }) {
+export function Timeline({ items, range }: { items: readonly TimelineEntry[]; range: Range }) {
   const within = items
     .filter(({ time }) => Date.parse(time) >= range.fromMs - 1000 && Date.parse(time) <= range.toMs)
     .reverse();
@@ -43,7 +43,7 @@ export function Timeline({ items, range }: { items: readonly Happening[]; range:
   );
 }
 
-function ObjectName({ of: { kind, namespace, name } }: { of: Happening }) {
+function ObjectName({ of: { kind, namespace, name } }: { of: TimelineEntry }) {
   const shown = `${kind.toLowerCase()}/${name}`;
   if (kind === 'Node') return <a href={addressOf('nodes', name)}>{shown}</a>;
   if (kind === 'Job' && namespace) return <a href={addressOf('jobs', namespace, name)}>{shown}</a>;

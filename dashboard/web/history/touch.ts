@@ -10,7 +10,7 @@ interface Shown {
 }
 
 /** Adds the touch listeners. Returns a function that removes them. */
-export function followFingers(element: HTMLElement, shown: () => Shown): () => void {
+export function addTouchGestures(element: HTMLElement, shown: () => Shown): () => void {
   let start: { range: Range; xs: number[] } | undefined;
   const placesOf = ({ touches }: TouchEvent): number[] =>
     [...touches].slice(0, 2).map(({ clientX }) => clientX);

@@ -17,7 +17,7 @@ export function currentKey(): string {
  * Stores the key, or removes it if empty. Dispatches a storage event, which the browser itself sends only to
  * other tabs.
  */
-export function keepKey(key: string): void {
+export function storeKey(key: string): void {
   if (key === '') localStorage.removeItem(item);
   else localStorage.setItem(item, key);
   dispatchEvent(new StorageEvent('storage', { key: item }));
@@ -28,7 +28,7 @@ function takeKey(): void {
   // Where users log in, ignore a key in the URL: a crafted link could otherwise log the user in to another
   // account.
   if (key === undefined || hasLogin) return;
-  keepKey(key);
+  storeKey(key);
   history.replaceState(null, '', '#/');
 }
 

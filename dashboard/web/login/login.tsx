@@ -1,9 +1,9 @@
 /** The login form, and the name of the logged-in user in the navigation bar. */
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { answerTo, Refusal } from '../answer.ts';
+import { sendRequest, RequestError } from '../answer.ts';
 import { usePolled } from '../polled.ts';
-import { currentKey, keepKey } from './key.ts';
+import { currentKey, storeKey } from './key.ts';
 import { beginLogin, logOut } from './provider.ts';
 
 /**
@@ -85,8 +85,8 @@ function Login({ problem }: { problem: string | undefined }) {
 async function logInWithToken(token: string): Promise<void> {
   const refused = new Error('The token is invalid or has expired.');
   if (!/^[\x21-\x7e]+$/.test(token)) throw refused;
-  await answerTo('/user', {}, token).catch((error: unknown) => {
-    throw error instanceof Refusal && error.isUnauthorized ? refused : error;
+  await sendRequest('/user', {}, token).catch((error: unknown) => {
+    throw error instanceof RequestError && error.isUnauthorized ? refused : error;
   });
-  keepKey(token);
+  storeKey(token);
 }

@@ -2,8 +2,8 @@
  * The browser's side of an OpenID Connect login (dashboard/server/login-routes.ts). The login state and the
  * refresh token are in session storage, so they are discarded when the tab closes.
  */
-import { answerTo } from '../answer.ts';
-import { currentKey, keepKey } from './key.ts';
+import { sendRequest } from '../answer.ts';
+import { currentKey, storeKey } from './key.ts';
 
 interface Tokens {
   idToken: string;
@@ -46,7 +46,7 @@ export async function renewLogin(refused: string): Promise<void> {
 
 export function logOut(): void {
   sessionStorage.removeItem(renewalItem);
-  keepKey('');
+  storeKey('');
 }
 
 async function renew(): Promise<void> {
@@ -59,7 +59,7 @@ async function renew(): Promise<void> {
 
 function keep(provider: string, { idToken: key, refreshToken }: Tokens): void {
   if (refreshToken) sessionStorage.setItem(renewalItem, JSON.stringify({ provider, refreshToken, key }));
-  keepKey(key);
+  storeKey(key);
 }
 
 function take<T>(item: string): T | null {
@@ -70,5 +70,5 @@ function take<T>(item: string): T | null {
 
 async function step<T>(name: string, fields: object): Promise<T> {
   const request = { method: 'POST', headers: { 'content-type': 'application/json' } };
-  return (await answerTo(`/login/${name}`, { ...request, body: JSON.stringify(fields) })).json();
+  return (await sendRequest(`/login/${name}`, { ...request, body: JSON.stringify(fields) })).json();
 }

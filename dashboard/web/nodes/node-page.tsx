@@ -2,10 +2,10 @@
 import type { Node, Task } from '../../../api/kinds/resources.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
 import { Actions } from '../actions.tsx';
-import { FullnessBar } from '../bars.tsx';
-import { type NodeMetrics, nodeFullness, requestsText } from '../figures.ts';
-import { Past } from '../history/past.tsx';
-import { Answer, Table, TaskName } from '../parts.tsx';
+import { UtilizationBar } from '../bars.tsx';
+import { type NodeMetrics, nodeUtilization, requestsText } from '../figures.ts';
+import { HistoryView } from '../history/past.tsx';
+import { Loaded, Table, TaskName } from '../parts.tsx';
 import { usePolled, usePolledList } from '../polled.ts';
 
 export function NodePage({ name }: { name: string }) {
@@ -19,27 +19,27 @@ export function NodePage({ name }: { name: string }) {
   return (
     <>
       <h1>{name}</h1>
-      <Answer of={node}>
+      <Loaded of={node}>
         {({ spec, status }) => (
           <>
             <Actions target={`node/${name}`} without={[spec.unschedulable ? 'cordon' : 'uncordon']} />
-            <Answer of={tasks}>
+            <Loaded of={tasks}>
               {({ items }) => (
                 <Table
                   head={['Resource', 'Requested', '']}
-                  rows={nodeFullness(status, items, used).map((fullness) => (
+                  rows={nodeUtilization(status, items, used).map((fullness) => (
                     <tr key={fullness.resource}>
                       <td>{fullness.resource}</td>
                       <td>
-                        <FullnessBar of={fullness} />
+                        <UtilizationBar of={fullness} />
                       </td>
                       <td>{fullness.text}</td>
                     </tr>
                   ))}
                 />
               )}
-            </Answer>
-            <Past of="node" name={name} target={`node/${name}`} />
+            </Loaded>
+            <HistoryView of="node" name={name} target={`node/${name}`} />
             <h2>Conditions</h2>
             <Table
               head={['Type', 'Status', '']}
@@ -53,9 +53,9 @@ export function NodePage({ name }: { name: string }) {
             />
           </>
         )}
-      </Answer>
+      </Loaded>
       <h2>Tasks</h2>
-      <Answer of={tasks}>
+      <Loaded of={tasks}>
         {({ items }) => (
           <Table
             head={['Task', 'Phase', 'Requests']}
@@ -70,7 +70,7 @@ export function NodePage({ name }: { name: string }) {
             ))}
           />
         )}
-      </Answer>
+      </Loaded>
     </>
   );
 }

@@ -2,9 +2,9 @@
 import type { Node } from '../../../api/kinds/resources.ts';
 import { type ResourceAmounts, resourceAmounts } from '../../../api/meta/quantity.ts';
 import { addressOf } from '../address.ts';
-import { FullnessBar, percent } from '../bars.tsx';
+import { UtilizationBar, percent } from '../bars.tsx';
 import { type NodeMetrics, nodeState } from '../figures.ts';
-import { Answer } from '../parts.tsx';
+import { Loaded } from '../parts.tsx';
 import { usePolledList } from '../polled.ts';
 import { NodeMap } from './node-map.tsx';
 import { placeLabels } from './node-places.ts';
@@ -30,9 +30,9 @@ export function Nodes() {
   return (
     <>
       <h1>Nodes</h1>
-      <Answer of={nodes}>
+      <Loaded of={nodes}>
         {({ items }) => (items.length > mostTiles ? <NodeMap nodes={items} /> : <NodeTiles nodes={items} />)}
-      </Answer>
+      </Loaded>
     </>
   );
 }
@@ -73,7 +73,7 @@ function Usage({ of: usage, has }: { of: ResourceAmounts; has: ResourceAmounts }
     return (
       <small key={resource}>
         {text}
-        <FullnessBar of={{ resource, part, text: `${text} in use` }} />
+        <UtilizationBar of={{ resource, part, text: `${text} in use` }} />
       </small>
     );
   });

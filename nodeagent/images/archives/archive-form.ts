@@ -5,14 +5,14 @@ import { dirname } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../../api/meta/quantity.ts';
-import { compressionOf, plainBytes } from '../compression.ts';
+import { compressionOf, decompressedBytes } from '../compression.ts';
 import { freeBytes } from '../disk-space.ts';
 
 /**
  * Decompresses the archive to `path` and returns that path, or returns `archive` if it is not compressed.
  * Throws ApiError BadRequest or InsufficientStorage.
  */
-export async function plainArchive(archive: string, path: string): Promise<string> {
+export async function decompressArchive(archive: string, path: string): Promise<string> {
   if ((await stat(archive).catch(() => undefined))?.isFile() !== true) return archive;
   if ((await compressionOf(archive)) === undefined) return archive;
   const maxBytes = (await freeBytes(dirname(path))) / 2;
@@ -29,7 +29,7 @@ export async function plainArchive(archive: string, path: string): Promise<strin
     }
   };
   try {
-    await pipeline(plainBytes(archive), bounded, createWriteStream(path, { mode: 0o600 }));
+    await pipeline(decompressedBytes(archive), bounded, createWriteStream(path, { mode: 0o600 }));
   } catch (error) {
     if (error instanceof ApiError) throw error;
     throw new ApiError('BadRequest', 'the image archive is corrupt and cannot be decompressed', {}, error);

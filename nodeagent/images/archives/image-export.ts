@@ -5,13 +5,13 @@ import { normalReference } from '../../../api/kinds/tasks/image-reference.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { runCommand } from '../../command.ts';
 import { ociManifest } from '../image-manifest.ts';
-import { blobPath, findImage, inScratch, sizeOf } from '../image-store.ts';
+import { blobPath, findImage, inScratch, imageSizeBytes } from '../image-store.ts';
 import { linkLayout } from '../oci-layout.ts';
 import { timeoutFor } from '../unpack.ts';
 
 export type ArchiveFormat = 'oci-archive' | 'docker-archive';
 
-export interface ArchiveOrder {
+export interface ExportOptions {
   digest: string;
   format: ArchiveFormat;
   /** The name of the image inside the archive. */
@@ -39,7 +39,7 @@ export async function exportImage(
  */
 export async function withArchive(
   directory: string,
-  { digest, format, name }: ArchiveOrder,
+  { digest, format, name }: ExportOptions,
   use: (archive: string) => Promise<void>,
 ): Promise<void> {
   await access(blobPath(directory, digest)).catch(() => {
@@ -54,7 +54,9 @@ export async function withArchive(
     await linkLayout(directory, layout, { manifest });
     const archive = join(scratch, 'archive.tar');
     const copy = ['copy', '--quiet', `oci:${layout}:image`, `${format}:${archive}:${name}`];
-    await runCommand('skopeo', copy, { timeoutMs: timeoutFor((await sizeOf(directory, digest)) ?? 0) });
+    await runCommand('skopeo', copy, {
+      timeoutMs: timeoutFor((await imageSizeBytes(directory, digest)) ?? 0),
+    });
     await use(archive);
   });
 }

@@ -11,15 +11,15 @@ import { makePublic } from '../image-access.ts';
 import { maxManifestBytes } from '../image-manifest.ts';
 import { writeName } from '../image-names.ts';
 import { type Image, inScratch, listImages, moveBlobs } from '../image-store.ts';
-import { type Report, silentReport } from '../report.ts';
+import { type ProgressReporter, silentReport } from '../report.ts';
 import { timeoutFor, unpackImage } from '../unpack.ts';
 import { type ArchivedImage, archiveContents } from './archive.ts';
-import { plainArchive } from './archive-form.ts';
+import { decompressArchive } from './archive-form.ts';
 
 export interface LoadOptions {
   /** Overrides the image's name. Only valid for an archive with a single image. */
   name?: string;
-  report?: Report;
+  report?: ProgressReporter;
 }
 
 /**
@@ -34,7 +34,7 @@ export function loadImage(
   return inScratch(directory, async (scratch) => {
     // skopeo splits its argument at colons, so pass it a symlink instead of the caller's path.
     const source = join(scratch, 'archive');
-    await symlink(await plainArchive(resolve(archive), join(scratch, 'plain')), source);
+    await symlink(await decompressArchive(resolve(archive), join(scratch, 'plain')), source);
     const contents = await archiveContents(source, name);
     const sizeBytes = (await stat(source)).size;
     const loaded = new Map<string, string[]>();

@@ -5,7 +5,7 @@
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from '../../../lib/logger.ts';
-import { readJson, writeWhole } from '../whole-file.ts';
+import { readJson, writeStoreFile } from '../whole-file.ts';
 import { loadImage } from './image-load.ts';
 
 /** The digests of preloaded images, keyed by the archive's `<file name> <size> <mtime>`. */
@@ -26,7 +26,7 @@ export async function preloadImages(directory: string, from: string, logger: Log
     }
   }
   if (Object.keys(now).length === 0 && Object.keys(known).length === 0) return;
-  await writeWhole(directory, recordPath(directory), JSON.stringify(now));
+  await writeStoreFile(directory, recordPath(directory), JSON.stringify(now));
 }
 
 export async function readPreloaded(directory: string): Promise<Preloaded> {

@@ -13,7 +13,7 @@ import {
 import { Agent, request as httpsRequest } from 'node:https';
 import { createSecureContext } from 'node:tls';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { machineCertificates } from '../../../client/access/machine-certificates.ts';
+import { systemCaCertificates } from '../../../client/access/machine-certificates.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { isLoopback } from '../../../lib/ip-address.ts';
 import { type HostSettings, type Registries, settingsFor } from './registries.ts';
@@ -29,7 +29,7 @@ export interface Exchange {
 }
 
 /** A connection that is idle for this long during a request times out. */
-const silenceMs = 60_000;
+const idleTimeoutMs = 60_000;
 /** Connections are kept alive for reuse, and close automatically when idle. */
 const idle = { keepAlive: true, timeout: 5000 };
 
@@ -52,14 +52,14 @@ export class Connections {
     const settings = this.#settingsOf(url, exchange.namedBy);
     const isPlain = this.#plain.has(url.host) || (url.protocol === 'http:' && !settings.hasTls);
     try {
-      if (isPlain) return await answerTo(over('http:', url), exchange, { agent: this.#plainAgent });
-      return await answerTo(over('https:', url), exchange, {
+      if (isPlain) return await sendRequest(over('http:', url), exchange, { agent: this.#plainAgent });
+      return await sendRequest(over('https:', url), exchange, {
         agent: await this.#agent(settings),
         rejectUnauthorized: settings.verify,
       });
     } catch (error) {
       const mayBePlain = url.protocol === 'http:' || !settings.verify;
-      if (!isPlain && mayBePlain && speaksPlainly(error, url)) {
+      if (!isPlain && mayBePlain && isPlainHttpHost(error, url)) {
         this.#plain.add(url.host);
         return this.exchange(url, exchange);
       }
@@ -96,7 +96,7 @@ export class Connections {
     const made = Promise.all([caFile, certFile, keyFile].map(read)).then(
       ([ca = '', cert = '', clientKey = '']) => {
         const own = cert === '' ? {} : { cert, key: clientKey };
-        const authorities = [...machineCertificates(), ...(ca === '' ? [] : [ca])];
+        const authorities = [...systemCaCertificates(), ...(ca === '' ? [] : [ca])];
         return new Agent({ ...idle, secureContext: createSecureContext({ ca: authorities, ...own }) });
       },
     );
@@ -105,7 +105,7 @@ export class Connections {
   }
 }
 
-function answerTo(
+function sendRequest(
   url: URL,
   { method = 'GET', headers = {}, body, signal }: Exchange,
   options: RequestOptions & { rejectUnauthorized?: boolean },
@@ -119,14 +119,14 @@ function answerTo(
         method,
         headers: { ...headers, 'user-agent': 'gantry-node' },
         signal,
-        timeout: silenceMs,
+        timeout: idleTimeoutMs,
       },
       resolve,
     );
     request.once('error', reject);
     request.once('timeout', () =>
       request.destroy(
-        new ApiError('ServiceUnavailable', `timed out: no data received for ${silenceMs / 1000} s`),
+        new ApiError('ServiceUnavailable', `timed out: no data received for ${idleTimeoutMs / 1000} s`),
       ),
     );
     request.end(body);
@@ -141,7 +141,7 @@ function over(protocol: 'http:' | 'https:', url: URL): URL {
  * Reports whether an error suggests an HTTP-only host: the response was not TLS, or the default HTTPS port
  * refused the connection.
  */
-function speaksPlainly(error: unknown, { port }: URL): boolean {
+function isPlainHttpHost(error: unknown, { port }: URL): boolean {
   const code = error instanceof Error && 'code' in error ? String(error.code) : '';
   return /^(EPROTO|ERR_SSL_)/.test(code) || (port === '' && code === 'ECONNREFUSED');
 }

@@ -73,7 +73,7 @@ async function takeAll(
       problem = wrongBlob(part.blob, `ended after ${part.bytes} of ${size} bytes`);
     } catch (error) {
       signal.throwIfAborted();
-      if (!isPassing(error)) throw error;
+      if (!isTransient(error)) throw error;
       problem ??= error;
     }
     failures = part.bytes > before ? 0 : failures + 1;
@@ -98,9 +98,9 @@ async function take(answer: IncomingMessage, part: Part, onBytes: Download['onBy
 /**
  * Reports whether an error is transient: a network failure or an unavailable server, but not a disk error.
  */
-function isPassing(error: unknown): boolean {
-  const ofTheLine = ['ECONNRESET', 'ETIMEDOUT', 'EPIPE', 'ERR_STREAM_PREMATURE_CLOSE'];
-  return hasReason(error, 'ServiceUnavailable') || hasCode(error, ...ofTheLine);
+function isTransient(error: unknown): boolean {
+  const networkErrorCodes = ['ECONNRESET', 'ETIMEDOUT', 'EPIPE', 'ERR_STREAM_PREMATURE_CLOSE'];
+  return hasReason(error, 'ServiceUnavailable') || hasCode(error, ...networkErrorCodes);
 }
 
 async function hashPart(path: string, hash: Hash, size: number): Promise<number> {

@@ -11,7 +11,7 @@ import { Node } from '../../../api/kinds/resources.ts';
 import type { ClusterConfig } from '../../../client/access/cluster-config.ts';
 import type { Client } from '../../../client/client.ts';
 import { objectPath, withQuery } from '../../../client/resource-path.ts';
-import { type AgentPlace, requestNode } from '../../../client/transport/node-request.ts';
+import { type AgentEndpoint, requestNode } from '../../../client/transport/node-request.ts';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import type { Descriptor } from '../image-manifest.ts';
@@ -27,7 +27,7 @@ export interface ImagePeersOptions {
 }
 
 /** The timeout for a peer's response headers, and for each later chunk of data. */
-const patienceMs = 5000;
+const peerTimeoutMs = 5000;
 
 /** Downloads a blob from peers into a file that must not exist yet. Returns false if no peer provided it. */
 export type PeerFetch = (blob: Descriptor, download: Download) => Promise<boolean>;
@@ -47,7 +47,7 @@ export class ImagePeers {
     const { client, node, logger } = this.#options;
     const path = withQuery(objectPath(Node, { name: node }, 'imagepeers'), { digest });
     try {
-      const { items } = (await client.raw(path, { signal })) as { items: AgentPlace[] };
+      const { items } = (await client.raw(path, { signal })) as { items: AgentEndpoint[] };
       return (blob, download) => this.#fetch(items, blob, download);
     } catch (error) {
       logger.debug({ digest, err: error }, 'failed to look up the nodes that have the image');
@@ -55,7 +55,7 @@ export class ImagePeers {
     }
   }
 
-  async #fetch(peers: readonly AgentPlace[], blob: Descriptor, download: Download): Promise<boolean> {
+  async #fetch(peers: readonly AgentEndpoint[], blob: Descriptor, download: Download): Promise<boolean> {
     for (const peer of peers) {
       try {
         await this.#fetchFrom(peer, blob, download);
@@ -70,16 +70,16 @@ export class ImagePeers {
     return false;
   }
 
-  async #fetchFrom(peer: AgentPlace, blob: Descriptor, download: Download): Promise<void> {
+  async #fetchFrom(peer: AgentEndpoint, blob: Descriptor, download: Download): Promise<void> {
     const { config, clock = systemClock } = this.#options;
     const late = new AbortController();
-    const timer = clock.after(patienceMs, () =>
+    const timer = clock.after(peerTimeoutMs, () =>
       late.abort(new Error('timed out waiting for the peer node to respond')),
     );
     const signal = AbortSignal.any([download.signal, late.signal]);
     const request = { method: 'GET', path: `/blobs/${blob.digest}`, signal } as const;
     const answer = await requestNode(config, peer, request).finally(() => timer.cancel());
-    answer.setTimeout(patienceMs, () => answer.destroy(new Error('the peer node stopped sending data')));
+    answer.setTimeout(peerTimeoutMs, () => answer.destroy(new Error('the peer node stopped sending data')));
     await downloadBlob(async () => answer, blob, { ...download, tries: 1 });
   }
 }

@@ -19,14 +19,14 @@ const tokenUser = '<token>';
  * Returns the node's credentials. Throws ApiError ServiceUnavailable if the file is invalid or a credential
  * helper fails.
  */
-export async function nodeLogins(
+export async function nodeRegistryCredentials(
   file: string | undefined,
   { registry }: Pick<ImageName, 'registry'>,
 ): Promise<Credential[]> {
   if (file === undefined) return [];
   try {
     const { logins, helpers } = parseDockerConfig(await readFile(file, 'utf8'));
-    const kept = await loginKept(helpers, registry);
+    const kept = await credentialFromHelper(helpers, registry);
     return kept ? [kept, ...logins] : logins;
   } catch (error) {
     const problem = messageOf(error);
@@ -37,7 +37,7 @@ export async function nodeLogins(
   }
 }
 
-async function loginKept(
+async function credentialFromHelper(
   { byHost, other }: DockerConfig['helpers'],
   registry: string,
 ): Promise<Credential | undefined> {

@@ -15,11 +15,14 @@ const reasonsByStatus: Record<number, Reason> = {
   429: 'TooManyRequests',
 };
 
-export async function refusal(answer: IncomingMessage, who: string): Promise<ApiError> {
-  const { statusCode = 0 } = answer;
+export async function registryError(response: IncomingMessage, who: string): Promise<ApiError> {
+  const { statusCode = 0 } = response;
   const reason = reasonsByStatus[statusCode] ?? 'ServiceUnavailable';
-  const said = firstError(await readBody(answer, maxErrorBytes).catch(() => Buffer.alloc(0)));
-  return new ApiError(reason, `${who}: ${statusCode} ${said ?? answer.statusMessage ?? ''}`.trim());
+  const serverMessage = firstError(await readBody(response, maxErrorBytes).catch(() => Buffer.alloc(0)));
+  return new ApiError(
+    reason,
+    `${who}: ${statusCode} ${serverMessage ?? response.statusMessage ?? ''}`.trim(),
+  );
 }
 
 function firstError(body: Buffer): string | undefined {

@@ -143,10 +143,10 @@ function withScheme(text: string): string {
 }
 
 function endpointList(value: unknown, where: string): string[] {
-  const list = said(value) ?? [];
+  const list = nonEmpty(value) ?? [];
   if (Array.isArray(list) && list.every((each) => typeof each === 'string' && isAddress(each)))
     return list.map(endpointUrl);
-  throw wrong(`${where}.endpoint`, 'a list of addresses such as https://127.0.0.1:5000');
+  throw invalidField(`${where}.endpoint`, 'a list of addresses such as https://127.0.0.1:5000');
 }
 
 /** Converts an address to an endpoint URL. The path defaults to `/v2`. */
@@ -171,7 +171,10 @@ function rewriteList(value: unknown, where: string): [RegExp, string][] {
     } catch {
       // An invalid regular expression is reported by the error below.
     }
-    throw wrong(`${where}.rewrite[${pattern}]`, 'a valid regular expression with a replacement string');
+    throw invalidField(
+      `${where}.rewrite[${pattern}]`,
+      'a valid regular expression with a replacement string',
+    );
   });
 }
 
@@ -179,14 +182,14 @@ const tlsFields = ['ca_file', 'cert_file', 'key_file', 'insecure_skip_verify'];
 
 function settingsIn(tls: Record<string, unknown>, where: string): HostSettings {
   const path = (field: string): string | undefined => {
-    const value = said(tls[field]);
+    const value = nonEmpty(tls[field]);
     if (value === undefined || typeof value === 'string') return value;
-    throw wrong(`${where}.${field}`, 'a path');
+    throw invalidField(`${where}.${field}`, 'a path');
   };
   const [caFile, certFile, keyFile] = [path('ca_file'), path('cert_file'), path('key_file')];
   if ((certFile === undefined) !== (keyFile === undefined))
-    throw wrong(where, 'configured with both cert_file and key_file, or neither');
-  const insecure = truth(tls['insecure_skip_verify'], `${where}.insecure_skip_verify`);
+    throw invalidField(where, 'configured with both cert_file and key_file, or neither');
+  const insecure = parseBoolean(tls['insecure_skip_verify'], `${where}.insecure_skip_verify`);
   return {
     ...(caFile === undefined ? {} : { caFile }),
     ...(certFile === undefined || keyFile === undefined ? {} : { certFile, keyFile }),
@@ -206,27 +209,27 @@ function entriesOf(document: Record<string, unknown>, field: string): [string, u
   const entries = Object.entries(asRecord(document[field], field));
   for (const [name] of entries)
     if (name !== '*' && !isAddress(name))
-      throw wrong(`${field}[${name}]`, 'keyed by a registry host name or "*"');
+      throw invalidField(`${field}[${name}]`, 'keyed by a registry host name or "*"');
   return entries;
 }
 
-function truth(value: unknown, where: string): boolean | undefined {
-  const text = said(value);
+function parseBoolean(value: unknown, where: string): boolean | undefined {
+  const text = nonEmpty(value);
   if (text === undefined) return undefined;
   if (/^(true|yes|on|y)$/i.test(String(text))) return true;
   if (/^(false|no|off|n)$/i.test(String(text))) return false;
-  throw wrong(where, 'true or false');
+  throw invalidField(where, 'true or false');
 }
 
 /** Returns undefined for an empty or null YAML value, and otherwise the value. */
-function said(value: unknown): unknown {
+function nonEmpty(value: unknown): unknown {
   return value === null || value === '' || value === '~' || value === 'null' ? undefined : value;
 }
 
 function asRecord(value: unknown, where: string): Record<string, unknown> {
-  const record = said(value) ?? {};
+  const record = nonEmpty(value) ?? {};
   if (typeof record === 'object' && !Array.isArray(record)) return record as Record<string, unknown>;
-  throw wrong(where || 'the file', 'a map');
+  throw invalidField(where || 'the file', 'a map');
 }
 
 function unknownField(where: string, field: string, known: readonly string[]): string {
@@ -235,6 +238,6 @@ function unknownField(where: string, field: string, known: readonly string[]): s
   return `${where === '' ? '' : `${where}.`}${field} is an unknown field and was ignored: ${hint}`;
 }
 
-function wrong(where: string, wanted: string): ApiError {
+function invalidField(where: string, wanted: string): ApiError {
   return new ApiError('BadRequest', `registries: ${where} must be ${wanted}`);
 }

@@ -12,7 +12,7 @@ import { readBody } from '../../../client/transport/bounded-body.ts';
 import { digestAs, manifestTypes, maxManifestBytes, sha256 } from '../image-manifest.ts';
 import type { Connections, Exchange } from './connections.ts';
 import type { Credential } from './credentials.ts';
-import { refusal } from './refusal.ts';
+import { registryError } from './refusal.ts';
 import type { Endpoint } from './registries.ts';
 import { answerChallenge } from './registry-login.ts';
 
@@ -51,9 +51,9 @@ export class RegistryClient {
   async digest(from: Repository, reference: string, signal: AbortSignal): Promise<string | undefined> {
     const how = { method: 'HEAD', headers: { accept }, signal } as const;
     try {
-      const answer = await this.#ask(from, `manifests/${reference}`, how);
-      answer.resume();
-      const digest = String(answer.headers['docker-content-digest'] ?? '');
+      const response = await this.#request(from, `manifests/${reference}`, how);
+      response.resume();
+      const digest = String(response.headers['docker-content-digest'] ?? '');
       return isDigest(digest) ? digest : undefined;
     } catch {
       signal.throwIfAborted();
@@ -66,8 +66,8 @@ export class RegistryClient {
    * or ServiceUnavailable.
    */
   async manifest(from: Repository, reference: string, signal: AbortSignal): Promise<FoundManifest> {
-    const answer = await this.#ask(from, `manifests/${reference}`, { headers: { accept }, signal });
-    const bytes = await readBody(answer, maxManifestBytes);
+    const response = await this.#request(from, `manifests/${reference}`, { headers: { accept }, signal });
+    const bytes = await readBody(response, maxManifestBytes);
     if ((digestAs(reference, bytes) ?? reference) !== reference)
       throw new ApiError(
         'BadRequest',
@@ -83,20 +83,20 @@ export class RegistryClient {
   blob(from: Repository, digest: string, offset: number, signal: AbortSignal): Promise<IncomingMessage> {
     const headers: Record<string, string> = { 'accept-encoding': 'identity' };
     if (offset > 0) headers['range'] = `bytes=${offset}-`;
-    return this.#ask(from, `blobs/${digest}`, { headers, signal });
+    return this.#request(from, `blobs/${digest}`, { headers, signal });
   }
 
-  async #ask(from: Repository, path: string, exchange: Exchange): Promise<IncomingMessage> {
+  async #request(from: Repository, path: string, exchange: Exchange): Promise<IncomingMessage> {
     const { endpoint } = from;
     let url = new URL(`${endpoint.url}/${endpoint.repository}/${path}`);
     // The `ns` parameter identifies the upstream registry to a mirror that serves several.
     if (endpoint.mirrorOf !== undefined) url.searchParams.set('ns', endpoint.mirrorOf);
     for (let hops = 0; hops <= maxRedirects; hops++) {
-      const answer = await this.#authorized(url, from, exchange);
-      if (answer.statusCode === 200 || answer.statusCode === 206) return answer;
-      if (!isRedirect(answer)) throw await refusal(answer, hostOf(from));
-      answer.resume();
-      url = new URL(answer.headers.location ?? '', url);
+      const response = await this.#authorized(url, from, exchange);
+      if (response.statusCode === 200 || response.statusCode === 206) return response;
+      if (!isRedirect(response)) throw await registryError(response, hostOf(from));
+      response.resume();
+      url = new URL(response.headers.location ?? '', url);
       // Content requested by digest is verified, so it may be redirected to plain HTTP.
       const isPinned = path.includes(':');
       if (url.protocol !== 'https:' && !isPinned && this.#connections.isStrict(url, endpoint.url))
@@ -122,23 +122,25 @@ export class RegistryClient {
       return this.#connections.exchange(url, { ...exchange, headers, namedBy: registry });
     };
     const known = this.#headers.get(key);
-    const answer = await ask(known);
-    const challenge = answer.headers['www-authenticate'];
-    if (answer.statusCode !== 401 || challenge === undefined) return answer;
-    const wish = {
+    const response = await ask(known);
+    const challenge = response.headers['www-authenticate'];
+    if (response.statusCode !== 401 || challenge === undefined) return response;
+    const authRequest = {
       registry: isRegistry ? registry : url.origin,
       repository,
       signal: exchange.signal,
       ...own,
     };
-    const header = await answerChallenge(this.#connections, challenge, wish).catch((error: unknown) => {
-      answer.resume();
-      throw error;
-    });
+    const header = await answerChallenge(this.#connections, challenge, authRequest).catch(
+      (error: unknown) => {
+        response.resume();
+        throw error;
+      },
+    );
     // Compare with the header that this request sent, because a concurrent request may have updated the
     // cache.
-    if (header === undefined || header === known) return answer;
-    answer.resume();
+    if (header === undefined || header === known) return response;
+    response.resume();
     this.#headers.set(key, header);
     return ask(header);
   }

@@ -9,9 +9,9 @@ import { ApiError } from '../../../api/meta/api-error.ts';
 import { readBody } from '../../../client/transport/bounded-body.ts';
 import type { Connections, Exchange } from './connections.ts';
 import type { Credential } from './credentials.ts';
-import { refusal } from './refusal.ts';
+import { registryError } from './refusal.ts';
 
-export interface LoginWish {
+export interface RegistryAuthRequest {
   /** The URL of the registry that sent the challenge. */
   registry: string;
   repository: string;
@@ -27,19 +27,19 @@ const maxChallengeLength = 4096;
 export async function answerChallenge(
   connections: Connections,
   challenge: string,
-  wish: LoginWish,
+  authRequest: RegistryAuthRequest,
 ): Promise<string | undefined> {
-  const { login } = wish;
+  const { login } = authRequest;
   if (login?.registryToken !== undefined) return `Bearer ${login.registryToken}`;
   const bearer = challengeFields(challenge, 'bearer');
-  if (bearer?.['realm'] !== undefined) return tokenFor(connections, bearer, wish);
+  if (bearer?.['realm'] !== undefined) return tokenFor(connections, bearer, authRequest);
   return challengeFields(challenge, 'basic') && login?.auth !== undefined ? `Basic ${login.auth}` : undefined;
 }
 
 async function tokenFor(
   connections: Connections,
   { realm = '', service, scope }: Record<string, string>,
-  { registry, repository, login, signal }: LoginWish,
+  { registry, repository, login, signal }: RegistryAuthRequest,
 ): Promise<string | undefined> {
   const url = URL.canParse(realm) ? new URL(realm) : undefined;
   const isSafe =
@@ -62,7 +62,7 @@ async function tokenFor(
     namedBy: registry,
   });
   if (answer.statusCode !== 200)
-    throw await refusal(answer, `failed to get a registry token from ${url.host}`);
+    throw await registryError(answer, `failed to get a registry token from ${url.host}`);
   const token = tokenIn(await readBody(answer, maxTokenBytes));
   return token === undefined ? undefined : `Bearer ${token}`;
 }

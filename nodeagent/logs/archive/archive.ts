@@ -3,7 +3,7 @@
  * nodes or an S3-compatible bucket. Any file in it may have been written by another node.
  */
 /** A store of named files. Names are relative paths whose components the caller has validated. */
-export interface Archive {
+export interface LogArchive {
   /** Writes a file, replacing any existing file with that name. */
   put(name: string, bytes: Buffer): Promise<void>;
   /**

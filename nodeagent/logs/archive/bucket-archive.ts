@@ -5,9 +5,9 @@
 import { readFile } from 'node:fs/promises';
 import { AwsClient } from 'aws4fetch';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import type { Archive } from './archive.ts';
+import type { LogArchive } from './archive.ts';
 
-export interface BucketPlace {
+export interface BucketLocation {
   bucket: string;
   /** The key prefix, without leading or trailing slashes. May be empty. */
   prefix: string;
@@ -16,20 +16,20 @@ export interface BucketPlace {
 const timeoutMs = 30_000;
 const maxErrorLetters = 300;
 
-export class BucketArchive implements Archive {
-  readonly #place: BucketPlace;
+export class BucketArchive implements LogArchive {
+  readonly #place: BucketLocation;
   readonly #credentialsFile: string | undefined;
   /** The number of keys per list response. S3 returns at most 1000. */
   readonly #pageSize: number;
 
-  constructor(place: BucketPlace, credentialsFile: string | undefined, pageSize = 1000) {
+  constructor(place: BucketLocation, credentialsFile: string | undefined, pageSize = 1000) {
     this.#place = place;
     this.#credentialsFile = credentialsFile;
     this.#pageSize = pageSize;
   }
 
   async put(name: string, bytes: Buffer): Promise<void> {
-    await this.#ask(this.#keyOf(name), { method: 'PUT', body: new Uint8Array(bytes) });
+    await this.#request(this.#keyOf(name), { method: 'PUT', body: new Uint8Array(bytes) });
   }
 
   async list(prefix: string): Promise<string[]> {
@@ -42,7 +42,7 @@ export class BucketArchive implements Archive {
         prefix: this.#keyOf(prefix),
       });
       if (token !== '') query.set('continuation-token', token);
-      const xml = await (await this.#ask(`?${query}`, { method: 'GET' })).text();
+      const xml = await (await this.#request(`?${query}`, { method: 'GET' })).text();
       for (const [, key = ''] of xml.matchAll(/<Key>([^<]*)<\/Key>/g))
         names.push(decodeURIComponent(key).slice(this.#keyOf('').length));
       token = /<NextContinuationToken>([^<]+)</.exec(xml)?.[1];
@@ -51,7 +51,7 @@ export class BucketArchive implements Archive {
   }
 
   async get(name: string): Promise<Buffer> {
-    const answer = await this.#ask(this.#keyOf(name), { method: 'GET' });
+    const answer = await this.#request(this.#keyOf(name), { method: 'GET' });
     return Buffer.from(await answer.arrayBuffer());
   }
 
@@ -63,7 +63,7 @@ export class BucketArchive implements Archive {
    * Sends a signed request to the bucket. On failure, throws ApiError ServiceUnavailable with the store's
    * error.
    */
-  async #ask(path: string, init: { method: string; body?: Uint8Array<ArrayBuffer> }): Promise<Response> {
+  async #request(path: string, init: { method: string; body?: Uint8Array<ArrayBuffer> }): Promise<Response> {
     const { client, endpoint } = await this.#connect();
     const url = `${endpoint}/${this.#place.bucket}${path.startsWith('?') ? '' : '/'}${path}`;
     const answer = await client

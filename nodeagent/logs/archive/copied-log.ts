@@ -7,8 +7,8 @@ import { gunzip } from 'node:zlib';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { type LogEntry, type LogFormat, LogLines } from '../log-lines.ts';
 import { type LogQuery, printLog } from '../log-reader.ts';
-import type { Archive } from './archive.ts';
-import type { Piece } from './new-pieces.ts';
+import type { LogArchive } from './archive.ts';
+import type { LogChunk } from './new-pieces.ts';
 
 /** Identifies the container that a log belongs to. The names were validated when the task was created. */
 export interface LogOwner {
@@ -35,7 +35,7 @@ const endings: Record<LogFormat, string> = { 'k8s-file': 'log', plain: 'txt' };
 export function copyName(
   owner: LogOwner,
   { start, format }: { start: number; format: LogFormat },
-  { next, fromMs }: Piece,
+  { next, fromMs }: LogChunk,
 ): string {
   const number = String(next.pieces - 1).padStart(8, '0');
   return `${directoryOf(owner)}${start}/${number}-${fromMs}.${endings[format]}.gz`;
@@ -67,7 +67,7 @@ export interface CopyQuery extends LogQuery {
  * there is none.
  */
 export async function copiedLog(
-  archive: Archive,
+  archive: LogArchive,
   owner: LogOwner,
   { previous, offsetBytes = 0, notBeforeMs = 0, ...query }: CopyQuery,
 ): Promise<AsyncGenerator<Buffer>> {
@@ -102,7 +102,7 @@ function copyOf(name: string, prefix: string): Copy[] {
 }
 
 async function* entriesOf(
-  archive: Archive,
+  archive: LogArchive,
   copies: readonly Copy[],
   { tailLines, sinceMs = 0 }: LogQuery,
 ): AsyncGenerator<LogEntry[]> {
@@ -115,7 +115,7 @@ async function* entriesOf(
 }
 
 async function* lastLines(
-  archive: Archive,
+  archive: LogArchive,
   copies: readonly Copy[],
   count: number,
 ): AsyncGenerator<LogEntry[]> {
@@ -131,7 +131,7 @@ async function* lastLines(
   yield* parts;
 }
 
-async function entriesIn(archive: Archive, { name, format }: Copy): Promise<LogEntry[]> {
+async function entriesIn(archive: LogArchive, { name, format }: Copy): Promise<LogEntry[]> {
   const bytes = await promisify(gunzip)(await archive.get(name), { maxOutputLength: maxCopyBytes });
   const lines = new LogLines(format);
   return [...lines.push(bytes), ...lines.flush()];

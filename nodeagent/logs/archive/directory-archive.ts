@@ -1,9 +1,9 @@
 /** A log archive in a directory, usually a network file system that all nodes mount. */
 import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { Archive } from './archive.ts';
+import type { LogArchive } from './archive.ts';
 
-export class DirectoryArchive implements Archive {
+export class DirectoryArchive implements LogArchive {
   readonly #directory: string;
 
   constructor(directory: string) {

@@ -9,12 +9,12 @@ import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import type { TaskRecord } from '../../task/task-record.ts';
-import type { KeptLogs } from '../kept-logs.ts';
+import type { RetainedLogs } from '../kept-logs.ts';
 import { type LogPaths, logPaths } from '../log-files.ts';
 import type { LogFormat } from '../log-lines.ts';
-import type { Archive } from './archive.ts';
+import type { LogArchive } from './archive.ts';
 import { copyName, type LogOwner } from './copied-log.ts';
-import { logStart, newPieces, type Piece, type Position } from './new-pieces.ts';
+import { logStart, uncopiedChunks, type LogChunk, type LogCheckpoint } from './new-pieces.ts';
 
 /** Identifies the log of one run of a container. */
 export interface CopiedLog {
@@ -31,11 +31,11 @@ export interface LogDestination {
   mark: string;
   maxPieceBytes: number;
   /** Sends a chunk of a log. If it throws, the chunk is retried. */
-  send(log: CopiedLog, piece: Piece): Promise<void>;
+  send(log: CopiedLog, piece: LogChunk): Promise<void>;
 }
 
 /** Returns a destination that writes to the log archive. Sending a chunk twice overwrites the first copy. */
-export function intoArchive(archive: Archive): LogDestination {
+export function intoArchive(archive: LogArchive): LogDestination {
   return {
     mark: 'copied',
     maxPieceBytes: 4 * 1024 ** 2,
@@ -49,7 +49,7 @@ export interface LogCopierOptions {
   logDirectory: string;
   format: LogFormat;
   records: () => TaskRecord[];
-  keptLogs: Pick<KeptLogs, 'find'>;
+  keptLogs: Pick<RetainedLogs, 'find'>;
   clock: Clock;
   logger: Logger;
 }
@@ -106,7 +106,7 @@ export class LogCopier {
     const { mark, maxPieceBytes } = destination;
     const stateFile = `${paths.current(log.start)}.${mark}`;
     const position = await positionIn(stateFile);
-    for await (const piece of newPieces({ ...log, paths, isOver, maxPieceBytes }, position)) {
+    for await (const piece of uncopiedChunks({ ...log, paths, isOver, maxPieceBytes }, position)) {
       await destination.send(log, piece);
       await writeFile(`${stateFile}.part`, JSON.stringify(piece.next), { mode: 0o600 });
       await rename(`${stateFile}.part`, stateFile);
@@ -118,9 +118,9 @@ export class LogCopier {
  * Reads a checkpoint. If it is unreadable, as after a power failure, copying starts over: lines may be
  * duplicated but are not lost.
  */
-async function positionIn(stateFile: string): Promise<Position> {
+async function positionIn(stateFile: string): Promise<LogCheckpoint> {
   try {
-    return JSON.parse(await readFile(stateFile, 'utf8')) as Position;
+    return JSON.parse(await readFile(stateFile, 'utf8')) as LogCheckpoint;
   } catch {
     return logStart;
   }

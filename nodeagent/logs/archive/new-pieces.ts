@@ -9,7 +9,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import type { LogPaths } from '../log-files.ts';
 import { type LogFormat, parseEntry } from '../log-lines.ts';
 
-export interface Position {
+export interface LogCheckpoint {
   /** The number of chunks copied so far. */
   pieces: number;
   /** The number of bytes already read from the file whose first bytes are `head` (base64). */
@@ -19,14 +19,14 @@ export interface Position {
   time: string;
 }
 
-export const logStart: Position = { pieces: 0, offset: 0, head: '', time: '' };
+export const logStart: LogCheckpoint = { pieces: 0, offset: 0, head: '', time: '' };
 
-export interface Piece {
+export interface LogChunk {
   bytes: Buffer;
   /** The timestamp of the chunk's first line. 0 for plain-text logs. */
   fromMs: number;
   /** The position just after this chunk. */
-  next: Position;
+  next: LogCheckpoint;
 }
 
 export interface WrittenLog {
@@ -41,7 +41,7 @@ export interface WrittenLog {
 const headBytes = 64;
 const newline = 0x0a;
 
-export async function* newPieces(log: WrittenLog, position: Position): AsyncGenerator<Piece> {
+export async function* uncopiedChunks(log: WrittenLog, position: LogCheckpoint): AsyncGenerator<LogChunk> {
   const files = await openAll(log);
   try {
     const known = position.offset === 0 ? -1 : await findFile(files, position);
@@ -87,7 +87,7 @@ async function areStill(files: readonly FileHandle[], names: readonly string[]):
 }
 
 /** Returns the index of the newest file that starts with `head` and has at least `offset` bytes, or -1. */
-async function findFile(files: readonly FileHandle[], { head, offset }: Position): Promise<number> {
+async function findFile(files: readonly FileHandle[], { head, offset }: LogCheckpoint): Promise<number> {
   for (let index = files.length - 1; index >= 0; index--) {
     const file = files[index];
     if (file && (await file.stat()).size >= offset && (await headOf(file, offset)) === head) return index;
@@ -102,12 +102,12 @@ async function headOf(file: FileHandle, offset: number): Promise<string> {
 }
 
 interface FilePart extends Pick<WrittenLog, 'format' | 'maxPieceBytes'> {
-  from: Position;
+  from: LogCheckpoint;
   isGrowing: boolean;
   copiedUntil: string;
 }
 
-async function* piecesOf(file: FileHandle, part: FilePart): AsyncGenerator<Piece> {
+async function* piecesOf(file: FileHandle, part: FilePart): AsyncGenerator<LogChunk> {
   const { format, maxPieceBytes, isGrowing, copiedUntil } = part;
   let { offset, pieces, time } = part.from;
   for (;;) {

@@ -1,23 +1,23 @@
 /** Parses the `--log-archive` flag and opens the archive that it specifies. */
 import { isAbsolute } from 'node:path';
-import type { Archive } from './archive.ts';
+import type { LogArchive } from './archive.ts';
 import { BucketArchive } from './bucket-archive.ts';
 import { DirectoryArchive } from './directory-archive.ts';
 
-export type ArchivePlace = { directory: string } | { bucket: string; prefix: string };
+export type ArchiveLocation = { directory: string } | { bucket: string; prefix: string };
 
 /**
  * Parses an absolute directory such as `/srv/logs`, or `s3://bucket/prefix`. Returns undefined for anything
  * else.
  */
-export function archivePlace(text: string): ArchivePlace | undefined {
+export function parseArchiveLocation(text: string): ArchiveLocation | undefined {
   if (isAbsolute(text)) return { directory: text };
   const [, bucket, prefix = ''] =
     /^s3:\/\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:\/([\w./=-]*))?$/.exec(text) ?? [];
   return bucket === undefined ? undefined : { bucket, prefix: prefix.replace(/^\/+|\/+$/g, '') };
 }
 
-export function openArchive(place: ArchivePlace, credentialsFile?: string): Archive {
+export function openArchive(place: ArchiveLocation, credentialsFile?: string): LogArchive {
   if ('directory' in place) return new DirectoryArchive(place.directory);
   return new BucketArchive(place, credentialsFile);
 }

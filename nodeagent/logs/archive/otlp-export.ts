@@ -10,7 +10,7 @@ import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { type LogEntry, type LogFormat, LogLines } from '../log-lines.ts';
 import type { CopiedLog, LogDestination } from './log-copier.ts';
-import type { Piece } from './new-pieces.ts';
+import type { LogChunk } from './new-pieces.ts';
 
 export interface OtlpOptions {
   url: URL;
@@ -58,7 +58,7 @@ export class OtlpExport implements LogDestination {
    * Sends a chunk of a log. On a retryable failure, throws ApiError ServiceUnavailable with the receiver's
    * response.
    */
-  async send(log: CopiedLog, piece: Piece): Promise<void> {
+  async send(log: CopiedLog, piece: LogChunk): Promise<void> {
     const { url, headersFile, logger } = this.#options;
     const own = headersFile === undefined ? [] : headersIn(await readFile(headersFile, 'utf8'), headersFile);
     const answer = await fetch(url, {
@@ -70,16 +70,16 @@ export class OtlpExport implements LogDestination {
     }).catch((error: Error) => {
       throw unavailable(url, `${error.message}${error.cause ? `: ${error.cause}` : ''}`);
     });
-    const said = `${answer.status} ${(await answer.text().catch(() => '')).slice(0, maxErrorLetters)}`;
+    const responseSummary = `${answer.status} ${(await answer.text().catch(() => '')).slice(0, maxErrorLetters)}`;
     if (answer.ok) return;
-    if (!finalStatuses.includes(answer.status)) throw unavailable(url, said);
+    if (!finalStatuses.includes(answer.status)) throw unavailable(url, responseSummary);
     logger.warn(
-      { ...log.owner, answer: said },
+      { ...log.owner, answer: responseSummary },
       'the OTLP log receiver permanently rejected a batch of lines; dropping the batch',
     );
   }
 
-  #requestOf({ owner, job, start, format }: CopiedLog, { bytes, next }: Piece): object {
+  #requestOf({ owner, job, start, format }: CopiedLog, { bytes, next }: LogChunk): object {
     const { node, cell, clock } = this.#options;
     const resource = attributesOf({
       'service.name': job ?? owner.task,

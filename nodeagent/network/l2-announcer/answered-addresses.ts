@@ -9,20 +9,20 @@
  */
 import type { Service } from '../../../api/kinds/resources.ts';
 import {
-  allottedAddresses,
-  answeringNodeAnnotation,
-  answersForSeconds,
+  allocatedAddresses,
+  announcingNodeAnnotation,
+  announcerTimeoutSeconds,
 } from '../../../api/kinds/services/load-balancer.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { familyOf } from '../../../lib/ip-address.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { runCommand, tryCommand } from '../../command.ts';
-import { familyWords } from '../ip-family.ts';
+import { familySyntax } from '../ip-family.ts';
 import { announce, isAnsweredElsewhere } from './announce.ts';
 import { deviceOf, type KernelLink, linkNetworks, networksText } from './links.ts';
 
-export interface AnsweredAddressesOptions {
+export interface L2AnnouncerOptions {
   data: { readonly isKnown: boolean; services(): Service[]; onChange(listener: () => void): void };
   /** The name of this node. */
   node: string;
@@ -30,7 +30,7 @@ export interface AnsweredAddressesOptions {
   clock: Clock;
 }
 
-const renewMs = (answersForSeconds * 1000) / 4;
+const renewMs = (announcerTimeoutSeconds * 1000) / 4;
 /** How often to check the interfaces while the node announces no addresses. */
 const idleMs = 30_000;
 
@@ -40,23 +40,23 @@ const idleMs = 30_000;
  * a source address.
  */
 const terms = {
-  4: `valid_lft ${answersForSeconds} preferred_lft ${answersForSeconds}`,
-  6: `valid_lft ${answersForSeconds} preferred_lft 0 nodad noprefixroute`,
+  4: `valid_lft ${announcerTimeoutSeconds} preferred_lft ${announcerTimeoutSeconds}`,
+  6: `valid_lft ${announcerTimeoutSeconds} preferred_lft 0 nodad noprefixroute`,
 } as const;
 
-const alone = (address: string): string => `${address}/${familyWords(address).bits}`;
+const alone = (address: string): string => `${address}/${familySyntax(address).bits}`;
 
-export class AnsweredAddresses {
-  readonly #options: AnsweredAddressesOptions;
+export class L2Announcer {
+  readonly #options: L2AnnouncerOptions;
   readonly #loop: Loop;
   readonly #listeners: (() => void)[] = [];
   /** Maps each announced address to its interface. */
   #held: ReadonlyMap<string, string> = new Map();
   #links = '';
   /** The monotonic time of the node's last successful contact with an API server. */
-  #heardMs = Number.NEGATIVE_INFINITY;
+  #lastContactMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: AnsweredAddressesOptions) {
+  constructor(options: L2AnnouncerOptions) {
     const { clock, logger } = options;
     this.#options = options;
     this.#loop = new Loop({
@@ -80,7 +80,7 @@ export class AnsweredAddresses {
 
   /** Records that the node has just contacted an API server successfully. */
   heard(): void {
-    this.#heardMs = this.#options.clock.monotonicMs();
+    this.#lastContactMs = this.#options.clock.monotonicMs();
   }
 
   /** Calls `listener` when `links` or `isAnswering` changes. */
@@ -109,8 +109,8 @@ export class AnsweredAddresses {
     const { data, node } = this.#options;
     const own = data
       .services()
-      .filter(({ metadata }) => metadata.annotations?.[answeringNodeAnnotation] === node);
-    const addresses = own.flatMap(allottedAddresses);
+      .filter(({ metadata }) => metadata.annotations?.[announcingNodeAnnotation] === node);
+    const addresses = own.flatMap(allocatedAddresses);
     return [...new Set(addresses.filter((address) => familyOf(address) !== undefined))];
   }
 
@@ -122,9 +122,9 @@ export class AnsweredAddresses {
       const device = deviceOf(networks, address);
       return device === undefined ? [] : [[address, device] as const];
     });
-    const held = new Map(await this.#withoutRivals(wanted));
+    const held = new Map(await this.#withoutConflicts(wanted));
     const before = this.#held;
-    await this.#have(held);
+    await this.#assign(held);
     const links = networksText(networks);
     const isOther = links !== this.#links || before.size > 0 !== held.size > 0;
     this.#links = links;
@@ -132,21 +132,21 @@ export class AnsweredAddresses {
     return held.size > 0 ? renewMs : idleMs;
   }
 
-  async #withoutRivals(wanted: readonly (readonly [string, string])[]): Promise<typeof wanted> {
-    const isCutOff = this.#options.clock.monotonicMs() - this.#heardMs > answersForSeconds * 1000;
+  async #withoutConflicts(wanted: readonly (readonly [string, string])[]): Promise<typeof wanted> {
+    const isCutOff = this.#options.clock.monotonicMs() - this.#lastContactMs > announcerTimeoutSeconds * 1000;
     if (!isCutOff) return wanted;
     const taken = await Promise.all(wanted.map((each) => isAnsweredElsewhere(...each)));
     return wanted.filter((_, index) => !taken[index]);
   }
 
-  async #have(held: ReadonlyMap<string, string>): Promise<void> {
+  async #assign(held: ReadonlyMap<string, string>): Promise<void> {
     const before = this.#held;
     const gone = [...before].filter(([address, device]) => held.get(address) !== device);
     for (const [address, device] of gone)
       await tryCommand('ip', ['address', 'delete', alone(address), 'dev', device]);
     const lines = [...held].map(
       ([address, device]) =>
-        `address replace ${alone(address)} dev ${device} ${terms[familyWords(address).family]}\n`,
+        `address replace ${alone(address)} dev ${device} ${terms[familySyntax(address).family]}\n`,
     );
     if (lines.length > 0) await runCommand('ip', ['-batch', '-'], { input: lines.join('') });
     this.#held = held;

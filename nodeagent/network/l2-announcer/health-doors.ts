@@ -8,16 +8,16 @@ import type { EndpointSlice, Service } from '../../../api/kinds/resources.ts';
 import { hasHealthPort } from '../../../api/kinds/services/node-ports.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { isReady } from '../../dns/zone.ts';
-import { familyWords, ofFamily } from '../ip-family.ts';
+import { familySyntax, ofFamily } from '../ip-family.ts';
 
-export interface HealthDoorsOptions {
+export interface HealthCheckServersOptions {
   node: string;
   /** The node address to listen on. A dual-stack node has one instance per address. */
   nodeAddress: string;
   logger: Logger;
 }
 
-interface Door {
+interface HealthCheckServer {
   server: Server;
   service: { namespace: string; name: string };
   localEndpoints: number;
@@ -25,11 +25,11 @@ interface Door {
 
 type SlicesOf = (namespace: string, service: string) => readonly EndpointSlice[];
 
-export class HealthDoors {
-  readonly #options: HealthDoorsOptions;
-  readonly #doors = new Map<number, Door>();
+export class HealthCheckServers {
+  readonly #options: HealthCheckServersOptions;
+  readonly #servers = new Map<number, HealthCheckServer>();
 
-  constructor(options: HealthDoorsOptions) {
+  constructor(options: HealthCheckServersOptions) {
     this.#options = options;
   }
 
@@ -45,32 +45,36 @@ export class HealthDoors {
           : [],
       ),
     );
-    for (const port of this.#doors.keys()) if (!wanted.has(port)) this.#close(port);
+    for (const port of this.#servers.keys()) if (!wanted.has(port)) this.#close(port);
     for (const [port, service] of wanted) {
       const localEndpoints = this.#count(slicesOf(service.namespace, service.name));
-      const door = this.#doors.get(port) ?? (await this.#open(port));
-      if (door) Object.assign(door, { service, localEndpoints });
+      const healthCheck = this.#servers.get(port) ?? (await this.#open(port));
+      if (healthCheck) Object.assign(healthCheck, { service, localEndpoints });
     }
   }
 
   stop(): void {
-    for (const port of this.#doors.keys()) this.#close(port);
+    for (const port of this.#servers.keys()) this.#close(port);
   }
 
   #count(slices: readonly EndpointSlice[]): number {
     const own = slices.flatMap(({ endpoints }) =>
       endpoints.filter((endpoint) => endpoint.nodeName === this.#options.node && isReady(endpoint)),
     );
-    const { family } = familyWords(this.#options.nodeAddress);
+    const { family } = familySyntax(this.#options.nodeAddress);
     const addresses = own.flatMap((endpoint) => endpoint.addresses);
     return new Set(ofFamily(addresses, family)).size;
   }
 
-  async #open(port: number): Promise<Door | undefined> {
+  async #open(port: number): Promise<HealthCheckServer | undefined> {
     const { nodeAddress, logger } = this.#options;
-    const door: Door = { server: createServer(), service: { namespace: '', name: '' }, localEndpoints: 0 };
-    door.server.on('request', (_request, response) => {
-      const { service, localEndpoints } = door;
+    const healthCheck: HealthCheckServer = {
+      server: createServer(),
+      service: { namespace: '', name: '' },
+      localEndpoints: 0,
+    };
+    healthCheck.server.on('request', (_request, response) => {
+      const { service, localEndpoints } = healthCheck;
       const headers = {
         'content-type': 'application/json',
         'x-load-balancing-endpoint-weight': String(localEndpoints),
@@ -79,8 +83,8 @@ export class HealthDoors {
       response.end(JSON.stringify({ service, localEndpoints, serviceProxyHealthy: true }));
     });
     try {
-      door.server.listen({ host: nodeAddress, port });
-      await once(door.server, 'listening');
+      healthCheck.server.listen({ host: nodeAddress, port });
+      await once(healthCheck.server, 'listening');
     } catch (error) {
       logger.warn(
         { port, err: error },
@@ -88,13 +92,13 @@ export class HealthDoors {
       );
       return undefined;
     }
-    this.#doors.set(port, door);
-    return door;
+    this.#servers.set(port, healthCheck);
+    return healthCheck;
   }
 
   #close(port: number): void {
-    const server = this.#doors.get(port)?.server;
-    this.#doors.delete(port);
+    const server = this.#servers.get(port)?.server;
+    this.#servers.delete(port);
     server?.close();
     server?.closeAllConnections();
   }

@@ -4,7 +4,7 @@
  * and rules that select the same pods share an address set. Pure functions.
  */
 import { createHash } from 'node:crypto';
-import { blockRanges, merged } from '../../../api/kinds/networking/policies/address-block.ts';
+import { blockRanges, mergeRanges } from '../../../api/kinds/networking/policies/address-block.ts';
 import {
   type Allowance,
   type Direction,
@@ -16,7 +16,7 @@ import {
 import type { PeerGroup } from '../../../api/kinds/networking/policies/peer-groups.ts';
 import type { NetworkPolicy, Task } from '../../../api/kinds/resources.ts';
 import { rangeFamily, spanText } from '../../../lib/ip-address.ts';
-import { type FamilyWords, ofFamily, wordsOf } from '../ip-family.ts';
+import { type FamilySyntax, ofFamily, syntaxByFamily } from '../ip-family.ts';
 
 export interface AddressSet {
   /** Whether the elements are address and port pairs (`10.64.0.5 . 8080`) instead of plain addresses. */
@@ -29,7 +29,7 @@ export interface AddressSet {
  * task's address to its chain.
  */
 export interface PolicyTable {
-  words: FamilyWords;
+  words: FamilySyntax;
   sets: Map<string, AddressSet>;
   chains: Map<string, readonly string[]>;
   ingress: Map<string, string>;
@@ -51,7 +51,7 @@ export interface PolicyFacts {
 
 export function decideTable(
   { tasks, policiesIn, elementsOf }: PolicyFacts,
-  words: FamilyWords = wordsOf[4],
+  words: FamilySyntax = syntaxByFamily[4],
 ): PolicyTable {
   const table = emptyTable(words);
   const isOfFamily = (element: string): boolean =>
@@ -78,7 +78,7 @@ export function decideTable(
   return table;
 }
 
-export function emptyTable(words: FamilyWords): PolicyTable {
+export function emptyTable(words: FamilySyntax): PolicyTable {
   return { words, sets: new Map(), chains: new Map(), ingress: new Map(), egress: new Map() };
 }
 
@@ -88,7 +88,7 @@ const setName = ({ id }: PeerGroup): string => `peers_${id}`;
  * Returns a chain's rules: allowed packets return, and the rest are dropped. Dropping makes the client retry,
  * which succeeds once a newly started pod is in the address sets.
  */
-function rulesOf({ allowances }: Isolation, direction: Direction, words: FamilyWords): string[] {
+function rulesOf({ allowances }: Isolation, direction: Direction, words: FamilySyntax): string[] {
   const other = `${words.nft} ${direction === 'Ingress' ? 'saddr' : 'daddr'}`;
   const allowing = allowances.flatMap(({ peers, ports }: Allowance) =>
     peerMatches(peers, other, words).flatMap((peer) =>
@@ -98,10 +98,10 @@ function rulesOf({ allowances }: Isolation, direction: Direction, words: FamilyW
   return [...new Set(allowing).values(), 'drop'];
 }
 
-function peerMatches(peers: readonly Peer[] | undefined, other: string, { family }: FamilyWords): string[] {
+function peerMatches(peers: readonly Peer[] | undefined, other: string, { family }: FamilySyntax): string[] {
   if (!peers) return [''];
   const all = peers.flatMap((peer) => ('block' in peer ? blockRanges(peer.block) : []));
-  const blocks = merged(all.filter((range) => rangeFamily(range) === family));
+  const blocks = mergeRanges(all.filter((range) => rangeFamily(range) === family));
   const groups = peers.flatMap((peer) => ('group' in peer ? [peer.group] : []));
   return [
     ...(blocks.length > 0 ? [`${other} { ${blocks.map(spanText).join(', ')} }`] : []),
@@ -117,7 +117,7 @@ function portMatches(ports: readonly PortRange[] | undefined): string[] {
   if (!ports) return [''];
   return (['TCP', 'UDP', 'SCTP'] as const).flatMap((protocol) => {
     const own = ports.filter((port) => port.protocol === protocol);
-    const ranges = merged(
+    const ranges = mergeRanges(
       own.map(({ first, last }) => ({ base: BigInt(first), size: BigInt(last - first + 1) })),
     );
     const texts = ranges.map(({ base, size }) => (size === 1n ? `${base}` : `${base}-${base + size - 1n}`));

@@ -6,14 +6,20 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { type Direction, isolationOf } from '../../../api/kinds/networking/policies/isolation.ts';
-import { type Attempt, allowedBy } from '../../../api/kinds/networking/policies/judge.ts';
+import { type ConnectionAttempt, allowedBy } from '../../../api/kinds/networking/policies/judge.ts';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { type Clock, sleep, systemClock } from '../../../lib/clock.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { runCommand, tryCommand } from '../../command.ts';
 import { tryStartCommand } from '../../start-command.ts';
-import { type Addresses, allAddresses, type FamilyWords, familyWords, wordsOf } from '../ip-family.ts';
+import {
+  type Addresses,
+  allAddresses,
+  type FamilySyntax,
+  familySyntax,
+  syntaxByFamily,
+} from '../ip-family.ts';
 import { taskBridge } from '../service-table.ts';
 import { decideTable, type LocalTask, type PolicyTable } from './decide-table.ts';
 import { PolicyData, type PolicyDataOptions } from './policy-data.ts';
@@ -39,7 +45,7 @@ export interface NodePoliciesOptions extends Omit<PolicyDataOptions, 'clock'> {
  */
 const intervalMs = 60_000;
 /** How long a task's start waits for the network policies to load before it fails and is retried. */
-const patienceMs = 5_000;
+const loadTimeoutMs = 5_000;
 
 export class NodePolicies {
   readonly #options: NodePoliciesOptions;
@@ -52,7 +58,7 @@ export class NodePolicies {
   #running: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;
   /** The table last installed for each IP family. If there is no entry, the table is rebuilt in full. */
-  readonly #tables = new Map<FamilyWords, PolicyTable>();
+  readonly #tables = new Map<FamilySyntax, PolicyTable>();
   /** Whether the tables have been removed because there are no policies. */
   #isCleared = false;
   #bridge = '';
@@ -64,7 +70,7 @@ export class NodePolicies {
     this.#data = new PolicyData({ ...options, clock });
     this.#loop = new Loop({
       name: 'network-policies',
-      step: () => this.#look(),
+      step: () => this.#resync(),
       intervalMs,
       clock,
       logger,
@@ -98,7 +104,7 @@ export class NodePolicies {
     await this.#startData();
     if (!this.#data.isKnown) {
       if (isDeepStrictEqual(allAddresses(record), allAddresses(addresses))) return;
-      await Promise.race([this.#data.whenKnown(), sleep(this.#clock, patienceMs)]);
+      await Promise.race([this.#data.whenKnown(), sleep(this.#clock, loadTimeoutMs)]);
       if (!this.#data.isKnown)
         throw new ApiError(
           'ServiceUnavailable',
@@ -124,7 +130,7 @@ export class NodePolicies {
       const task = this.#local().find((local) => local.address === own)?.task;
       const policies = this.#data.policiesIn(task?.metadata.namespace ?? '');
       const isolation = task && isolationOf(task, direction, policies);
-      const isIn: Attempt['isIn'] = (group, element) => this.#data.elementsOf(group).has(element);
+      const isIn: ConnectionAttempt['isIn'] = (group, element) => this.#data.elementsOf(group).has(element);
       const attempt = { address: other, protocol: 'TCP' as const, port: Number(port), isIn };
       return !isolation || allowedBy(isolation, attempt) !== undefined;
     };
@@ -146,7 +152,7 @@ export class NodePolicies {
     return this.#started;
   }
 
-  async #look(): Promise<void> {
+  async #resync(): Promise<void> {
     await this.#startData();
     // Load the policies even if no task is starting, because connections that the agent proxies depend on
     // them (see isAllowed).
@@ -182,8 +188,8 @@ export class NodePolicies {
     this.#isCleared = false;
     const tasks = this.#local();
     // Skip IP families in which no task has an address.
-    const families = new Set([...this.#tables.keys(), ...tasks.map(({ address }) => familyWords(address))]);
-    for (const words of families.size === 0 ? [wordsOf[4]] : families)
+    const families = new Set([...this.#tables.keys(), ...tasks.map(({ address }) => familySyntax(address))]);
+    for (const words of families.size === 0 ? [syntaxByFamily[4]] : families)
       await this.#put(
         decideTable(
           {
@@ -194,7 +200,7 @@ export class NodePolicies {
           words,
         ),
       );
-    await this.#leadOverBridge();
+    await this.#syncBridgeTable();
   }
 
   async #put(table: PolicyTable): Promise<void> {
@@ -212,7 +218,7 @@ export class NodePolicies {
     this.#tables.set(words, table);
   }
 
-  async #leadOverBridge(): Promise<void> {
+  async #syncBridgeTable(): Promise<void> {
     const taskRanges = this.#options.taskRanges();
     const mac = await macOf(taskBridge);
     if (taskRanges.length === 0 || mac === undefined) return;
@@ -223,7 +229,7 @@ export class NodePolicies {
   }
 }
 
-async function hasTable({ nft }: FamilyWords): Promise<boolean> {
+async function hasTable({ nft }: FamilySyntax): Promise<boolean> {
   const { exitCode } = await tryCommand('nft', ['list', 'chain', nft, policyTableName, 'forward']);
   return exitCode === 0;
 }

@@ -62,14 +62,14 @@ export class PolicyData {
   }
 
   async whenKnown(): Promise<void> {
-    await Promise.race([this.#policies.whenSynced(), this.#askWhetherTold()]);
+    await Promise.race([this.#policies.whenSynced(), this.#probePolicySupport()]);
   }
 
   /**
    * Assumes that there are no policies if the API server forbids listing them, as versions without network
    * policy support do. The informer keeps trying, because the server may be upgraded at any time.
    */
-  async #askWhetherTold(): Promise<void> {
+  async #probePolicySupport(): Promise<void> {
     try {
       await this.#client.list(NetworkPolicy, { limit: 1 });
     } catch (error) {

@@ -8,7 +8,7 @@
  *
  * Policies also apply to established connections, so a new policy cuts off any that it forbids.
  */
-import { familyWords } from '../ip-family.ts';
+import { familySyntax } from '../ip-family.ts';
 import type { AddressSet, PolicyTable } from './decide-table.ts';
 
 export const policyTableName = 'gantry-policies';
@@ -100,11 +100,11 @@ export function bridgeTable({ mac, taskRanges }: { mac: string; taskRanges: read
     `add table ${name}`,
     `add chain ${name} prerouting { type filter hook prerouting priority -300; policy accept; }`,
     // Leave IPv6 neighbor discovery on the bridge, because it stops working when routed.
-    ...(taskRanges.some((range) => familyWords(range).family === 6)
+    ...(taskRanges.some((range) => familySyntax(range).family === 6)
       ? [`add rule ${name} prerouting ${findingNeighbours} accept`]
       : []),
     ...taskRanges.map((range) => {
-      const { nft } = familyWords(range);
+      const { nft } = familySyntax(range);
       return `add rule ${name} prerouting meta pkttype other ${nft} saddr ${range} ${nft} daddr ${range} ether daddr set ${mac} meta pkttype set host`;
     }),
   ]);

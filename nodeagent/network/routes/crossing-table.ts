@@ -7,24 +7,24 @@
  * - `crossing` clamps the TCP MSS to the tunnel's MTU.
  * - `arriving` accepts tunnel packets only from nodes of the cluster.
  */
-import { familyWords } from '../ip-family.ts';
-import { tunnelDevices, type Way } from './decide-routes.ts';
+import { familySyntax } from '../ip-family.ts';
+import { tunnelDevices, type NodeRoute } from './decide-routes.ts';
 
-export const crossingTableName = 'gantry-nodes';
+export const interNodeTableName = 'gantry-nodes';
 
 /** The UDP port of the VXLAN tunnel. It avoids 4789 and 8472, which other programs use. */
 export const tunnelPort = 8473;
 
-export function crossingTable(own: string, ways: readonly Way[], others: readonly string[]): string {
+export function interNodeTable(own: string, ways: readonly NodeRoute[], others: readonly string[]): string {
   const ranges = [own, ...others].join(', ');
   const ends = ways.filter(({ isTunnelled }) => isTunnelled).map(({ address }) => address);
   const tunnel = ends.length > 0;
-  const { nft, multicast, family } = familyWords(own);
+  const { nft, multicast, family } = familySyntax(own);
   const tunnelDevice = tunnelDevices[family];
   return [
-    `add table ${nft} ${crossingTableName}`,
-    `delete table ${nft} ${crossingTableName}`,
-    `table ${nft} ${crossingTableName} {`,
+    `add table ${nft} ${interNodeTableName}`,
+    `delete table ${nft} ${interNodeTableName}`,
+    `table ${nft} ${interNodeTableName} {`,
     'chain leaving {',
     'type nat hook postrouting priority srcnat; policy accept;',
     `${nft} saddr ${own} ${nft} daddr != { ${ranges}, ${multicast} } masquerade`,

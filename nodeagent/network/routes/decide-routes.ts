@@ -16,7 +16,7 @@ import {
   parseRange,
   rangeOfAddress,
 } from '../../../lib/ip-address.ts';
-import { familyWords, wordsOf } from '../ip-family.ts';
+import { familySyntax, syntaxByFamily } from '../ip-family.ts';
 
 /** The fields that Gantry reads from a route in `ip -json route show`. */
 export interface KernelRoute {
@@ -39,7 +39,7 @@ export interface KernelTunnel {
   forwarding: readonly { mac: string; dst?: string }[];
 }
 
-export interface Way extends NodeRange {
+export interface NodeRoute extends NodeRange {
   isTunnelled: boolean;
 }
 
@@ -48,7 +48,7 @@ export type RouteMode = 'auto' | 'vxlan' | 'none';
 /** The name of the VXLAN device for each IP family. */
 export const tunnelDevices: Readonly<Record<Family, string>> = { 4: 'gantry-vxlan', 6: 'gantry-vxlan6' };
 
-export const tunnelOf = (address: string): string => tunnelDevices[familyWords(address).family];
+export const tunnelOf = (address: string): string => tunnelDevices[familySyntax(address).family];
 
 /** The `protocol` number that marks a route as created by Gantry. */
 export const ownProtocol = '77';
@@ -57,14 +57,14 @@ export const ownProtocol = '77';
  * Decides for each other node whether to route directly or through the tunnel. `others` and `routes` must be
  * of the same IP family. Nodes to which this machine has no route are omitted.
  */
-export function decideWays(
+export function decideNodeRoutes(
   others: readonly NodeRange[],
   routes: readonly KernelRoute[],
   mode: RouteMode = 'auto',
-): Way[] {
+): NodeRoute[] {
   if (mode === 'none') return [];
   const foreign = routes.filter(({ protocol }) => protocol !== ownProtocol);
-  const family = familyWords(others[0]?.address ?? '').family;
+  const family = familySyntax(others[0]?.address ?? '').family;
   const byLength = foreign
     .map((route) => ({ ...route, range: rangeOf(route.dst, family) }))
     .sort((left, right) => (left.range.size < right.range.size ? -1 : 1));
@@ -78,7 +78,7 @@ export function decideWays(
 }
 
 /** Returns the `ip -batch` commands that bring the kernel's routes to the desired state. */
-export function routeChanges(ways: readonly Way[], routes: readonly KernelRoute[]): string[] {
+export function routeChanges(ways: readonly NodeRoute[], routes: readonly KernelRoute[]): string[] {
   const present = new Map(
     routes.filter(({ protocol }) => protocol === ownProtocol).map((route) => [route.dst, route]),
   );
@@ -102,7 +102,7 @@ export function routeChanges(ways: readonly Way[], routes: readonly KernelRoute[
  * entries for the other nodes.
  */
 export function tunnelChanges(
-  ways: readonly Way[],
+  ways: readonly NodeRoute[],
   { neighbours, forwarding }: KernelTunnel,
   tunnel = tunnelDevices[4],
 ): { ip: string[]; bridge: string[] } {
@@ -134,7 +134,7 @@ export function tunnelChanges(
 
 /** Derives a node's tunnel MAC address from its IP address, so that no ARP or NDP lookup is needed. */
 export function tunnelMac(address: string): string {
-  const isIpv6 = familyWords(address).family === 6;
+  const isIpv6 = familySyntax(address).family === 6;
   const bytes = isIpv6
     ? [...createHash('sha256').update(address).digest().subarray(0, 4)]
     : address.split('.').map(Number);
@@ -143,5 +143,5 @@ export function tunnelMac(address: string): string {
 
 function rangeOf(dst: string, family: Family): AddressRange {
   const range = dst === 'default' ? undefined : rangeOfAddress(dst);
-  return range ?? parseRange(dst === 'default' ? wordsOf[family].everywhere : dst);
+  return range ?? parseRange(dst === 'default' ? syntaxByFamily[family].everywhere : dst);
 }

@@ -10,10 +10,10 @@ import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { runCommand, tryCommand } from '../../command.ts';
 import { allowForwarding } from '../forwarding.ts';
-import { type FamilyWords, familyWords, ofFamily, wordsOf } from '../ip-family.ts';
-import { crossingTable, crossingTableName, tunnelPort } from './crossing-table.ts';
+import { type FamilySyntax, familySyntax, ofFamily, syntaxByFamily } from '../ip-family.ts';
+import { interNodeTable, interNodeTableName, tunnelPort } from './crossing-table.ts';
 import {
-  decideWays,
+  decideNodeRoutes,
   type KernelRoute,
   type KernelTunnel,
   ownProtocol,
@@ -22,7 +22,7 @@ import {
   tunnelChanges,
   tunnelDevices,
   tunnelMac,
-  type Way,
+  type NodeRoute,
 } from './decide-routes.ts';
 import type { RangeData } from './range-data.ts';
 
@@ -48,7 +48,7 @@ const usualMtu = 1500;
 
 export class NodeRoutes {
   readonly #options: NodeRoutesOptions;
-  readonly #words: FamilyWords;
+  readonly #words: FamilySyntax;
   readonly #loop: Loop;
   readonly #listeners: (() => void)[] = [];
   #range: string | undefined;
@@ -63,7 +63,7 @@ export class NodeRoutes {
   constructor(options: NodeRoutesOptions) {
     const { clock, logger } = options;
     this.#options = options;
-    this.#words = familyWords(options.address);
+    this.#words = familySyntax(options.address);
     this.#loop = new Loop({ name: 'node-routes', step: () => this.#step(), intervalMs, clock, logger });
   }
 
@@ -133,11 +133,11 @@ export class NodeRoutes {
     // The bridge plugin enables IPv4 forwarding. Enable IPv6 forwarding here, because the plugin's method
     // would cut off a machine that relies on router advertisements.
     if (family === 6) await allowForwarding(family);
-    const known = ranges.others.filter(({ address }) => familyWords(address).family === family);
+    const known = ranges.others.filter(({ address }) => familySyntax(address).family === family);
     const routes = await readJson<KernelRoute>('ip', option, 'route', 'show');
-    const ways = decideWays(known, routes, mode);
+    const ways = decideNodeRoutes(known, routes, mode);
     const others = known.map(({ range }) => range);
-    await this.#putRules(crossingTable(own, ways, others));
+    await this.#putRules(interNodeTable(own, ways, others));
     const straight = ways.filter(({ isTunnelled }) => !isTunnelled);
     try {
       if (straight.length < ways.length) await this.#ensureTunnel(own, ways);
@@ -161,7 +161,7 @@ export class NodeRoutes {
     this.#rules = { text, atMs: nowMs };
   }
 
-  async #ensureTunnel(own: string, ways: readonly Way[]): Promise<void> {
+  async #ensureTunnel(own: string, ways: readonly NodeRoute[]): Promise<void> {
     const { address } = this.#options;
     const { family, option, bits } = this.#words;
     const device = tunnelDevices[family];
@@ -201,7 +201,7 @@ export async function linkMtu(address: string): Promise<number | undefined> {
     'address',
     'show',
     'to',
-    `${address}/${familyWords(address).bits}`,
+    `${address}/${familySyntax(address).bits}`,
   );
   return links.find(({ mtu }) => mtu !== undefined)?.mtu;
 }
@@ -210,8 +210,8 @@ export async function linkMtu(address: string): Promise<number | undefined> {
  * Removes the routes, tunnels and nftables tables that any agent created for inter-node traffic. Idempotent.
  */
 export async function removeNodeRoutes(): Promise<void> {
-  for (const { family, nft, option } of Object.values(wordsOf)) {
-    await tryCommand('nft', ['delete', 'table', nft, crossingTableName]);
+  for (const { family, nft, option } of Object.values(syntaxByFamily)) {
+    await tryCommand('nft', ['delete', 'table', nft, interNodeTableName]);
     await tryCommand('ip', [option, 'route', 'flush', 'proto', ownProtocol]);
     await removeTunnel(family);
   }

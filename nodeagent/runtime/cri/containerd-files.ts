@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ProcessId } from '../process-id.ts';
 
-export interface ContainerdPlace {
+export interface ContainerdDirectories {
   rootDirectory: string;
   /**
    * The directory for runtime state. It must be short, because Unix socket paths are limited to 108
@@ -16,7 +16,7 @@ export interface ContainerdPlace {
  * Returns the last started containerd process, which may have exited. Undefined if none was started since
  * boot.
  */
-export function knownContainerd(place: ContainerdPlace): ProcessId | undefined {
+export function knownContainerd(place: ContainerdDirectories): ProcessId | undefined {
   try {
     return JSON.parse(readFileSync(processFile(place), 'utf8'));
   } catch {
@@ -24,11 +24,11 @@ export function knownContainerd(place: ContainerdPlace): ProcessId | undefined {
   }
 }
 
-export function processFile({ runDirectory }: ContainerdPlace): string {
+export function processFile({ runDirectory }: ContainerdDirectories): string {
   return join(homeOf(runDirectory), 'process.json');
 }
 
-export function logOf({ rootDirectory }: ContainerdPlace): string {
+export function logOf({ rootDirectory }: ContainerdDirectories): string {
   return join(rootDirectory, 'containerd', 'containerd.log');
 }
 

@@ -13,7 +13,7 @@ import { type Clock, sleep } from '../../../lib/clock.ts';
 import { startDetached } from '../detached-process.ts';
 import { isRunning, type ProcessId } from '../process-id.ts';
 import {
-  type ContainerdPlace,
+  type ContainerdDirectories,
   homeOf,
   knownContainerd,
   logOf,
@@ -28,18 +28,18 @@ import { writeEngineNetwork } from './engine-network.ts';
  */
 export const skeletonImage = 'gantry.local/skeleton:2';
 
-const patienceMs = 30_000;
+const startStopTimeoutMs = 30_000;
 const answerTimeoutMs = 1000;
 const pollMs = 20;
 
 export class Containerd {
   readonly endpoint: string;
-  readonly #place: ContainerdPlace;
+  readonly #place: ContainerdDirectories;
   readonly #clock: Clock;
   #process: ProcessId | undefined;
   #starting: Promise<void> | undefined;
 
-  constructor(place: ContainerdPlace, clock: Clock) {
+  constructor(place: ContainerdDirectories, clock: Clock) {
     this.#place = place;
     this.#clock = clock;
     this.#process = knownContainerd(place);
@@ -61,7 +61,7 @@ export class Containerd {
   /** Stops containerd and deletes its runtime state. All its containers must be removed first. */
   async end(): Promise<void> {
     const running = this.#process;
-    const deadlineMs = this.#clock.monotonicMs() + patienceMs;
+    const deadlineMs = this.#clock.monotonicMs() + startStopTimeoutMs;
     if (running && isRunning(running)) process.kill(running.pid, 'SIGTERM');
     while (running && isRunning(running)) {
       if (this.#clock.monotonicMs() > deadlineMs) process.kill(running.pid, 'SIGKILL');
@@ -74,11 +74,11 @@ export class Containerd {
   async #start(): Promise<void> {
     this.#process = await startProcess(this.#place);
     const client = new CriClient(this.endpoint);
-    const deadlineMs = this.#clock.monotonicMs() + patienceMs;
+    const deadlineMs = this.#clock.monotonicMs() + startStopTimeoutMs;
     try {
       while (!(await answers(client))) {
         if (!isRunning(this.#process) || this.#clock.monotonicMs() > deadlineMs)
-          throw new ApiError('ServiceUnavailable', lastWords(this.#place));
+          throw new ApiError('ServiceUnavailable', startFailureMessage(this.#place));
         await sleep(this.#clock, pollMs);
       }
     } finally {
@@ -94,7 +94,7 @@ function answers(client: CriClient): Promise<boolean> {
   );
 }
 
-async function startProcess(place: ContainerdPlace): Promise<ProcessId> {
+async function startProcess(place: ContainerdDirectories): Promise<ProcessId> {
   const home = homeOf(place.runDirectory);
   for (const directory of [home, join(place.rootDirectory, 'containerd')])
     await mkdir(directory, { recursive: true, mode: 0o711 });
@@ -112,7 +112,7 @@ async function startProcess(place: ContainerdPlace): Promise<ProcessId> {
 }
 
 /** Returns containerd's config.toml, with only the settings that differ from the defaults. */
-function configuration({ rootDirectory, runDirectory }: ContainerdPlace, network: object): string {
+function configuration({ rootDirectory, runDirectory }: ContainerdDirectories, network: object): string {
   const cri = 'plugins."io.containerd.grpc.v1.cri"';
   const home = homeOf(runDirectory);
   return `version = 2
@@ -140,7 +140,7 @@ ${Object.entries(network)
 `;
 }
 
-function lastWords(place: ContainerdPlace): string {
+function startFailureMessage(place: ContainerdDirectories): string {
   const log = readFileSync(logOf(place), 'utf8').trim();
   return `containerd is not responding; last line of its log: ${log.split('\n').at(-1) || '(empty)'}`;
 }

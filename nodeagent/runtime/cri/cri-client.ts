@@ -20,7 +20,7 @@ const reasonOf: Partial<Record<number, Reason>> = {
   [status.INVALID_ARGUMENT]: 'BadRequest',
 };
 /** The maximum response size. CRI limits each of a command's two output streams to half of this. */
-const maxAnswerBytes = 32 * 1024 ** 2;
+const maxResponseBytes = 32 * 1024 ** 2;
 const waitForEngineMs = 120_000;
 
 export interface CallOptions {
@@ -37,7 +37,7 @@ export class CriClient {
   /** Creates a client for an endpoint such as `unix:///run/containerd/containerd.sock`. */
   constructor(endpoint: string) {
     this.#client = new Client(endpoint, credentials.createInsecure(), {
-      'grpc.max_receive_message_length': maxAnswerBytes,
+      'grpc.max_receive_message_length': maxResponseBytes,
       'grpc.primary_user_agent': 'gantry-node',
       // Use short backoffs to reconnect quickly after the engine restarts.
       'grpc.max_reconnect_backoff_ms': 1000,

@@ -3,7 +3,7 @@
 import { basename, dirname, join } from 'node:path';
 import type { ContainerEdits } from '../../cpus-and-devices/cdi-spec.ts';
 import { type ContainerLimits, cpuPeriodMicros, cpuQuotaMicros } from '../../task/limits.ts';
-import { maskedPathsOf, nodeMounts, readonlyPaths, usualSecurity } from '../oci/config-json.ts';
+import { maskedPathsOf, nodeMounts, readonlyPaths, defaultSecurity } from '../oci/config-json.ts';
 import type { HostFacts } from '../oci/host-facts.ts';
 import type { ContainerSpec } from '../runtime.ts';
 import {
@@ -143,7 +143,7 @@ function securityOf(
   spec: ContainerSpec,
   { host, seccompFile, processesOf }: Pick<ContainerParts, 'host' | 'seccompFile' | 'processesOf'>,
 ): ContainerConfig['linux']['securityContext'] {
-  const { capabilities, noNewPrivileges, privileged, masked, groups } = spec.security ?? usualSecurity;
+  const { capabilities, noNewPrivileges, privileged, masked, groups } = spec.security ?? defaultSecurity;
   return {
     // The engine drops capabilities before adding them, so the container gets exactly the added ones.
     capabilities: {

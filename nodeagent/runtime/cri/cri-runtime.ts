@@ -21,17 +21,17 @@ import type { Cgroups } from '../../cgroup/cgroups.ts';
 import type { ContainerLimits } from '../../task/limits.ts';
 import { mountsBelow } from '../../volumes/task-directory.ts';
 import type { Attachment, Command } from '../command.ts';
-import { usualSecurity } from '../oci/config-json.ts';
+import { defaultSecurity } from '../oci/config-json.ts';
 import { type HostFacts, readHostFacts, withPrivatePaths } from '../oci/host-facts.ts';
 import type { PrivateFileScan } from '../oci/private-file-scan.ts';
 import { chosenSeccomp } from '../oci/seccomp-choice.ts';
 import { signalProcess } from '../process-id.ts';
 import {
-  type AttachWish,
+  type AttachStreamOptions,
   type ContainerSpec,
   type ContainerState,
   maxOutputBytes,
-  type Refusal,
+  type ContainerStartFailure,
   type Runtime,
   type Signal,
 } from '../runtime.ts';
@@ -41,7 +41,7 @@ import { Engine } from './engine.ts';
 import { EngineCommand } from './engine-command.ts';
 import { EngineImages } from './engine-images.ts';
 import { engineIdOf, pidIn, writtenFiles } from './engine-processes.ts';
-import { endingWith, endSession, entrants, newEntrant } from './entrants.ts';
+import { withProcessKill, endSession, topLevelProcesses, findExecProcess } from './entrants.ts';
 import { TaskSandboxes } from './task-sandboxes.ts';
 
 export interface CriRuntimeOptions {
@@ -94,13 +94,13 @@ export class CriRuntime implements Runtime {
     return `${runtimeName}://${runtimeVersion.replace(/^v/, '').replace(/[~+].*$/, '')}`;
   }
 
-  async create(spec: ContainerSpec): Promise<Refusal | undefined> {
+  async create(spec: ContainerSpec): Promise<ContainerStartFailure | undefined> {
     const directory = this.#directory(spec.cid);
     await mkdir(directory, { recursive: true, mode: 0o711 });
     await mkdir(dirname(spec.logPath), { recursive: true, mode: 0o700 });
     const host = await withPrivatePaths(await this.#hostFacts(), spec.root, this.#options.privateFiles);
     const place = { host, directory: join(this.#options.rootDirectory, 'seccomp') };
-    const seccomp = await chosenSeccomp(spec.security ?? usualSecurity, place);
+    const seccomp = await chosenSeccomp(spec.security ?? defaultSecurity, place);
     if (seccomp && 'reason' in seccomp) return seccomp;
     const seccompFile = seccomp && join(directory, 'seccomp.json');
     if (seccompFile) await writeFile(seccompFile, JSON.stringify(seccomp));
@@ -115,7 +115,7 @@ export class CriRuntime implements Runtime {
       await this.#sandboxes.create(spec, config);
       return undefined;
     } catch (error) {
-      return refusalOf(error, 'CreateContainerError');
+      return containerFailureOf(error, 'CreateContainerError');
     }
   }
 
@@ -139,7 +139,7 @@ export class CriRuntime implements Runtime {
     await cgroups.limit(path, { cpuShares, pids });
   }
 
-  async start(cid: string): Promise<{ pid: number } | Refusal> {
+  async start(cid: string): Promise<{ pid: number } | ContainerStartFailure> {
     const { id: containerId } = await this.#engine.existing(cid);
     try {
       await this.#engine.call('StartContainer', { containerId });
@@ -149,7 +149,7 @@ export class CriRuntime implements Runtime {
       if (files !== undefined) await symlink(files, this.filesOf(cid)).catch(() => {});
       return { pid };
     } catch (error) {
-      return refusalOf(error, 'ContainerCannotRun');
+      return containerFailureOf(error, 'ContainerCannotRun');
     }
   }
 
@@ -174,8 +174,8 @@ export class CriRuntime implements Runtime {
 
   async update(cid: string, limits: ContainerLimits): Promise<string | undefined> {
     try {
-      const { id: containerId, labels: its } = await this.#engine.existing(cid);
-      const group = its[labels.group] ?? '';
+      const { id: containerId, labels: ownLabels } = await this.#engine.existing(cid);
+      const group = ownLabels[labels.group] ?? '';
       // Pass the current cpuset, or the engine would reset the container to the CPUs it was created with.
       const cpus = limits.cpus ?? this.#options.cgroups.cpus(group);
       const wanted = { ...limits, ...(cpus === undefined ? {} : { cpus }) };
@@ -191,13 +191,13 @@ export class CriRuntime implements Runtime {
   async run(cid: string, cmd: readonly string[], signal: AbortSignal): Promise<BoundedOutcome> {
     const [over, givenUp] = [new AbortController(), new AbortController()];
     try {
-      const { id: containerId, labels: its } = await this.#engine.existing(cid);
-      const group = this.#groupOf(its);
-      const known = await entrants(group);
+      const { id: containerId, labels: ownLabels } = await this.#engine.existing(cid);
+      const group = this.#groupOf(ownLabels);
+      const known = await topLevelProcesses(group);
       // Cancelling ExecSync does not always kill a command that is still starting, so find and kill it here.
       const end = async (): Promise<void> => {
         const expected = { group, known, command: cmd, over: over.signal, clock: this.#clock };
-        await endSession(await newEntrant(expected));
+        await endSession(await findExecProcess(expected));
         givenUp.abort();
       };
       signal.addEventListener('abort', end, { once: true, signal: over.signal });
@@ -215,9 +215,9 @@ export class CriRuntime implements Runtime {
 
   async delete(cid: string): Promise<void> {
     const containers = await this.#engine.containers({ [labels.cid]: cid });
-    for (const { id, labels: its } of containers) {
+    for (const { id, labels: ownLabels } of containers) {
       await this.#removeContainer(id);
-      await this.#options.cgroups.remove(its[labels.group] ?? '');
+      await this.#options.cgroups.remove(ownLabels[labels.group] ?? '');
     }
     await this.#sandboxes.removeEmpty(cid, containers);
     await rm(this.#directory(cid), { recursive: true, force: true });
@@ -271,21 +271,21 @@ export class CriRuntime implements Runtime {
     // An agent that was killed may have left a sandbox with no containers.
     const empty = (await this.#engine.sandboxes()).filter(({ id }) => !inUse.has(id));
     const known = [...containers, ...empty];
-    return [...new Set([...made, ...known.map(({ labels: its }) => its[labels.cid] ?? '')])];
+    return [...new Set([...made, ...known.map(({ labels: ownLabels }) => ownLabels[labels.cid] ?? '')])];
   }
 
   async exec(cid: string, { command: cmd, stdin, tty }: ExecRequest): Promise<Command> {
-    const { id: containerId, labels: its } = await this.#engine.existing(cid);
-    const group = this.#groupOf(its);
-    const known = await entrants(group);
+    const { id: containerId, labels: ownLabels } = await this.#engine.existing(cid);
+    const group = this.#groupOf(ownLabels);
+    const known = await topLevelProcesses(group);
     const streams = { stdin, stdout: true, stderr: !tty };
     const { url } = await this.#engine.call('Exec', { containerId, cmd, tty, ...streams });
     const command = await EngineCommand.open(url, { stdin, tty });
-    const process = newEntrant({ group, known, command: cmd, over: command.over, clock: this.#clock });
-    return endingWith(command, process);
+    const process = findExecProcess({ group, known, command: cmd, over: command.over, clock: this.#clock });
+    return withProcessKill(command, process);
   }
 
-  async attach(cid: string, { stdin, tty }: AttachWish): Promise<Attachment> {
+  async attach(cid: string, { stdin, tty }: AttachStreamOptions): Promise<Attachment> {
     const { id: containerId } = await this.#engine.existing(cid);
     const streams = { stdin, stdout: true, stderr: !tty };
     const { url } = await this.#engine.call('Attach', { containerId, tty, ...streams });
@@ -305,12 +305,12 @@ export class CriRuntime implements Runtime {
   }
 
   async watchExits(listener: (cid: string) => void): Promise<void> {
-    let told = new Set<string>();
+    let reported = new Set<string>();
     const step = async (): Promise<void> => {
       const containers = await this.#engine.containers({}, { state: { state: containerState.exited } });
       const over = containers.map((container) => container.labels[labels.cid] ?? '');
-      for (const cid of over) if (!told.has(cid)) listener(cid);
-      told = new Set(over);
+      for (const cid of over) if (!reported.has(cid)) listener(cid);
+      reported = new Set(over);
     };
     const { logger } = this.#options;
     const options = { intervalMs: exitPollMs, clock: this.#clock, logger };
@@ -333,8 +333,8 @@ export class CriRuntime implements Runtime {
   }
 
   /** Returns the cgroup directory of the container with these labels. */
-  #groupOf(its: Record<string, string>): string {
-    return this.#options.cgroups.directory(its[labels.group] ?? '');
+  #groupOf(ownLabels: Record<string, string>): string {
+    return this.#options.cgroups.directory(ownLabels[labels.group] ?? '');
   }
 
   #hostFacts(): Promise<HostFacts> {
@@ -351,7 +351,7 @@ export class CriRuntime implements Runtime {
  * Converts an engine error to a container failure. Rethrows if the engine is unavailable, so that the
  * operation is retried instead.
  */
-function refusalOf(error: unknown, reason: string): Refusal {
+function containerFailureOf(error: unknown, reason: string): ContainerStartFailure {
   if (hasReason(error, 'ServiceUnavailable', 'Timeout')) throw error;
   return { reason, message: messageOf(error) };
 }

@@ -20,7 +20,7 @@ import { SpdyHeaderWriter } from '../../../api/meta/streams/spdy-header-writer.t
 import { exitCodeOf } from '../../../api/meta/streams/stream-channels.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
 import { type Command, couldNotRun, type ExecEnd } from '../command.ts';
-import type { AttachWish } from '../runtime.ts';
+import type { AttachStreamOptions } from '../runtime.ts';
 
 type StreamName = 'error' | 'stdin' | 'stdout' | 'stderr' | 'resize';
 
@@ -38,8 +38,8 @@ export class EngineCommand implements Command {
   #status: Buffer = Buffer.alloc(0);
 
   /** Connects to a streaming URL from the engine. The URL is single-use and expires quickly. */
-  static async open(url: string, wish: AttachWish): Promise<EngineCommand> {
-    return new EngineCommand(await upgraded(url), wish);
+  static async open(url: string, streamOptions: AttachStreamOptions): Promise<EngineCommand> {
+    return new EngineCommand(await upgraded(url), streamOptions);
   }
 
   /** A signal that aborts when the connection closes. */
@@ -47,7 +47,7 @@ export class EngineCommand implements Command {
     return this.#over.signal;
   }
 
-  private constructor(socket: Duplex, { stdin, tty }: AttachWish) {
+  private constructor(socket: Duplex, { stdin, tty }: AttachStreamOptions) {
     this.#socket = socket;
     socket.on('error', () => {});
     const last: StreamName = tty ? 'resize' : 'stderr';
@@ -109,8 +109,8 @@ export class EngineCommand implements Command {
   async #take(frame: SpdyFrame): Promise<void> {
     if (frame.type !== 'data') return;
     const { streamId, data } = frame;
-    if (streamId === this.#ids.get('stdout')) await passedOn(data, this.stdout);
-    else if (streamId === this.#ids.get('stderr')) await passedOn(data, this.stderr);
+    if (streamId === this.#ids.get('stdout')) await writeWithBackpressure(data, this.stdout);
+    else if (streamId === this.#ids.get('stderr')) await writeWithBackpressure(data, this.stderr);
     else if (streamId === this.#ids.get('error') && this.#status.length < maxStatusBytes)
       this.#status = Buffer.concat([this.#status, data]);
   }
@@ -126,7 +126,7 @@ export class EngineCommand implements Command {
 }
 
 /** Writes data to a stream, and waits until the stream drains or closes. */
-async function passedOn(data: Buffer, to: PassThrough): Promise<void> {
+async function writeWithBackpressure(data: Buffer, to: PassThrough): Promise<void> {
   if (to.destroyed || to.write(data)) return;
   const over = new AbortController();
   const { signal } = over;

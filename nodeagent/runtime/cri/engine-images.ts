@@ -16,7 +16,7 @@ import { buildImage } from '../../images/archives/image-build.ts';
 import { withArchive } from '../../images/archives/image-export.ts';
 import { imageAt } from '../../images/image-store.ts';
 import { makeSkeleton } from '../oci/root-filesystem.ts';
-import { firstProcess } from '../shared-processes.ts';
+import { pauseCommand } from '../shared-processes.ts';
 import { skeletonImage } from './containerd.ts';
 import type { Engine } from './engine.ts';
 
@@ -78,7 +78,7 @@ export class EngineImages {
         await runCommand('sh', ['-c', 'cp -L "$(command -v busybox)" "$0"', join(root, 'usr/busybox')]);
         await symlink('busybox', join(root, 'usr/sh'));
         await symlink('busybox', join(root, 'usr/sleep'));
-        const config = firstProcess('/usr').flatMap((word) => ['--config.cmd', word]);
+        const config = pauseCommand('/usr').flatMap((word) => ['--config.cmd', word]);
         await buildImage(root, { archive, name: skeletonImage.split(':')[1] ?? '', config });
         await this.#import(archive, skeletonImage);
       } finally {

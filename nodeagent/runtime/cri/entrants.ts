@@ -13,17 +13,17 @@ import { killSession } from '../process-session.ts';
 
 const pollMs = 20;
 /** The command line of a process that runc is still setting up, before it executes the command. */
-const beforeItBegins = 'runc\0init\0';
-const patienceMs = 5000;
+const runcInitCmdline = 'runc\0init\0';
+const findTimeoutMs = 5000;
 
 /** Returns the processes in a container's cgroup directory whose parent is outside that cgroup. */
-export async function entrants(group: string): Promise<number[]> {
+export async function topLevelProcesses(group: string): Promise<number[]> {
   const pids = await processesIn(group);
   const parents = await Promise.all(pids.map(parentOf));
   return pids.filter((_pid, at) => !pids.includes(parents[at] ?? 0));
 }
 
-export interface Expected {
+export interface ExpectedExec {
   group: string;
   /** The PIDs that were in the container before the command was started. */
   known: readonly number[];
@@ -35,25 +35,25 @@ export interface Expected {
 }
 
 /** Waits for the command's process to appear in the container. Returns undefined if it does not. */
-export async function newEntrant({
+export async function findExecProcess({
   group,
   known,
   command,
   over,
   clock,
-}: Expected): Promise<ProcessId | undefined> {
+}: ExpectedExec): Promise<ProcessId | undefined> {
   // Ignore the first argument, which may have been resolved to a full path or preceded by an interpreter.
   const words = command
     .slice(1)
     .map((word) => `${word}\0`)
     .join('');
-  const deadlineMs = clock.monotonicMs() + patienceMs;
+  const deadlineMs = clock.monotonicMs() + findTimeoutMs;
   while (!over.aborted && clock.monotonicMs() < deadlineMs) {
-    for (const pid of await entrants(group)) {
+    for (const pid of await topLevelProcesses(group)) {
       if (known.includes(pid)) continue;
       const identity = identify(pid);
       const line = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '');
-      if (line.endsWith(words) && !line.startsWith(beforeItBegins)) return identity;
+      if (line.endsWith(words) && !line.startsWith(runcInitCmdline)) return identity;
     }
     await sleep(clock, pollMs);
   }
@@ -66,7 +66,7 @@ export async function endSession(leader: ProcessId | undefined): Promise<void> {
 }
 
 /** Wraps a command so that `kill` also kills its process in the container, not only the connection. */
-export function endingWith(command: Command, process: Promise<ProcessId | undefined>): Command {
+export function withProcessKill(command: Command, process: Promise<ProcessId | undefined>): Command {
   const { stdin, stdout, stderr, exited } = command;
   const kill = async (): Promise<void> => {
     await endSession(await process);

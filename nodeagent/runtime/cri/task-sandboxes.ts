@@ -12,7 +12,7 @@ import type { Engine } from './engine.ts';
 export class TaskSandboxes {
   readonly #engine: Engine;
   /** The last queued sandbox operation of each task, used to serialize the operations. */
-  readonly #turns = new Map<string, Promise<void>>();
+  readonly #queues = new Map<string, Promise<void>>();
 
   constructor(engine: Engine) {
     this.#engine = engine;
@@ -20,7 +20,7 @@ export class TaskSandboxes {
 
   /** Creates a container in its task's sandbox, creating the sandbox first if needed. */
   create(spec: ContainerSpec, config: ContainerConfig): Promise<void> {
-    return this.#turn(taskOf(spec), () => this.#createInside(spec, config));
+    return this.#serialize(taskOf(spec), () => this.#createInside(spec, config));
   }
 
   /**
@@ -30,7 +30,7 @@ export class TaskSandboxes {
   async removeEmpty(cid: string, containers: readonly ListedContainer[]): Promise<void> {
     for (const { id, labels: its } of await this.#engine.sandboxes()) {
       const isOfIt = its[labels.cid] === cid || containers.some(({ podSandboxId }) => podSandboxId === id);
-      if (isOfIt) await this.#turn(its[labels.task] ?? '', () => this.#removeIfEmpty(id));
+      if (isOfIt) await this.#serialize(its[labels.task] ?? '', () => this.#removeIfEmpty(id));
     }
   }
 
@@ -52,14 +52,14 @@ export class TaskSandboxes {
     await this.#engine.call('RemovePodSandbox', { podSandboxId });
   }
 
-  async #turn(task: string, work: () => Promise<void>): Promise<void> {
-    const before = this.#turns.get(task);
+  async #serialize(task: string, work: () => Promise<void>): Promise<void> {
+    const before = this.#queues.get(task);
     const turn = before ? before.catch(() => {}).then(work) : work();
-    this.#turns.set(task, turn);
+    this.#queues.set(task, turn);
     try {
       await turn;
     } finally {
-      if (this.#turns.get(task) === turn) this.#turns.delete(task);
+      if (this.#queues.get(task) === turn) this.#queues.delete(task);
     }
   }
 }

@@ -31,9 +31,9 @@ export const readonlyPaths = ['/proc/bus', '/proc/fs', '/proc/irq', '/proc/sys',
 const noDevices: DeviceParts = { env: [], mounts: [], devices: [], rules: [], hooks: {} };
 
 /** The security settings of a container without a securityContext. */
-export const usualSecurity = containerSecurity({}, {});
+export const defaultSecurity = containerSecurity({}, {});
 
-export interface Surroundings {
+export interface OciConfigInputs {
   host: HostFacts;
   rootPath: string;
   /**
@@ -50,9 +50,9 @@ export interface Surroundings {
 
 export function configJson(
   spec: ContainerSpec,
-  { host, rootPath, sysfs, tellsJoinedIds = false, devices = noDevices, seccomp }: Surroundings,
+  { host, rootPath, sysfs, tellsJoinedIds = false, devices = noDevices, seccomp }: OciConfigInputs,
 ): object {
-  const security = spec.security ?? usualSecurity;
+  const security = spec.security ?? defaultSecurity;
   const { privileged, masked } = security;
   // A privileged container requests all capabilities, but can get only those that the agent itself has.
   const capabilities = privileged

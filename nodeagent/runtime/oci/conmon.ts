@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { systemClock } from '../../../lib/clock.ts';
 import { toolEnvironment } from '../../command.ts';
-import type { Refusal } from '../runtime.ts';
+import type { ContainerStartFailure } from '../runtime.ts';
 
 export interface SupervisorOptions {
   conmon: string;
@@ -33,7 +33,9 @@ export interface SupervisorOptions {
  * Creates a container without starting it. Returns runc's error message if creation fails, and rejects on
  * timeout.
  */
-export async function createUnderConmon(options: SupervisorOptions): Promise<Refusal | undefined> {
+export async function createUnderConmon(
+  options: SupervisorOptions,
+): Promise<ContainerStartFailure | undefined> {
   const supervisor = spawn(options.conmon, argumentsOf(options), {
     cwd: options.bundle,
     env: { ...toolEnvironment, _OCI_SYNCPIPE: '3' },

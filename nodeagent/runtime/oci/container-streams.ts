@@ -10,7 +10,7 @@ import type { ContainerSpec } from '../runtime.ts';
  * Makes the container's user the owner of its stdio pipes. Call after creating the container and before
  * starting it.
  */
-export async function giveStreams(
+export async function chownStdioPipes(
   pid: number,
   { userRange, user = { uid: 0, gid: 0 } }: Pick<ContainerSpec, 'userRange' | 'user'>,
 ): Promise<void> {

@@ -9,14 +9,14 @@ import { ApiError } from '../../../api/meta/api-error.ts';
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
 import type { Runc } from './runc.ts';
 
-export interface ExecOrder {
+export interface ExecParams {
   args: string[];
   terminal: boolean;
   /** An empty directory for this command's temporary files. */
   directory: string;
 }
 
-export interface ExecLine {
+export interface ExecCommandLine {
   command: string;
   args: string[];
   /** The file that receives the command's PID once it is running. */
@@ -43,7 +43,7 @@ export interface ExecTerminal {
 }
 
 /** Builds the command line for an exec. Throws ApiError if the node or the container cannot run commands. */
-export type PrepareExec = (cid: string, order: ExecOrder) => Promise<ExecLine>;
+export type PrepareExec = (cid: string, order: ExecParams) => Promise<ExecCommandLine>;
 
 /**
  * Builds `runc exec` command lines. The user, privileges, environment and working directory come from the
@@ -106,9 +106,9 @@ export function plainExec(place: { cwd: string; env: Record<string, string> }): 
  * quoted into it.
  */
 function onTerminal(
-  { command, args, pidFile, errorFile, env = {} }: ExecLine,
+  { command, args, pidFile, errorFile, env = {} }: ExecCommandLine,
   terminal: ExecTerminal,
-): ExecLine {
+): ExecCommandLine {
   const words = [command, ...args];
   const size = 'read -r rows columns <&3 || exit; [ -z "$columns" ] || stty rows "$rows" cols "$columns"';
   const named = words.map((_word, at) => `"$GANTRY_${at}"`).join(' ');

@@ -17,7 +17,7 @@ import { toolEnvironment, tryCommand } from '../../command.ts';
 import { type Command, couldNotRun, type ExecEnd } from '../command.ts';
 import { identify } from '../process-id.ts';
 import { killSession } from '../process-session.ts';
-import type { ExecLine, PrepareExec } from './exec-line.ts';
+import type { ExecCommandLine, PrepareExec } from './exec-line.ts';
 
 const killed = 137;
 const pollMs = 10;
@@ -33,7 +33,7 @@ const endTimeoutMs = 1000;
  */
 const sizeTimeoutMs = 1000;
 
-export interface ExecPlace {
+export interface ExecProcessOptions {
   prepare: PrepareExec;
   /** The directory under which each command gets a subdirectory for its temporary files. */
   directory: string;
@@ -46,7 +46,7 @@ export class ExecProcess implements Command {
   /** Resolves when the process exits. Its output may not have been fully read yet. */
   readonly exited: Promise<ExecEnd>;
   readonly #child: Child;
-  readonly #line: ExecLine;
+  readonly #line: ExecCommandLine;
   readonly #clock: Clock;
   readonly #wantsInput: boolean;
   /**
@@ -59,7 +59,7 @@ export class ExecProcess implements Command {
   static async start(
     cid: string,
     { command, stdin, tty }: ExecRequest,
-    { prepare, directory, clock }: ExecPlace,
+    { prepare, directory, clock }: ExecProcessOptions,
   ): Promise<ExecProcess> {
     const own = join(directory, randomUUID());
     await mkdir(own, { recursive: true, mode: 0o700 });
@@ -72,7 +72,7 @@ export class ExecProcess implements Command {
     }
   }
 
-  private constructor(line: ExecLine, how: { stdin: boolean; directory: string; clock: Clock }) {
+  private constructor(line: ExecCommandLine, how: { stdin: boolean; directory: string; clock: Clock }) {
     this.#line = line;
     this.#clock = how.clock;
     this.#wantsInput = how.stdin;
@@ -180,7 +180,7 @@ export class ExecProcess implements Command {
   }
 }
 
-function begin({ command, args, env, cwd, terminal }: ExecLine, stdin: boolean): Child {
+function begin({ command, args, env, cwd, terminal }: ExecCommandLine, stdin: boolean): Child {
   return spawn(command, args, {
     env: { ...toolEnvironment, ...env },
     cwd,

@@ -1,7 +1,7 @@
 /** Detects the limits that the host and the agent's own privileges place on containers. */
 import { access, readFile } from 'node:fs/promises';
 import { capabilityNames } from '../../../api/kinds/tasks/linux-names.ts';
-import { limitsSwap } from '../../cgroup/group-files.ts';
+import { hasSwapAccounting } from '../../cgroup/group-files.ts';
 import type { ContainerRoot } from '../runtime.ts';
 import { findPrivatePaths, hostMounts } from './node-files.ts';
 import type { PrivateFileScan } from './private-file-scan.ts';
@@ -42,7 +42,7 @@ export async function readHostFacts(): Promise<HostFacts> {
       .filter((_name, bit) => (capabilities >> BigInt(bit)) & 1n)
       .map((name) => `CAP_${name}`),
     architecture: process.arch,
-    limitsSwap: limitsSwap(),
+    limitsSwap: hasSwapAccounting(),
     hostPaths: paths.filter((path) => path !== undefined),
   };
 }

@@ -23,18 +23,18 @@ import type { Attachment, Command } from '../command.ts';
 import { ExitFiles } from '../exit-files.ts';
 import { identify, isRunning, type ProcessId, signalProcess } from '../process-id.ts';
 import {
-  type AttachWish,
+  type AttachStreamOptions,
   type ContainerSpec,
   type ContainerState,
   maxOutputBytes,
-  type Refusal,
+  type ContainerStartFailure,
   type Runtime,
   type Signal,
 } from '../runtime.ts';
 import { attachBy } from './attach-line.ts';
-import { configJson, linuxResources, usualSecurity } from './config-json.ts';
+import { configJson, linuxResources, defaultSecurity } from './config-json.ts';
 import { createUnderConmon } from './conmon.ts';
-import { giveStreams } from './container-streams.ts';
+import { chownStdioPipes } from './container-streams.ts';
 import { deviceParts } from './device-edits.ts';
 import { readExecFifo } from './exec-fifo.ts';
 import { runcExec } from './exec-line.ts';
@@ -43,7 +43,7 @@ import { type HostFacts, readHostFacts, withPrivatePaths } from './host-facts.ts
 import { imageVolumes } from './image-volumes.ts';
 import type { PrivateFileScan } from './private-file-scan.ts';
 import { ProcessHolders } from './process-holders.ts';
-import { makeFiles, type RootPlaces } from './root-filesystem.ts';
+import { prepareContainerFiles, type RootfsOptions } from './root-filesystem.ts';
 import { Runc } from './runc.ts';
 import { chosenSeccomp } from './seccomp-choice.ts';
 
@@ -94,17 +94,17 @@ export class OciRuntime implements Runtime {
     return this.#runc.version();
   }
 
-  async create(spec: ContainerSpec): Promise<Refusal | undefined> {
-    const places = this.#makePlaces(spec);
+  async create(spec: ContainerSpec): Promise<ContainerStartFailure | undefined> {
+    const places = this.#createDirectories(spec);
     const { bundle } = places;
     const holder = spec.sharedProcesses && (await this.#holders.ensure(spec));
     if (holder && !('pid' in holder)) return holder;
     const { root } = spec;
     const wanted = [...(await imageVolumes(spec, bundle)), ...spec.mounts];
-    const { mounts, ...files } = await makeFiles({ root, mounts: wanted }, places);
+    const { mounts, ...files } = await prepareContainerFiles({ root, mounts: wanted }, places);
     const host = await withPrivatePaths(await this.#hostFacts(), spec.root, this.#options.privateFiles);
     const directory = this.#options.seccompDirectory;
-    const seccomp = await chosenSeccomp(spec.security ?? usualSecurity, { host, directory });
+    const seccomp = await chosenSeccomp(spec.security ?? defaultSecurity, { host, directory });
     if (seccomp && 'reason' in seccomp) return seccomp;
     const devices = await deviceParts(spec.deviceEdits ?? []);
     const processes = holder ? { processesOf: holder.pid } : {};
@@ -126,12 +126,12 @@ export class OciRuntime implements Runtime {
       terminal: spec.terminal ?? false,
       stdin: spec.stdin,
     });
-    if (!refusal && spec.userRange) await giveStreams(this.#createdPid(spec.cid), spec);
+    if (!refusal && spec.userRange) await chownStdioPipes(this.#createdPid(spec.cid), spec);
     return refusal;
   }
 
   /** Creates a container's directories on the node, starting with the bundle. */
-  #makePlaces({ cid, logPath, userRange, networkNamespace }: ContainerSpec): RootPlaces {
+  #createDirectories({ cid, logPath, userRange, networkNamespace }: ContainerSpec): RootfsOptions {
     const [bundle, runDirectory] = [this.#bundle(cid), this.#runDirectory(cid)];
     const mounts = join(runDirectory, 'mounts');
     // In a user namespace the init process is unprivileged on the host, so the path to its root must be
@@ -157,7 +157,7 @@ export class OciRuntime implements Runtime {
     return Number(readFileSync(join(this.#runDirectory(cid), 'pidfile'), 'utf8'));
   }
 
-  async start(cid: string): Promise<{ pid: number } | Refusal> {
+  async start(cid: string): Promise<{ pid: number } | ContainerStartFailure> {
     const pid = this.#createdPid(cid);
     const identity = identify(pid);
     const hasStarted = isRunning(identity) && (await readExecFifo(this.#runc.root, cid));
@@ -217,7 +217,9 @@ export class OciRuntime implements Runtime {
     const isWatched = (identity && isRunning(identity)) || this.#wakeConmon(cid);
     const exit = this.#exits.read(cid);
     if (exit) return { status: 'exited', ...exit, oomKilled: await this.#wasOomKilled(cid, exit.exitCode) };
-    return identity && isWatched ? { status: 'running', pid: identity.pid } : this.#askRunc(cid, isWatched);
+    return identity && isWatched
+      ? { status: 'running', pid: identity.pid }
+      : this.#stateFromRunc(cid, isWatched);
   }
 
   /**
@@ -258,7 +260,7 @@ export class OciRuntime implements Runtime {
    * Attaches through conmon's socket. It is a SOCK_SEQPACKET socket, which Node.js does not support, so socat
    * connects to it.
    */
-  async attach(cid: string, { stdin, tty }: AttachWish): Promise<Attachment> {
+  async attach(cid: string, { stdin, tty }: AttachStreamOptions): Promise<Attachment> {
     const path = join(this.#socketDirectory, cid, 'attach').replaceAll(/[\\,:!]/g, '\\$&');
     const line = { command: 'socat', args: ['STDIO', `UNIX-CONNECT:${path},socktype=${seqPacket}`] };
     const resize = ({ rows, columns }: TerminalSize): Promise<void> =>
@@ -289,7 +291,7 @@ export class OciRuntime implements Runtime {
    * Gets the state from `runc state`. This slower path is used before `process.json` is written and after the
    * process exits.
    */
-  async #askRunc(cid: string, isWatched: boolean): Promise<ContainerState> {
+  async #stateFromRunc(cid: string, isWatched: boolean): Promise<ContainerState> {
     const { exitCode, stdout } = await this.#runc.call(['state', cid]);
     if (exitCode !== 0) return { status: 'absent' };
     const { status, pid } = JSON.parse(stdout) as { status: string; pid: number };

@@ -11,8 +11,8 @@ import { readdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { InFlightLimit } from '../../../lib/in-flight-limit.ts';
 import { containerSecurity } from '../../task/container-security.ts';
-import type { ContainerSpec, Refusal, Runtime } from '../runtime.ts';
-import { firstProcess } from '../shared-processes.ts';
+import type { ContainerSpec, ContainerStartFailure, Runtime } from '../runtime.ts';
+import { pauseCommand } from '../shared-processes.ts';
 import { makeSkeleton } from './root-filesystem.ts';
 
 export interface ProcessHoldersOptions {
@@ -26,16 +26,16 @@ const nobody = 65_534;
 export class ProcessHolders {
   readonly #options: ProcessHoldersOptions;
   /** A lock that prevents creating a holder while another call decides whether to delete one. */
-  readonly #turn = new InFlightLimit(1);
+  readonly #lock = new InFlightLimit(1);
 
   constructor(options: ProcessHoldersOptions) {
     this.#options = options;
   }
 
   /** Starts the task's holder container if it is not running, and returns its PID. */
-  ensure(spec: ContainerSpec): Promise<{ pid: number } | Refusal> {
+  ensure(spec: ContainerSpec): Promise<{ pid: number } | ContainerStartFailure> {
     const cid = `${basename(spec.cgroupPath)}${suffix}`.toLowerCase();
-    return this.#turn.run(async () => {
+    return this.#lock.run(async () => {
       writeFileSync(this.#mark(spec.cid), cid);
       const { runtime } = this.#options;
       const state = await runtime.state(cid);
@@ -53,7 +53,7 @@ export class ProcessHolders {
   /** Deletes a holder container if no container references it any more. */
   async release(holder: string | undefined): Promise<void> {
     if (holder === undefined) return;
-    await this.#turn.run(async () => {
+    await this.#lock.run(async () => {
       const cids = await readdir(join(this.#options.rootDirectory, 'c'));
       if (!cids.some((cid) => this.of(cid) === holder)) await this.#options.runtime.delete(holder);
     });
@@ -82,7 +82,7 @@ export class ProcessHolders {
       cgroupPath,
       logPath: '/dev/null',
       hostname: 'holder',
-      args: firstProcess('/usr/bin'),
+      args: pauseCommand('/usr/bin'),
       env: [],
       workingDir: '/',
       user: { uid: nobody, gid: nobody },

@@ -9,7 +9,7 @@ import { runStartCommand } from '../../start-command.ts';
 import type { BindMount, ContainerRoot, UserRange } from '../runtime.ts';
 import { type MappedMount, mountMapped } from './id-mapping.ts';
 
-export interface RootPlaces {
+export interface RootfsOptions {
   /** The container's bundle directory, on persistent disk. */
   bundle: string;
   /** The directory for mount points. Its parent directories must be world-searchable. */
@@ -34,9 +34,9 @@ export interface ContainerFiles {
  * Prepares a container's root and mounts. All idmapped mounts are created in one call, because each call
  * spawns three processes.
  */
-export async function makeFiles(
+export async function prepareContainerFiles(
   { root, mounts }: { root: ContainerRoot; mounts: readonly BindMount[] },
-  places: RootPlaces,
+  places: RootfsOptions,
 ): Promise<ContainerFiles> {
   const { userRange } = places;
   if (!userRange) return { rootPath: await makeRoot(root, places), mounts: [...mounts] };
@@ -62,7 +62,7 @@ async function directoryIn(place: string, name: string): Promise<string> {
   return path;
 }
 
-async function makeRoot(root: ContainerRoot, places: RootPlaces): Promise<string> {
+async function makeRoot(root: ContainerRoot, places: RootfsOptions): Promise<string> {
   return root.from === 'image'
     ? mountOverlay(root.rootfs, places)
     : makeSkeleton(join(places.bundle, 'rootfs'));
@@ -83,7 +83,7 @@ async function mountPoints(mounts: readonly BindMount[], place: string): Promise
 }
 
 /** Mounts the container's root overlay. `image` is the lower directory, already idmapped if necessary. */
-async function mountOverlay(image: string, { bundle, mounts, userRange }: RootPlaces): Promise<string> {
+async function mountOverlay(image: string, { bundle, mounts, userRange }: RootfsOptions): Promise<string> {
   const [upper, work, merged] = [join(bundle, 'upper'), join(bundle, 'work'), join(mounts, 'root')];
   for (const directory of [upper, work, merged]) await mkdir(directory, { mode: 0o755 });
   if (userRange) await chown(upper, userRange.base, userRange.base);

@@ -3,11 +3,11 @@ import { readFile } from 'node:fs/promises';
 import { messageOf } from '../../../lib/errors.ts';
 import type { ContainerSecurity } from '../../task/container-security.ts';
 import { handlePath, openBelow } from '../../volumes/safe-path.ts';
-import type { Refusal } from '../runtime.ts';
+import type { ContainerStartFailure } from '../runtime.ts';
 import type { HostFacts } from './host-facts.ts';
 import { defaultSeccomp, parseSeccomp, type SeccompProfile } from './seccomp-profile.ts';
 
-export interface SeccompPlace {
+export interface SeccompOptions {
   host: HostFacts;
   /** The directory that contains Localhost seccomp profiles. */
   directory: string;
@@ -19,8 +19,8 @@ export interface SeccompPlace {
  */
 export async function chosenSeccomp(
   security: ContainerSecurity,
-  { host, directory }: SeccompPlace,
-): Promise<SeccompProfile | Refusal | undefined> {
+  { host, directory }: SeccompOptions,
+): Promise<SeccompProfile | ContainerStartFailure | undefined> {
   const { type, localhostProfile = '' } = security.seccomp;
   if (type === 'Unconfined') return undefined;
   if (type === 'RuntimeDefault') return defaultSeccomp(security.capabilities, host);

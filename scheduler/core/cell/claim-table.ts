@@ -11,7 +11,7 @@ import {
   isProvisioned,
   localProvisioner,
   nodeOfVolume,
-  wantsMore,
+  unsupportedClaimReason,
 } from '../../../api/kinds/storage/volume-names.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
@@ -70,7 +70,7 @@ export class ClaimTable {
     if (volume) return { problem: 'is bound to a volume that no node can mount' };
     if (spec.volumeName !== undefined)
       return { problem: 'is waiting to be bound to the volume in spec.volumeName' };
-    const more = wantsMore(claim);
+    const more = unsupportedClaimReason(claim);
     if (more !== undefined) return { problem: more };
     if (this.#provisioners.get(spec.storageClassName ?? '') !== localProvisioner)
       return { problem: 'is unbound and has no StorageClass that provisions local volumes' };

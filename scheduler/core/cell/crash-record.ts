@@ -32,13 +32,13 @@ export class CrashRecord {
  * Returns a key shared by all attempts of a task: its owner's UID and its index. Returns undefined for a
  * standalone task.
  */
-export function workOf(task: Task): string | undefined {
+export function attemptKeyOf(task: Task): string | undefined {
   const owner = controllerOf(task)?.uid;
   const { index } = task.spec;
   return owner === undefined || index === undefined ? undefined : `${owner}/${index}`;
 }
 
-const toldToGo: ReadonlySet<string> = new Set([
+const disruptionReasons: ReadonlySet<string> = new Set([
   'Evicted',
   'Moved',
   'Preempted',
@@ -51,5 +51,5 @@ const toldToGo: ReadonlySet<string> = new Set([
  * its node.
  */
 export function hasCrashed({ status }: Task): boolean {
-  return status.phase === 'Failed' && !toldToGo.has(status.reason ?? '');
+  return status.phase === 'Failed' && !disruptionReasons.has(status.reason ?? '');
 }

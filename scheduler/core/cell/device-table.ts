@@ -1,5 +1,5 @@
 /** Tracks each node's GPUs and the shares that tasks use. Part of the node table. */
-import { type DeviceShares, freeOf } from '../../../api/kinds/tasks/devices.ts';
+import { type DeviceShares, freeDeviceCapacity } from '../../../api/kinds/tasks/devices.ts';
 
 interface SlotDevices {
   names: readonly string[];
@@ -21,7 +21,7 @@ export class DeviceTable {
   free(slot: number, returned?: ReadonlySet<DeviceShares>): readonly number[] {
     const { names, shares, free } = this.#bySlot[slot] ?? none;
     if (!returned || returned.size === 0) return free;
-    return freeOf(
+    return freeDeviceCapacity(
       names,
       shares.filter((one) => !returned.has(one)),
     );
@@ -42,6 +42,6 @@ export class DeviceTable {
   }
 
   #put(slot: number, { names, shares }: SlotDevices): void {
-    this.#bySlot[slot] = { names, shares, free: freeOf(names, shares) };
+    this.#bySlot[slot] = { names, shares, free: freeDeviceCapacity(names, shares) };
   }
 }

@@ -3,19 +3,19 @@
  * new task. Most terms require one label to have one value, so that label is the index key.
  */
 import type { Labels } from '../../../api/meta/label-selector.ts';
-import { type HeldTerm, selects, type TaskIdentity } from './task-identity.ts';
+import { type PlacedTaskTerm, selects, type TaskIdentity } from './task-identity.ts';
 
-const none: readonly HeldTerm[] = [];
+const none: readonly PlacedTaskTerm[] = [];
 /** The index key for terms that do not require any label to have a single value. */
 const anyLabel = '';
 
-export class HeldTerms {
-  readonly #index = new Map<string, Map<string, { term: HeldTerm; count: number }>>();
+export class AffinityTermIndex {
+  readonly #index = new Map<string, Map<string, { term: PlacedTaskTerm; count: number }>>();
 
   add({ terms }: TaskIdentity): void {
     for (const term of terms) {
       const label = labelOf(term);
-      const there = this.#index.get(label) ?? new Map<string, { term: HeldTerm; count: number }>();
+      const there = this.#index.get(label) ?? new Map<string, { term: PlacedTaskTerm; count: number }>();
       this.#index.set(label, there);
       const held = there.get(term.key);
       if (held) held.count++;
@@ -35,20 +35,20 @@ export class HeldTerms {
   }
 
   /** Returns the affinity terms that select the task, sorted by key. */
-  selecting(task: TaskIdentity, namespaces: ReadonlyMap<string, Labels>): readonly HeldTerm[] {
+  selecting(task: TaskIdentity, namespaces: ReadonlyMap<string, Labels>): readonly PlacedTaskTerm[] {
     if (this.#index.size === 0) return none;
-    const found: HeldTerm[] = [];
-    const look = (label: string): void => {
+    const found: PlacedTaskTerm[] = [];
+    const collect = (label: string): void => {
       for (const { term } of this.#index.get(label)?.values() ?? [])
         if (selects(term.selector, task, namespaces)) found.push(term);
     };
-    look(anyLabel);
-    for (const key in task.labels) look(`${key}=${task.labels[key]}`);
+    collect(anyLabel);
+    for (const key in task.labels) collect(`${key}=${task.labels[key]}`);
     return found.length === 0 ? none : found.sort((left, right) => (left.key < right.key ? -1 : 1));
   }
 }
 
-function labelOf({ selector }: HeldTerm): string {
+function labelOf({ selector }: PlacedTaskTerm): string {
   const one = selector.requirements?.find(
     ({ operator, values }) => operator === 'In' && values?.length === 1,
   );

@@ -5,7 +5,7 @@
 
 import type { Node, Taint } from '../../../api/kinds/nodes/node.ts';
 import { poolLabel } from '../../../api/kinds/nodes/node-labels.ts';
-import { roomOf } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
+import { schedulableCapacity } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
 import { normalReference } from '../../../api/kinds/tasks/image-reference.ts';
 import { isConditionTrue } from '../../../api/meta/conditions.ts';
 import type { Labels } from '../../../api/meta/label-selector.ts';
@@ -43,7 +43,7 @@ export function nodeFacts({ metadata, spec, status }: Node): NodeFacts {
     metadata.labels?.[poolLabel] === undefined ? Number.NaN : Date.parse(metadata.creationTimestamp ?? '');
   return {
     name: metadata.name,
-    allocatable: roomOf(status),
+    allocatable: schedulableCapacity(status),
     devices: (status.devices ?? []).map(({ name }) => name),
     images: new Map(
       (status.images ?? []).flatMap(({ names, sizeBytes = 0 }) =>

@@ -7,26 +7,31 @@
  * event arrived first) or was removed. The slot then exists but is not `present`.
  */
 
-import { chooseDevices, type DeviceShares, gpuMilli, sharesOf } from '../../../api/kinds/tasks/devices.ts';
+import {
+  chooseDevices,
+  type DeviceShares,
+  gpuMilli,
+  chosenDeviceShares,
+} from '../../../api/kinds/tasks/devices.ts';
 import type { Labels } from '../../../api/meta/label-selector.ts';
 import { type ClaimState, ClaimTable } from './claim-table.ts';
 import { CrashRecord } from './crash-record.ts';
 import { DeviceTable } from './device-table.ts';
 import { GpuDemandMix, type TypicalDemand } from './gpu-demand.ts';
-import { HeldTerms } from './held-terms.ts';
+import { AffinityTermIndex } from './held-terms.ts';
 import { JobTable } from './job-table.ts';
 import { MachineTimes } from './machine-times.ts';
 import type { NodeFacts } from './node-facts.ts';
 import { byName, type NodeOrder } from './node-order.ts';
 import { PortTable } from './port-table.ts';
-import { PresenceTable, type TaskChange, type TasksAlike } from './presence.ts';
+import { PresenceTable, type TaskChange, type TasksWithIdentity } from './presence.ts';
 import { Residents } from './residents.ts';
 import { Columns, enlarged } from './resource-columns.ts';
 import type { Footprint } from './scheduling-task.ts';
 import type { ResourceColumns, Snapshot } from './snapshot.ts';
 import { TaintSets } from './taint-sets.ts';
 import type { Tally } from './tally.ts';
-import type { HeldTerm, TaskIdentity } from './task-identity.ts';
+import type { PlacedTaskTerm, TaskIdentity } from './task-identity.ts';
 import { Topology } from './topology.ts';
 import { UnitTable } from './unit-table.ts';
 
@@ -79,7 +84,7 @@ export class NodeTable implements Snapshot {
   readonly #devices = new DeviceTable();
   readonly #gpuDemand = new GpuDemandMix();
   readonly #presence = new PresenceTable();
-  readonly #terms = new HeldTerms();
+  readonly #terms = new AffinityTermIndex();
   readonly #topologies = new Map<string, Topology>();
   readonly #namespaces = new Map<string, Labels>();
   readonly claims = new ClaimTable((node, bytes) => this.#chargeDisk(node, bytes));
@@ -108,11 +113,11 @@ export class NodeTable implements Snapshot {
     return this.#logTasks[number & (this.#log.length - 1)];
   }
 
-  tasksAlike(): Iterable<TasksAlike> {
+  tasksAlike(): Iterable<TasksWithIdentity> {
     return this.#presence.all();
   }
 
-  termsSelecting(task: TaskIdentity): readonly HeldTerm[] {
+  termsSelecting(task: TaskIdentity): readonly PlacedTaskTerm[] {
     return this.#terms.selecting(task, this.#namespaces);
   }
 
@@ -164,7 +169,7 @@ export class NodeTable implements Snapshot {
     if (milli === 0) return undefined;
     const slot = this.#slotFor(name);
     const chosen = chooseDevices(this.#devices.free(slot, returned), milli) ?? [];
-    return sharesOf(this.#devices.names(slot), chosen, milli);
+    return chosenDeviceShares(this.#devices.names(slot), chosen, milli);
   }
 
   portHolders(port: string): Iterable<number> {

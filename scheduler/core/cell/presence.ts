@@ -18,7 +18,7 @@ export interface TaskChange {
 }
 
 /** All placed tasks that share one identity, and so are equivalent for affinity and topology spreading. */
-export interface TasksAlike {
+export interface TasksWithIdentity {
   identity: TaskIdentity;
   /** The task counts by node slot. */
   places: ReadonlyMap<number, Presence>;
@@ -31,7 +31,7 @@ export class PresenceTable {
    */
   readonly #known = new Map<string, { identity: TaskIdentity; places: Map<number, Presence> }>();
 
-  all(): Iterable<TasksAlike> {
+  all(): Iterable<TasksWithIdentity> {
     return this.#known.values();
   }
 

@@ -30,7 +30,7 @@ export interface Resident {
   readonly gang: Gang | undefined;
 }
 
-const nobody: readonly Resident[] = [];
+const noResidents: readonly Resident[] = [];
 
 export class Residents {
   readonly #bySlot: Resident[][] = [];
@@ -38,7 +38,7 @@ export class Residents {
 
   /** Returns the tasks on the node slot, in no particular order. */
   on(slot: number): readonly Resident[] {
-    return this.#bySlot[slot] ?? nobody;
+    return this.#bySlot[slot] ?? noResidents;
   }
 
   /** Returns the placed members of a gang across all nodes. */

@@ -4,11 +4,11 @@
  */
 
 import {
-  patientAnnotation,
+  nonPreemptingAnnotation,
   reservationFor,
   reservationOf,
 } from '../../../api/kinds/reservations/reservation-units.ts';
-import { asLent } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
+import { asReclaimedRequests } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
 import { type DeviceShares, gpuMilli } from '../../../api/kinds/tasks/devices.ts';
 import type { Gang } from '../../../api/kinds/tasks/gang.ts';
 import { normalReference } from '../../../api/kinds/tasks/image-reference.ts';
@@ -21,7 +21,7 @@ import type { Affinity, Toleration } from '../../../api/kinds/tasks/task-spec.ts
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import type { ResourceAmounts } from '../../../api/meta/quantity.ts';
 import { JsonMemo } from '../../../lib/memo.ts';
-import { workOf } from './crash-record.ts';
+import { attemptKeyOf } from './crash-record.ts';
 import type { GpuDemand } from './gpu-demand.ts';
 import { type TaskIdentity, type TaskRelations, taskIdentity, taskRelations } from './task-identity.ts';
 import type { UnitUse } from './unit-table.ts';
@@ -91,13 +91,13 @@ export interface SchedulingTask extends Footprint {
 
 export function schedulingTask(task: Task): SchedulingTask {
   const { metadata } = task;
-  const work = workOf(task);
+  const work = attemptKeyOf(task);
   const common = commonPart(task);
   const unitUse = unitUseOf(task);
   return {
     ...common,
     ...(unitUse ? { unitUse } : {}),
-    ...(isPatientUnit(task) ? { isPatient: true, signature: `${common.signature}\npatient` } : {}),
+    ...(isNonPreemptingUnit(task) ? { isPatient: true, signature: `${common.signature}\npatient` } : {}),
     identity: taskIdentity(task, common.relations),
     ...(work === undefined ? {} : { work }),
     key: keyOf(task),
@@ -116,12 +116,12 @@ function commonPart(task: Task): CommonPart {
   if (!isAdmitted(task)) return commonPartOf(task);
   // Each task of a job has a unique label, so include labels in the cache key only if affinity or spread
   // rules can refer to them.
-  const labels = asksForOthers(spec) ? metadata.labels : undefined;
+  const labels = hasInterTaskRules(spec) ? metadata.labels : undefined;
   const key = [metadata.namespace, labels, commonSpec(spec), reservationFor(task)];
   return commonParts.get(key, () => commonPartOf(task));
 }
 
-function asksForOthers({ affinity, topologySpreadConstraints }: Task['spec']): boolean {
+function hasInterTaskRules({ affinity, topologySpreadConstraints }: Task['spec']): boolean {
   return Boolean(affinity?.podAffinity ?? affinity?.podAntiAffinity ?? topologySpreadConstraints);
 }
 
@@ -137,7 +137,7 @@ function commonPartOf(task: Task): CommonPart {
     ...footprint
   } = footprintOf(task, relations);
   const reservation = reservationFor(task);
-  const asks = {
+  const signedFields = {
     ...footprint,
     relations,
     images: spec.containers.flatMap(({ image = '' }) => normalReference(image) ?? []),
@@ -151,11 +151,11 @@ function commonPartOf(task: Task): CommonPart {
     tolerations: spec.tolerations ?? [],
   };
   return {
-    ...asks,
+    ...signedFields,
     ...(job === undefined ? {} : { job }),
     ...(gpuDemand ? { gpuDemand } : {}),
     ...(lastsMs === undefined ? {} : { lastsMs }),
-    signature: JSON.stringify(isRelated(relations) ? [asks, metadata.namespace] : asks),
+    signature: JSON.stringify(isRelated(relations) ? [signedFields, metadata.namespace] : signedFields),
   };
 }
 
@@ -170,8 +170,10 @@ function isRelated({ near, far, preferred, spread }: TaskRelations): boolean {
 export function footprintOf(task: Task, relations = taskRelations(task)): Footprint {
   const { metadata, spec } = task;
   const taken = taskRequests(admittedSpec(task));
-  const asked = Object.entries(spec.lent ? asLent(taken) : taken).filter(([, amount]) => amount > 0);
-  const requests = Object.fromEntries(asked);
+  const nonZeroRequests = Object.entries(spec.lent ? asReclaimedRequests(taken) : taken).filter(
+    ([, amount]) => amount > 0,
+  );
+  const requests = Object.fromEntries(nonZeroRequests);
   const job = spec.job === undefined ? {} : { job: `${metadata.namespace}/${spec.job}` };
   const gang = spec.job === undefined || !spec.gang ? {} : { gang: spec.gang };
   const devices = spec.devices === undefined ? {} : { devices: spec.devices };
@@ -192,8 +194,8 @@ export function footprintOf(task: Task, relations = taskRelations(task)): Footpr
   };
 }
 
-function isPatientUnit({ metadata, spec }: Task): boolean {
-  return spec.reservation !== undefined && metadata.annotations?.[patientAnnotation] !== undefined;
+function isNonPreemptingUnit({ metadata, spec }: Task): boolean {
+  return spec.reservation !== undefined && metadata.annotations?.[nonPreemptingAnnotation] !== undefined;
 }
 
 function unitUseOf(task: Task): UnitUse | undefined {

@@ -12,10 +12,10 @@ import type { Labels } from '../../../api/meta/label-selector.ts';
 import type { ClaimState } from './claim-table.ts';
 import type { TypicalDemand } from './gpu-demand.ts';
 import type { MachineTimes } from './machine-times.ts';
-import type { TaskChange, TasksAlike } from './presence.ts';
+import type { TaskChange, TasksWithIdentity } from './presence.ts';
 import type { Residents } from './residents.ts';
 import type { Tally } from './tally.ts';
-import type { HeldTerm, TaskIdentity } from './task-identity.ts';
+import type { PlacedTaskTerm, TaskIdentity } from './task-identity.ts';
 import type { Topology } from './topology.ts';
 import type { UnitTable } from './unit-table.ts';
 
@@ -122,9 +122,9 @@ export interface Snapshot {
    */
   tasksOfJobIn(job: string, topology: Topology): Tally;
   /** Returns all placed tasks, grouped by identity (namespace, labels and affinity terms). */
-  tasksAlike(): Iterable<TasksAlike>;
+  tasksAlike(): Iterable<TasksWithIdentity>;
   /** Returns the distinct affinity terms of placed tasks that select this task, in a stable order. */
-  termsSelecting(task: TaskIdentity): readonly HeldTerm[];
+  termsSelecting(task: TaskIdentity): readonly PlacedTaskTerm[];
   topology(key: string): Topology;
   /**
    * Incremented when a node joins, leaves or changes a topology domain, which invalidates results computed

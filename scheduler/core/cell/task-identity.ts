@@ -17,7 +17,7 @@ export interface TaskIdentity {
   readonly key: string;
   readonly namespace: string;
   readonly labels: Labels;
-  readonly terms: readonly HeldTerm[];
+  readonly terms: readonly PlacedTaskTerm[];
 }
 
 /** Selects tasks by namespace and labels. */
@@ -42,7 +42,7 @@ export interface WeightedTerm extends AffinityTerm {
 }
 
 /** An affinity term of a placed task, which applies to tasks that are scheduled later. */
-export interface HeldTerm extends WeightedTerm {
+export interface PlacedTaskTerm extends WeightedTerm {
   readonly key: string;
   /** Whether this is required anti-affinity, which keeps matching tasks out of the topology domain. */
   refuses: boolean;
@@ -188,7 +188,7 @@ export function taskIdentity({ metadata }: Task, { near, far, preferred }: TaskR
   return { key: JSON.stringify([namespace, labels, terms]), namespace, labels, terms };
 }
 
-function heldTerm(term: WeightedTerm, refuses: boolean): HeldTerm {
+function heldTerm(term: WeightedTerm, refuses: boolean): PlacedTaskTerm {
   const { selector, topologyKey, weight } = term;
   const { matchesOwnLabels: _own, ...of } = selector;
   return { ...term, refuses, key: JSON.stringify([of, topologyKey, weight, refuses]) };

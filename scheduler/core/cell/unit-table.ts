@@ -7,9 +7,9 @@
  */
 import {
   chooseUnit,
-  takenBesideUnit,
-  takenBeyond,
-  type UnitRoom,
+  requestsOutsideUnit,
+  unitOverflow,
+  type UnitCapacity,
 } from '../../../api/kinds/reservations/reservation-units.ts';
 import { addAmounts, type ResourceAmounts } from '../../../api/meta/quantity.ts';
 
@@ -21,7 +21,7 @@ export interface UnitUse {
   reservation?: string;
 }
 
-interface Unit extends UnitRoom {
+interface Unit extends UnitCapacity {
   /** The unit's reservation, or undefined if tasks refer to a unit that does not exist. */
   reservation: string | undefined;
 }
@@ -82,7 +82,7 @@ export class UnitTable {
 
 function heldBy(unit: Unit): ResourceAmounts {
   const held = { ...unit.size };
-  addAmounts(held, takenBeyond(unit));
-  addAmounts(held, takenBesideUnit(unit.inside));
+  addAmounts(held, unitOverflow(unit));
+  addAmounts(held, requestsOutsideUnit(unit.inside));
   return held;
 }

@@ -4,11 +4,11 @@
  * between the two percentages after placement, or 0 if either resource would be full.
  */
 import type { Plugin } from '../plugin.ts';
-import { type Packed, usedWithIt } from './best-fit.ts';
+import { type ScoredResource, describeUtilization } from './best-fit.ts';
 
 interface ScoreState {
-  cpu: Packed;
-  memory: Packed;
+  cpu: ScoredResource;
+  memory: ScoredResource;
 }
 
 export const balancedAllocation = {
@@ -28,7 +28,7 @@ export const balancedAllocation = {
     for (let slot = 0; slot < size; slot++) scores[slot] = balanceOf(state, slot);
   },
 
-  explainScore: ({ cpu, memory }, snapshot, slot) => usedWithIt([cpu, memory], snapshot, slot),
+  explainScore: ({ cpu, memory }, snapshot, slot) => describeUtilization([cpu, memory], snapshot, slot),
 
   scoreSlot: (state, _snapshot, slot) => balanceOf(state, slot),
 } satisfies Plugin<never, ScoreState>;
@@ -39,7 +39,7 @@ function balanceOf({ cpu, memory }: ScoreState, slot: number): number {
 }
 
 /** Returns the utilization after placement as a fraction, or 1 if the node has none of the resource. */
-function utilisation({ amount, columns }: Packed, slot: number): number {
+function utilisation({ amount, columns }: ScoredResource, slot: number): number {
   const inverse = columns.inverse[slot]!;
   return inverse === 0 ? 1 : (columns.used[slot]! + amount) * inverse;
 }

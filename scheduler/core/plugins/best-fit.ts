@@ -9,7 +9,7 @@ import type { ResourceColumns, Snapshot } from '../cell/snapshot.ts';
 import type { Plugin } from '../plugin.ts';
 
 /** A resource that is scored, and the amount that the task requests. */
-export interface Packed {
+export interface ScoredResource {
   resource: string;
   amount: number;
   columns: ResourceColumns;
@@ -21,7 +21,7 @@ export const bestFit = {
   preScore({ requests }: Pick<SchedulingTask, 'requests'>, snapshot: Snapshot) {
     const resources = new Set(['cpu', 'memory', ...Object.keys(requests)]);
     resources.delete('pods');
-    return [...resources].flatMap((resource): Packed[] => {
+    return [...resources].flatMap((resource): ScoredResource[] => {
       const columns = snapshot.resource(resource);
       return columns ? [{ resource, amount: requests[resource] ?? 0, columns }] : [];
     });
@@ -33,7 +33,7 @@ export const bestFit = {
       addUtilisation(columns, amount, scores.subarray(0, size), 100 / packed.length);
   },
 
-  explainScore: usedWithIt,
+  explainScore: describeUtilization,
 
   scoreSlot(packed, _snapshot, slot) {
     const share = 100 / packed.length;
@@ -44,10 +44,14 @@ export const bestFit = {
     }
     return score;
   },
-} satisfies Plugin<never, Packed[]>;
+} satisfies Plugin<never, ScoredResource[]>;
 
 /** Describes a node's utilization, such as "cpu 80 %, memory 25 % allocated with this task". */
-export function usedWithIt(packed: readonly Packed[], _snapshot: Snapshot, slot: number): string {
+export function describeUtilization(
+  packed: readonly ScoredResource[],
+  _snapshot: Snapshot,
+  slot: number,
+): string {
   const used = packed.map(({ resource, amount, columns }) => {
     const share = (columns.used[slot]! + amount) * columns.inverse[slot]!;
     return `${resource} ${Math.round(100 * share)} %`;

@@ -11,7 +11,7 @@ import { notStarted } from '../cell/residents.ts';
 import type { SchedulingTask } from '../cell/scheduling-task.ts';
 import type { Snapshot } from '../cell/snapshot.ts';
 import type { Plugin } from '../plugin.ts';
-import { bestFit, type Packed } from './best-fit.ts';
+import { bestFit, type ScoredResource } from './best-fit.ts';
 
 export const firstFit = {
   name: 'FirstFit',
@@ -19,7 +19,7 @@ export const firstFit = {
   preScore: (
     task: Pick<SchedulingTask, 'requests' | 'livesLong'>,
     snapshot: Snapshot,
-  ): Packed[] | undefined =>
+  ): ScoredResource[] | undefined =>
     task.livesLong || snapshot.machines.count === 0 ? undefined : bestFit.preScore(task, snapshot),
 
   score(packed, snapshot, scores) {
@@ -36,7 +36,7 @@ export const firstFit = {
   },
 
   scoreSlot: scoreAt,
-} satisfies Plugin<never, Packed[]>;
+} satisfies Plugin<never, ScoredResource[]>;
 
 /**
  * A job's weight doubles for each such interval that it has been running, because long-running jobs tend to
@@ -56,7 +56,7 @@ const jobsPerService = 4;
 const remembered = new WeakMap<Snapshot, { asOf: number; score: number }[]>();
 
 /** Scores permanent nodes 99 or more, autoscaled machines in use below 98, and empty machines below 49. */
-function scoreAt(packed: Packed[], snapshot: Snapshot, slot: number): number {
+function scoreAt(packed: ScoredResource[], snapshot: Snapshot, slot: number): number {
   const joinedMs = snapshot.machines.joinedMs(slot);
   if (joinedMs === undefined) return 99 + bestFit.scoreSlot(packed, snapshot, slot) / 100;
   let scores = remembered.get(snapshot);

@@ -15,7 +15,7 @@ import type { GpuDemand } from '../cell/gpu-demand.ts';
 import type { SchedulingTask } from '../cell/scheduling-task.ts';
 import type { ResourceColumns, Snapshot } from '../cell/snapshot.ts';
 import type { Plugin } from '../plugin.ts';
-import { bestFit, type Packed } from './best-fit.ts';
+import { bestFit, type ScoredResource } from './best-fit.ts';
 import { admitsByAffinity } from './node-affinity.ts';
 
 interface Typical extends TypicalTask {
@@ -26,7 +26,7 @@ interface ScoreState {
   cpuMilli: number;
   milli: number;
   cpu: ResourceColumns | undefined;
-  fit: Packed[];
+  fit: ScoredResource[];
   typicals: readonly Typical[];
   /**
    * Cached fragmentation calculators: `kinds` by the set of typical tasks that a node accepts, and `bySlot`

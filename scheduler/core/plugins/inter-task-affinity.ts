@@ -10,7 +10,7 @@ import type { SchedulingTask } from '../cell/scheduling-task.ts';
 import type { Snapshot } from '../cell/snapshot.ts';
 import {
   type AffinityTerm,
-  type HeldTerm,
+  type PlacedTaskTerm,
   selects,
   selectsItself,
   type TaskIdentity,
@@ -67,12 +67,12 @@ export const interTaskAffinity = {
 
   filter(state, { size }, { column, mark }) {
     for (let slot = 0; slot < size; slot++)
-      if (column[slot] === feasible && refusal(state, slot)) column[slot] = mark;
+      if (column[slot] === feasible && rejectionReason(state, slot)) column[slot] = mark;
   },
 
-  admits: (state, _snapshot, slot) => refusal(state, slot) === undefined,
+  admits: (state, _snapshot, slot) => rejectionReason(state, slot) === undefined,
 
-  explain: (state, _snapshot, slot) => [{ reason: refusal(state, slot) ?? '' }],
+  explain: (state, _snapshot, slot) => [{ reason: rejectionReason(state, slot) ?? '' }],
 
   relax({ spec }) {
     const relaxations: Relaxation[] = [];
@@ -148,7 +148,10 @@ function dimension(topologyKey: string, amountOf: Dimension['amountOf']): Dimens
  * Returns one counting rule per topology key, which sums the amounts of the given terms that placed tasks
  * declare.
  */
-function heldDimensions(terms: readonly HeldTerm[], amount: (term: HeldTerm) => number): Dimension[] {
+function heldDimensions(
+  terms: readonly PlacedTaskTerm[],
+  amount: (term: PlacedTaskTerm) => number,
+): Dimension[] {
   const relevant = new Set(terms.map(({ key }) => key));
   return [...new Set(terms.map(({ topologyKey }) => topologyKey))].map((topologyKey) =>
     dimension(topologyKey, ({ terms: held }) => {
@@ -168,7 +171,7 @@ function selectedByAll(
   return terms.every(({ selector }) => selects(selector, other, namespaces));
 }
 
-function refusal({ ledger, near, far, isOfItsKind }: FilterState, slot: number): string | undefined {
+function rejectionReason({ ledger, near, far, isOfItsKind }: FilterState, slot: number): string | undefined {
   const { counts } = ledger;
   for (let at = near; at < counts.length; at++) {
     if ((counts[at]!.sumAt(slot) ?? 0) === 0) continue;
@@ -184,10 +187,10 @@ function refusal({ ledger, near, far, isOfItsKind }: FilterState, slot: number):
     if (sum === undefined) return `missing topology label ${key}`;
     if (sum === 0) missing ??= `not matching pod affinity (topologyKey ${key})`;
   }
-  return missing !== undefined && !(isOfItsKind && nobodyIsThere(counts, near)) ? missing : undefined;
+  return missing !== undefined && !(isOfItsKind && hasNoMatchingTasks(counts, near)) ? missing : undefined;
 }
 
-function nobodyIsThere(counts: DomainLedger['counts'], near: number): boolean {
+function hasNoMatchingTasks(counts: DomainLedger['counts'], near: number): boolean {
   for (let at = 0; at < near; at++) if (counts[at]!.total !== 0) return false;
   return true;
 }

@@ -4,7 +4,7 @@
  * requested resource. This is the opposite of BestFit, and a profile uses only one of the two.
  */
 import type { Plugin } from '../plugin.ts';
-import { bestFit, type Packed, usedWithIt } from './best-fit.ts';
+import { bestFit, type ScoredResource, describeUtilization } from './best-fit.ts';
 
 export const leastAllocated = {
   name: 'LeastAllocated',
@@ -15,16 +15,16 @@ export const leastAllocated = {
     for (let slot = 0; slot < snapshot.size; slot++) scores[slot] = freeShare(packed, slot);
   },
 
-  explainScore: usedWithIt,
+  explainScore: describeUtilization,
 
   scoreSlot: (packed, _snapshot, slot) => freeShare(packed, slot),
-} satisfies Plugin<never, Packed[]>;
+} satisfies Plugin<never, ScoredResource[]>;
 
 /**
  * Returns the mean free percentage after placement. A resource that the node lacks or has too little of
  * counts as full.
  */
-function freeShare(packed: readonly Packed[], slot: number): number {
+function freeShare(packed: readonly ScoredResource[], slot: number): number {
   let sum = 0;
   for (const { amount, columns } of packed) {
     const inverse = columns.inverse[slot]!;

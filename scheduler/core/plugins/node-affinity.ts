@@ -8,7 +8,7 @@ import type { Snapshot } from '../cell/snapshot.ts';
 import { feasible, type Plugin, type Relaxation } from '../plugin.ts';
 
 /** The fields of a task that node affinity needs. */
-type Asking = Pick<SchedulingTask, 'nodeSelector' | 'nodeAffinity'>;
+type NodeConstraints = Pick<SchedulingTask, 'nodeSelector' | 'nodeAffinity'>;
 
 interface FilterState {
   selector: readonly Requirement[];
@@ -35,13 +35,13 @@ export const nodeAffinity = {
 
   filter(state, snapshot, { column, mark }) {
     for (let slot = 0; slot < snapshot.size; slot++) {
-      if (column[slot] === feasible && refusal(state, snapshot, slot)) column[slot] = mark;
+      if (column[slot] === feasible && rejectionReason(state, snapshot, slot)) column[slot] = mark;
     }
   },
 
-  admits: (state, snapshot, slot) => refusal(state, snapshot, slot) === undefined,
+  admits: (state, snapshot, slot) => rejectionReason(state, snapshot, slot) === undefined,
 
-  explain: (state, snapshot, slot) => [{ reason: refusal(state, snapshot, slot) ?? '' }],
+  explain: (state, snapshot, slot) => [{ reason: rejectionReason(state, snapshot, slot) ?? '' }],
 
   relax: ({ spec }) => [...selectorRelaxations(spec), ...affinityRelaxations(spec)],
 
@@ -50,7 +50,7 @@ export const nodeAffinity = {
     if (event.type === 'NodeChanged' ? !event.changes.has('labels') : event.type !== 'NodeAdded')
       return false;
     const state = filterState(task);
-    return !state || refusal(state, snapshot, event.slot) === undefined;
+    return !state || rejectionReason(state, snapshot, event.slot) === undefined;
   },
 
   preScore({ nodeAffinity: affinity }, _snapshot, verdicts) {
@@ -103,18 +103,18 @@ function scoreOf({ preferences, sum }: ScoreState, { names, labels }: Snapshot, 
 /**
  * Returns a function that reports whether a node matches the task's nodeSelector and required node affinity.
  */
-export function admitsByAffinity(task: Asking, snapshot: Snapshot): (slot: number) => boolean {
+export function admitsByAffinity(task: NodeConstraints, snapshot: Snapshot): (slot: number) => boolean {
   const state = filterState(task);
-  return state ? (slot) => refusal(state, snapshot, slot) === undefined : () => true;
+  return state ? (slot) => rejectionReason(state, snapshot, slot) === undefined : () => true;
 }
 
-function filterState({ nodeSelector, nodeAffinity: affinity }: Asking): FilterState | undefined {
+function filterState({ nodeSelector, nodeAffinity: affinity }: NodeConstraints): FilterState | undefined {
   const terms = affinity.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms;
   const selector = requirementsOf({ matchLabels: nodeSelector });
   return terms || selector.length > 0 ? { selector, terms } : undefined;
 }
 
-function refusal(
+function rejectionReason(
   { selector, terms }: FilterState,
   { names, labels }: Snapshot,
   slot: number,

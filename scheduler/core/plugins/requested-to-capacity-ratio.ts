@@ -30,7 +30,7 @@ interface Weighed {
 }
 
 export function requestedToCapacityRatio({ shape, resources = { cpu: 1, memory: 1 } }: RatioOptions) {
-  refuseBadShape(shape);
+  validateShape(shape);
   const scoreOf = (weighed: readonly Weighed[], slot: number): number => {
     let sum = 0;
     let weights = 0;
@@ -90,7 +90,7 @@ export function onCurve(shape: readonly ShapePoint[], at: number): number {
   return left.score + part * (right.score - left.score);
 }
 
-function refuseBadShape(shape: readonly ShapePoint[]): void {
+function validateShape(shape: readonly ShapePoint[]): void {
   if (shape.length === 0)
     throw new ApiError('Invalid', 'the scoring curve (shape) must have at least one point');
   for (const [position, { utilization, score }] of shape.entries()) {

@@ -17,17 +17,17 @@ interface Reserved {
   places: readonly Need[];
 }
 
-export const reservedRoom = {
+export const reservedCapacity = {
   name: 'ReservedRoom',
 
   preFilter: reservedFor,
 
   filter(state, snapshot, { column, mark }) {
     for (let slot = 0; slot < snapshot.size; slot++)
-      if (column[slot] === feasible && !hasRoom(state, snapshot, slot)) column[slot] = mark;
+      if (column[slot] === feasible && !fitsOnNode(state, snapshot, slot)) column[slot] = mark;
   },
 
-  admits: hasRoom,
+  admits: fitsOnNode,
 
   cleared: () => undefined,
 
@@ -35,7 +35,7 @@ export const reservedRoom = {
 
   hint(event, task, snapshot) {
     const state = reservedFor(task, snapshot);
-    return state === undefined || hasRoom(state, snapshot, event.slot);
+    return state === undefined || fitsOnNode(state, snapshot, event.slot);
   },
 
   preScore: reservedFor,
@@ -59,7 +59,7 @@ function reservedFor(task: SchedulingTask, snapshot: Snapshot): Reserved | undef
   return { reservation, requests, needs, places: needs.filter(({ resource }) => resource === 'pods') };
 }
 
-function hasRoom(state: Reserved, snapshot: Snapshot, slot: number): boolean {
+function fitsOnNode(state: Reserved, snapshot: Snapshot, slot: number): boolean {
   return isInUnit(state, snapshot, slot) || isFree(state.needs, slot);
 }
 

@@ -4,7 +4,7 @@
  * that would be free in excess of the scarcest resource. Combined with BestFit, this gives the hybrid score.
  */
 import type { Plugin } from '../plugin.ts';
-import { bestFit, type Packed, usedWithIt } from './best-fit.ts';
+import { bestFit, type ScoredResource, describeUtilization } from './best-fit.ts';
 
 export const stranding = {
   name: 'Stranding',
@@ -15,13 +15,13 @@ export const stranding = {
     for (let slot = 0; slot < snapshot.size; slot++) scores[slot] = scoreOf(packed, slot);
   },
 
-  explainScore: usedWithIt,
+  explainScore: describeUtilization,
 
   scoreSlot: (packed, _snapshot, slot) => scoreOf(packed, slot),
-} satisfies Plugin<never, Packed[]>;
+} satisfies Plugin<never, ScoredResource[]>;
 
 /** Returns the node's stranding score, ignoring resources that the node does not have. */
-function scoreOf(packed: readonly Packed[], slot: number): number {
+function scoreOf(packed: readonly ScoredResource[], slot: number): number {
   let sum = 0;
   let least = 1;
   let count = 0;

@@ -32,14 +32,14 @@ export const volumeBinding = {
 
   filter(state, snapshot, { column, mark }) {
     for (let slot = 0; slot < snapshot.size; slot++)
-      if (column[slot] === feasible && refusal(state, snapshot, slot)) column[slot] = mark;
+      if (column[slot] === feasible && rejectionOf(state, snapshot, slot)) column[slot] = mark;
   },
 
-  admits: (state, snapshot, slot) => refusal(state, snapshot, slot) === undefined,
+  admits: (state, snapshot, slot) => rejectionOf(state, snapshot, slot) === undefined,
 
   cleared: (state) => ({ ...state, bytes: 0, requested: 0 }),
 
-  explain: (state, snapshot, slot) => [refusal(state, snapshot, slot) ?? { reason: '' }],
+  explain: (state, snapshot, slot) => [rejectionOf(state, snapshot, slot) ?? { reason: '' }],
 
   relax: (_task, snapshot, { claims = [] }) =>
     claims.map((key) => ({
@@ -54,7 +54,7 @@ export const volumeBinding = {
 
   hint(event, task, snapshot) {
     const state = stateOf(task, snapshot);
-    return !state || refusal(state, snapshot, event.slot) === undefined;
+    return !state || rejectionOf(state, snapshot, event.slot) === undefined;
   },
 } satisfies Plugin<FilterState>;
 
@@ -67,18 +67,18 @@ function stateOf(task: SchedulingTask, snapshot: Snapshot): FilterState | undefi
     problem: bad && `PersistentVolumeClaim "${bad.claim}" ${bad.problem}`,
     places: states.flatMap(({ claim, node }) => (node === undefined ? [] : [{ claim, node }])),
     makesVolumes: states.some((state) => state.bytes !== undefined),
-    bytes: bytesToMake(task, snapshot),
+    bytes: bytesToProvision(task, snapshot),
     requested: requests[diskResource] ?? 0,
     disk: snapshot.resource(diskResource),
   };
 }
 
 /** Returns the disk space needed on the task's node for volumes that have not been provisioned yet. */
-export function bytesToMake({ claims = [] }: SchedulingTask, snapshot: Snapshot): number {
+export function bytesToProvision({ claims = [] }: SchedulingTask, snapshot: Snapshot): number {
   return claims.reduce((sum, key) => sum + (snapshot.claim(key).bytes ?? 0), 0);
 }
 
-function refusal(
+function rejectionOf(
   { problem, places, makesVolumes, bytes, requested, disk }: FilterState,
   { names, givesVolumes }: Snapshot,
   slot: number,

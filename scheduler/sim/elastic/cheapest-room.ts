@@ -13,25 +13,25 @@ import type { MachineKind } from '../../cluster-autoscaler/machine-cover.ts';
 const maxIterations = 2000;
 /** The tolerance for floating-point error in sums of resource amounts. */
 const slack = 1e-6;
-const answersKept = 200;
+const maxCachedSolutions = 200;
 
 /**
  * A cached solution. It is optimal for any demand between `needed` and the capacity of its machines (`room`).
  */
-interface Answer {
+interface CachedSolution {
   needed: ResourceAmounts;
   room: ResourceAmounts;
   cost: number;
 }
 
-export class CheapestRoom {
+export class CheapestCapacity {
   readonly #kinds: readonly MachineKind[];
   /**
    * The greatest common divisor of the machine sizes for each resource. Any combined capacity is a multiple
    * of it.
    */
   readonly #steps = new Map<string, number>();
-  readonly #answers: Answer[] = [];
+  readonly #solutions: CachedSolution[] = [];
 
   constructor(kinds: readonly MachineKind[]) {
     this.#kinds = kinds;
@@ -46,7 +46,9 @@ export class CheapestRoom {
    */
   costFor(amounts: ResourceAmounts): number {
     const needed = this.#inSteps(amounts);
-    const known = this.#answers.findLast((one) => isWithin(one.needed, needed) && isWithin(needed, one.room));
+    const known = this.#solutions.findLast(
+      (one) => isWithin(one.needed, needed) && isWithin(needed, one.room),
+    );
     if (known) return known.cost;
     const kinds = this.#kinds;
     const model = modelOf(kinds, needed);
@@ -57,7 +59,8 @@ export class CheapestRoom {
     }
     const room: ResourceAmounts = {};
     for (const [kind, count] of whole.variables) addAmounts(room, kinds[kind]!.room, Math.round(count));
-    if (this.#answers.push({ needed, room, cost: whole.result }) > answersKept) this.#answers.shift();
+    if (this.#solutions.push({ needed, room, cost: whole.result }) > maxCachedSolutions)
+      this.#solutions.shift();
     return whole.result;
   }
 

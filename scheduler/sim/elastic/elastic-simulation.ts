@@ -7,20 +7,20 @@
  * Deterministic: the same trace, policy and seed give the same result.
  */
 
-import { arrivalSecondsAfter, machinesLacking } from '../../../api/kinds/autoscaling/pool-arrivals.ts';
+import { updateJoinTimeEstimate, machinesToRequest } from '../../../api/kinds/autoscaling/pool-arrivals.ts';
 import { hostnameLabel } from '../../../api/kinds/names.ts';
 import { poolLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { type Random, seededRandom } from '../../../lib/random.ts';
-import { CellFork } from '../../cluster-autoscaler/cell-fork.ts';
+import { ClusterCopy } from '../../cluster-autoscaler/cell-fork.ts';
 import type { Pool } from '../../cluster-autoscaler/pool.ts';
 import { membersOf } from '../../cluster-autoscaler/pool-scaler.ts';
 import { nodeFacts } from '../../core/cell/node-facts.ts';
 import type { Profile } from '../../core/profile.ts';
 import { Heap } from '../../heap.ts';
 import type { SimTask } from '../trace.ts';
-import { type Fate, Work } from '../work.ts';
+import { type TaskHistory, TraceRunner } from '../work.ts';
 import type { ScalingPolicy } from './scaling-policy.ts';
 
 /** The configuration of a simulated node pool. */
@@ -31,7 +31,7 @@ export interface SimPool extends Omit<Pool, 'wanted' | 'leaving' | 'nodes' | 'ma
 
 export interface ElasticOptions {
   pools: readonly SimPool[];
-  policy: (fork: CellFork, profile: Profile) => ScalingPolicy;
+  policy: (fork: ClusterCopy, profile: Profile) => ScalingPolicy;
   profile: Profile;
   /**
    * Whether to omit the node pool label, so that the scheduler treats the machines as permanent nodes, as
@@ -50,7 +50,7 @@ export interface ElasticOptions {
 }
 
 export interface ElasticResult {
-  fates: Fate[];
+  fates: TaskHistory[];
   /** The total time from joining to deprovisioning of all machines, weighted by their cost. */
   machineSeconds: number;
   fetched: number;
@@ -62,13 +62,13 @@ export interface ElasticResult {
 }
 
 export interface Move {
-  fate: Fate;
+  fate: TaskHistory;
   /** How long the task had been running. This work is lost for a batch task, but not for a service. */
   seconds: number;
 }
 
 /** The interval between policy runs, as in the real autoscaler. It grows while nothing happens. */
-const lookSeconds = 10;
+const policyIntervalSeconds = 10;
 const longestPauseSeconds = 300;
 
 interface ElasticPool extends Pool {
@@ -97,8 +97,8 @@ export function simulateElastic(trace: readonly SimTask[], options: ElasticOptio
 
 class ElasticSimulation {
   readonly #options: ElasticOptions;
-  readonly #fork = new CellFork();
-  readonly #work: Work;
+  readonly #fork = new ClusterCopy();
+  readonly #work: TraceRunner;
   readonly #policy: ScalingPolicy;
   readonly #random: Random;
   readonly #events = new Heap<PlannedEvent>((left, right) => left.at - right.at);
@@ -113,24 +113,24 @@ class ElasticSimulation {
    * Whether anything has changed since the policy last ran. If not, the policy next runs after
    * `#quietSeconds`.
    */
-  #isNews = true;
-  #quietSeconds = lookSeconds;
+  #hasChanges = true;
+  #quietSeconds = policyIntervalSeconds;
 
   constructor(trace: readonly SimTask[], options: ElasticOptions) {
     this.#options = options;
     const { profile, pools, seed } = options;
     this.#random = seededRandom(seed);
-    this.#work = new Work(
+    this.#work = new TraceRunner(
       trace,
       { profile, preempts: false },
       {
-        onArrival: () => (this.#isNews = true),
+        onArrival: () => (this.#hasChanges = true),
         onStart: ({ uid }, bound) => {
           this.#fork.set(bound);
           this.#machines.get(bound.spec.nodeName ?? '')?.tasks.add(uid);
         },
         onEnd: ({ uid }, node) => {
-          this.#isNews = true;
+          this.#hasChanges = true;
           this.#machines.get(node)?.tasks.delete(uid);
           this.#fork.removeTask(uid);
         },
@@ -159,9 +159,11 @@ class ElasticSimulation {
       work.passTo(at);
       if (at < this.#lookDue(looked)) continue;
       looked = at;
-      this.#quietSeconds = this.#isNews ? lookSeconds : Math.min(longestPauseSeconds, 2 * this.#quietSeconds);
-      this.#isNews = false;
-      this.#look();
+      this.#quietSeconds = this.#hasChanges
+        ? policyIntervalSeconds
+        : Math.min(longestPauseSeconds, 2 * this.#quietSeconds);
+      this.#hasChanges = false;
+      this.#runPolicy();
     }
     for (const name of this.#machines.keys()) this.#remove(name, untilSeconds);
     return {
@@ -176,7 +178,7 @@ class ElasticSimulation {
 
   #lookDue(looked: number): number {
     const isAwaiting = this.#pools.some(({ coming }) => coming.size > 0);
-    return looked + (this.#isNews || isAwaiting ? lookSeconds : this.#quietSeconds);
+    return looked + (this.#hasChanges || isAwaiting ? policyIntervalSeconds : this.#quietSeconds);
   }
 
   #nextMoment(looked: number): number {
@@ -184,20 +186,20 @@ class ElasticSimulation {
     return Math.min(this.#work.nextMoment(), next, this.#lookDue(looked));
   }
 
-  #look(): void {
+  #runPolicy(): void {
     const nowMs = this.#work.seconds * 1000;
     const waiting = [...this.#work.core.queue.waiting()];
     const decisions = this.#policy.look({ pools: this.#pools, waiting, nowMs });
     for (const pool of this.#pools) {
       const { wanted, leaving } = decisions.get(pool.name) ?? pool;
-      const told = leaving.filter((name) => !pool.leaving.includes(name));
+      const newlyLeaving = leaving.filter((name) => !pool.leaving.includes(name));
       Object.assign(pool, { wanted, leaving });
-      for (const name of told) this.#empty(name);
+      for (const name of newlyLeaving) this.#empty(name);
     }
     this.#work.decide();
     for (const pool of this.#pools) {
       for (const name of pool.leaving) this.#remove(name, this.#work.seconds);
-      for (let lacking = this.#lackingOf(pool); lacking > 0; lacking--) this.#fetch(pool);
+      for (let lacking = this.#lackingOf(pool); lacking > 0; lacking--) this.#provision(pool);
     }
   }
 
@@ -205,7 +207,7 @@ class ElasticSimulation {
   #lackingOf(pool: ElasticPool): number {
     const { coming, wanted, max, nodes, arrivalSeconds } = pool;
     const awaitedSeconds = [...coming].map(({ since }) => this.#work.seconds - since);
-    const lacking = machinesLacking({
+    const lacking = machinesToRequest({
       missing: wanted - membersOf(pool).length,
       awaitedSeconds,
       arrivalSeconds,
@@ -213,7 +215,7 @@ class ElasticSimulation {
     return Math.min(lacking, max - nodes.length - coming.size);
   }
 
-  #fetch(pool: ElasticPool): void {
+  #provision(pool: ElasticPool): void {
     const { arrivalSeconds, lostArrivals = 0 } = this.#options;
     const asked = { since: this.#work.seconds };
     pool.coming.add(asked);
@@ -223,9 +225,9 @@ class ElasticSimulation {
       at: this.#work.seconds + (isLost ? pool.arrivesWithinMs / 1000 : takes),
       act: () => {
         pool.coming.delete(asked);
-        this.#isNews = true;
+        this.#hasChanges = true;
         if (isLost) return;
-        pool.arrivalSeconds = arrivalSecondsAfter(pool.arrivalSeconds, takes);
+        pool.arrivalSeconds = updateJoinTimeEstimate(pool.arrivalSeconds, takes);
         this.#join(pool);
       },
     });
@@ -272,7 +274,7 @@ class ElasticSimulation {
   #die(name: string): void {
     const machine = this.#machines.get(name);
     if (!machine) return;
-    this.#isNews = true;
+    this.#hasChanges = true;
     this.#remove(name, this.#work.seconds);
     for (const uid of machine.tasks) this.#deaths.push(this.#displace(uid));
   }

@@ -8,7 +8,7 @@ import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/qu
 import type { MachineKind } from '../../cluster-autoscaler/machine-cover.ts';
 import { nodeFacts } from '../../core/cell/node-facts.ts';
 import type { SimTask } from '../trace.ts';
-import { CheapestRoom } from './cheapest-room.ts';
+import { CheapestCapacity } from './cheapest-room.ts';
 import type { SimPool } from './elastic-simulation.ts';
 
 /** Returns the lower bound in machine-seconds, weighted by machine cost. */
@@ -47,14 +47,14 @@ export function leastMachineSeconds(
 /** Tracks the minimum cost of machines for the currently running tasks. */
 class RunningCosts {
   readonly #kinds: readonly MachineKind[];
-  readonly #room: CheapestRoom;
+  readonly #room: CheapestCapacity;
   readonly #used: ResourceAmounts = {};
   /** The number of running tasks, keyed by the cost of the cheapest machine that fits the task. */
   readonly #singles = new Map<number, number>();
 
   constructor(kinds: readonly MachineKind[]) {
     this.#kinds = kinds;
-    this.#room = new CheapestRoom(kinds);
+    this.#room = new CheapestCapacity(kinds);
   }
 
   change({ pods: _pods, ...requests }: ResourceAmounts, sign: number): void {

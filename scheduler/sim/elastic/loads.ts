@@ -130,7 +130,7 @@ function sizeBy(random: Random): Size {
   return sizes.find(([, , share]) => (left -= share) < 0) ?? sizes[0];
 }
 
-interface Asked {
+interface SyntheticTask {
   size: Size;
   arrival: number;
   duration: number;
@@ -138,7 +138,10 @@ interface Asked {
   job?: string;
 }
 
-function taskOf(name: string, { size: [cpu, memory], arrival, duration, isService, job }: Asked): SimTask {
+function taskOf(
+  name: string,
+  { size: [cpu, memory], arrival, duration, isService, job }: SyntheticTask,
+): SimTask {
   return {
     arrival,
     duration,

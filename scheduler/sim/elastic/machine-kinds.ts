@@ -8,7 +8,7 @@ import { nodeFacts } from '../../core/cell/node-facts.ts';
 import type { SimPool } from './elastic-simulation.ts';
 
 /** The default settings of a NodePool. */
-export const usualPool = { min: 0, warm: 0, idleAfterMs: 600_000, arrivesWithinMs: 300_000 };
+export const defaultPoolSettings = { min: 0, warm: 0, idleAfterMs: 600_000, arrivesWithinMs: 300_000 };
 
 export function poolsOf(nodes: readonly Node[]): SimPool[] {
   const kinds = new Map<string, Node[]>();
@@ -20,7 +20,7 @@ export function poolsOf(nodes: readonly Node[]): SimPool[] {
   }
   const costs = costsOf([...kinds.values()].map(([first]) => first!));
   return [...kinds.values()].map(([first], at) => ({
-    ...usualPool,
+    ...defaultPoolSettings,
     name: `kind-${at + 1}`,
     node: first!,
     max: [...kinds.values()][at]!.length,

@@ -9,16 +9,16 @@
  *   disruption documentation).
  */
 import type { Task } from '../../../api/kinds/resources.ts';
-import type { CellFork } from '../../cluster-autoscaler/cell-fork.ts';
-import { Emptying, type EmptyingRules } from '../../cluster-autoscaler/emptying.ts';
+import type { ClusterCopy } from '../../cluster-autoscaler/cell-fork.ts';
+import { DrainSimulation, type DrainRules } from '../../cluster-autoscaler/emptying.ts';
 import type { Pool, PoolDecision } from '../../cluster-autoscaler/pool.ts';
-import { type Look, membersOf, PoolScaler } from '../../cluster-autoscaler/pool-scaler.ts';
-import { Trial } from '../../cluster-autoscaler/trial.ts';
+import { type ScalingInput, membersOf, PoolScaler } from '../../cluster-autoscaler/pool-scaler.ts';
+import { PlacementSimulation } from '../../cluster-autoscaler/trial.ts';
 import type { Profile } from '../../core/profile.ts';
 import { decideGroup } from '../../library/node-groups.ts';
 import type { ScalingPolicy } from './scaling-policy.ts';
 
-interface Resting {
+interface ScaleDownCandidate {
   name: string;
   tasks: readonly Task[];
 }
@@ -28,22 +28,22 @@ interface Resting {
  * scale down.
  */
 abstract class PeerPolicy implements ScalingPolicy {
-  protected readonly fork: CellFork;
+  protected readonly fork: ClusterCopy;
   readonly #growth: PoolScaler;
-  readonly #trial: Trial;
-  readonly #rules: EmptyingRules;
+  readonly #trial: PlacementSimulation;
+  readonly #rules: DrainRules;
 
-  constructor(fork: CellFork, profile: Profile, rules: EmptyingRules) {
+  constructor(fork: ClusterCopy, profile: Profile, rules: DrainRules) {
     this.fork = fork;
     this.#growth = new PoolScaler(fork, profile);
-    this.#trial = new Trial(fork.state, profile);
+    this.#trial = new PlacementSimulation(fork.state, profile);
     this.#rules = rules;
   }
 
-  look(look: Look): ReadonlyMap<string, PoolDecision> {
+  look(look: ScalingInput): ReadonlyMap<string, PoolDecision> {
     const pools = look.pools.map((pool) => ({ ...pool, idleAfterMs: Number.POSITIVE_INFINITY }));
     const { decisions } = this.#growth.look({ ...look, pools });
-    const emptying = new Emptying(this.fork, this.#trial, this.#rules);
+    const emptying = new DrainSimulation(this.fork, this.#trial, this.#rules);
     try {
       this.#trial.place(look.waiting);
       for (const pool of pools) for (const name of pool.leaving) emptying.close(name);
@@ -67,11 +67,16 @@ abstract class PeerPolicy implements ScalingPolicy {
   /** Returns the names of the machines to deprovision. */
   protected abstract going(
     pool: Pool,
-    sight: { resting: readonly Resting[]; emptying: Emptying; grows: boolean; nowMs: number },
+    context: {
+      resting: readonly ScaleDownCandidate[];
+      emptying: DrainSimulation;
+      grows: boolean;
+      nowMs: number;
+    },
   ): string[];
 }
 
-type Sight = Parameters<PeerPolicy['going']>[1];
+type ScaleDownContext = Parameters<PeerPolicy['going']>[1];
 
 /** The minimum and maximum number of idle machines that the Fenzo model maintains. */
 const fenzoIdle = { minIdle: 1, maxIdle: 3 };
@@ -79,29 +84,29 @@ const fenzoIdle = { minIdle: 1, maxIdle: 3 };
 export class FenzoPolicy extends PeerPolicy {
   #changedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(fork: CellFork, profile: Profile) {
+  constructor(fork: ClusterCopy, profile: Profile) {
     super(fork, profile, { mayMove: () => false });
   }
 
-  override look(look: Look): ReadonlyMap<string, PoolDecision> {
+  override look(look: ScalingInput): ReadonlyMap<string, PoolDecision> {
     const pools = look.pools.map((pool) => ({ ...pool, warm: Math.max(pool.warm, fenzoIdle.minIdle) }));
     return super.look({ ...look, pools });
   }
 
-  protected override going({ name }: Pool, sight: Sight): string[] {
-    const idle = sight.resting.filter(({ tasks }) => tasks.length === 0);
-    const isCoolingDown = sight.nowMs - this.#changedMs < 300_000;
+  protected override going({ name }: Pool, context: ScaleDownContext): string[] {
+    const idle = context.resting.filter(({ tasks }) => tasks.length === 0);
+    const isCoolingDown = context.nowMs - this.#changedMs < 300_000;
     const decision = decideGroup(
       { name, labels: {}, ...fenzoIdle },
       {
-        size: sight.resting.length,
+        size: context.resting.length,
         idle: idle.map((one) => ({ name: one.name, labels: {} })),
         shortfall: 0,
         isCoolingDown,
       },
     );
     const going = [...(decision?.remove ?? [])];
-    if (sight.grows || going.length > 0) this.#changedMs = sight.nowMs;
+    if (context.grows || going.length > 0) this.#changedMs = context.nowMs;
     return going;
   }
 }
@@ -112,11 +117,11 @@ export class ClusterAutoscalerPolicy extends PeerPolicy {
   #grewMs = Number.NEGATIVE_INFINITY;
   readonly #unneededMs = new Map<string, number>();
 
-  constructor(fork: CellFork, profile: Profile) {
+  constructor(fork: ClusterCopy, profile: Profile) {
     super(fork, profile, { mayMove: () => true, maxFailures: 30 });
   }
 
-  protected override going(pool: Pool, { resting, emptying, grows, nowMs }: Sight): string[] {
+  protected override going(pool: Pool, { resting, emptying, grows, nowMs }: ScaleDownContext): string[] {
     if (grows) this.#grewMs = nowMs;
     const unneeded = new Set<string>();
     for (const { name, tasks } of resting)
@@ -134,7 +139,7 @@ export class ClusterAutoscalerPolicy extends PeerPolicy {
 
 export class KarpenterPolicy extends PeerPolicy {
   /** `mayMove` selects the tasks that are not annotated with `karpenter.sh/do-not-disrupt`. */
-  constructor(fork: CellFork, profile: Profile, mayMove: (task: Task) => boolean = () => true) {
+  constructor(fork: ClusterCopy, profile: Profile, mayMove: (task: Task) => boolean = () => true) {
     super(fork, profile, { mayMove, maxFailures: 100 });
   }
 
@@ -142,7 +147,7 @@ export class KarpenterPolicy extends PeerPolicy {
    * Removes empty machines first. Otherwise removes as many machines as can be drained together, starting
    * with the machine that has the fewest tasks.
    */
-  protected override going(pool: Pool, { resting, emptying }: Sight): string[] {
+  protected override going(pool: Pool, { resting, emptying }: ScaleDownContext): string[] {
     const budget = Math.ceil(membersOf(pool).length / 10) - pool.leaving.length;
     const most = Math.max(0, Math.min(budget, membersOf(pool).length - pool.min));
     const empty = resting.filter(({ tasks }) => tasks.length === 0).map(({ name }) => name);

@@ -6,13 +6,13 @@
 import type { Task } from '../../../api/kinds/resources.ts';
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import type { CellFork } from '../../cluster-autoscaler/cell-fork.ts';
+import type { ClusterCopy } from '../../cluster-autoscaler/cell-fork.ts';
 import { PoolScaler } from '../../cluster-autoscaler/pool-scaler.ts';
 import { nodeFacts } from '../../core/cell/node-facts.ts';
 import { Profile } from '../../core/profile.ts';
 import { quantile } from '../quantile.ts';
 import type { SimTask } from '../trace.ts';
-import type { Fate } from '../work.ts';
+import type { TaskHistory } from '../work.ts';
 import { type ElasticOptions, type ElasticResult, simulateElastic } from './elastic-simulation.ts';
 import { fits, leastMachineSeconds } from './foresight.ts';
 import { knownEndsMachineSeconds } from './known-ends.ts';
@@ -60,7 +60,7 @@ export interface StudyOptions
   profile?: Profile;
 }
 
-type MakePolicy = (fork: CellFork, profile: Profile) => ScalingPolicy;
+type MakePolicy = (fork: ClusterCopy, profile: Profile) => ScalingPolicy;
 
 /** Creates a policy that runs Gantry's real autoscaler with this `idleAfter` for all pools. */
 function gantry(idleAfterMs: number): MakePolicy {
@@ -151,6 +151,6 @@ function rowOf(
   };
 }
 
-function firstPlacedAt({ displaced: [first], placedAt }: Fate): number | undefined {
+function firstPlacedAt({ displaced: [first], placedAt }: TaskHistory): number | undefined {
   return first?.from ?? placedAt;
 }

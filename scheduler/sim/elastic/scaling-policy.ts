@@ -3,9 +3,9 @@
  * rules.
  */
 import type { PoolDecision } from '../../cluster-autoscaler/pool.ts';
-import type { Look } from '../../cluster-autoscaler/pool-scaler.ts';
+import type { ScalingInput } from '../../cluster-autoscaler/pool-scaler.ts';
 
 export interface ScalingPolicy {
   /** Returns the scaling decision for each node pool, by name. */
-  look(look: Look): ReadonlyMap<string, PoolDecision>;
+  look(look: ScalingInput): ReadonlyMap<string, PoolDecision>;
 }

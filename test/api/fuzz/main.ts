@@ -19,12 +19,12 @@ for (const name of command.args.length > 0 ? command.args : targets.map((target)
   const end = performance.now() + seconds * 1000;
   const { tried, failure } = fuzz(target, { seed, goOn: () => performance.now() < end });
   process.stdout.write(
-    `${name}: ${tried} inputs with seed ${seed}: ${failure ? tell(name, failure) : 'ok'}\n`,
+    `${name}: ${tried} inputs with seed ${seed}: ${failure ? formatFailure(name, failure) : 'ok'}\n`,
   );
   if (failure) process.exitCode = 1;
 }
 
-function tell(name: string, { input, error }: Failure): string {
+function formatFailure(name: string, { input, error }: Failure): string {
   const bytes = Buffer.from(input, 'latin1');
   const keep = `echo ${bytes.toString('base64')} | base64 -d > test/api/fuzz/corpus/${name}/<what it shows>`;
   const stack = error instanceof Error ? error.stack : String(error);

@@ -12,7 +12,7 @@ import { secretKind } from '../../../api/kinds/storage/secret.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { compileSchema } from '../../../api/server/schema/schema.ts';
 
-function made(kind: AnyKind, fields: object): AnyObject {
+function withDefaults(kind: AnyKind, fields: object): AnyObject {
   const draft = {
     apiVersion: kind.version,
     kind: kind.kind,
@@ -37,7 +37,7 @@ const [configMap, secret, namespace, node, priorityClass] = [
 
 describe('a namespace', () => {
   test('is created Active, with a name label and the content finalizer', () => {
-    expect(made(namespace, {})).toMatchObject({
+    expect(withDefaults(namespace, {})).toMatchObject({
       metadata: {
         labels: { 'kubernetes.io/metadata.name': 'x' },
         finalizers: ['gantry.dev/namespace-content'],
@@ -48,21 +48,26 @@ describe('a namespace', () => {
 
   test('does not get its finalizer back once it is being deleted', () => {
     const deletionTimestamp = '2026-01-01T00:00:00Z';
-    const stored = made(namespace, { metadata: { name: 'x', uid: 'u', deletionTimestamp, finalizers: [] } });
+    const stored = withDefaults(namespace, {
+      metadata: { name: 'x', uid: 'u', deletionTimestamp, finalizers: [] },
+    });
     expect(stored.metadata.finalizers).toEqual([]);
   });
 });
 
 describe('ConfigMaps and Secrets', () => {
   test("a Secret's stringData is merged into data and not stored", () => {
-    const stored = made(secret, { data: { a: 'QQ==' }, stringData: { b: 'hé', a: 'B' } });
+    const stored = withDefaults(secret, { data: { a: 'QQ==' }, stringData: { b: 'hé', a: 'B' } });
     expect(stored).toMatchObject({ type: 'Opaque', data: { a: 'Qg==', b: 'aMOp' } });
     expect(stored).not.toHaveProperty('stringData');
   });
 
   test('base64 values may contain line breaks, as in the output of `base64`', () => {
     const lines = { a: 'Q\r\nQ==\n' };
-    const stored = [made(secret, { data: { ...lines } }), made(configMap, { binaryData: { ...lines } })];
+    const stored = [
+      withDefaults(secret, { data: { ...lines } }),
+      withDefaults(configMap, { binaryData: { ...lines } }),
+    ];
     expect(stored).toMatchObject([{ data: { a: 'QQ==' } }, { binaryData: { a: 'QQ==' } }]);
   });
 
@@ -72,26 +77,30 @@ describe('ConfigMaps and Secrets', () => {
     ['bytes that are not base64', configMap, { binaryData: { a: '%' } }, ['binaryData[a]']],
     ['a secret that is not base64', secret, { data: { a: 'abc' } }, ['data[a]']],
   ])('%s is rejected', (_name, kind, fields, fieldsAtFault) => {
-    expect(problems(kind, made(kind, fields))).toEqual(fieldsAtFault);
+    expect(problems(kind, withDefaults(kind, fields))).toEqual(fieldsAtFault);
   });
 
   test('an immutable ConfigMap cannot be changed', () => {
-    const old = made(configMap, { data: { a: '1' }, immutable: true });
-    expect(problems(configMap, made(configMap, { data: { a: '2' }, immutable: true }), old)).toEqual([
+    const old = withDefaults(configMap, { data: { a: '1' }, immutable: true });
+    expect(problems(configMap, withDefaults(configMap, { data: { a: '2' }, immutable: true }), old)).toEqual([
       'data',
     ]);
-    expect(problems(configMap, made(configMap, { data: { a: '1' } }), old)).toEqual(['immutable']);
-    expect(problems(configMap, made(configMap, { data: { a: '1' }, immutable: true }), old)).toEqual([]);
+    expect(problems(configMap, withDefaults(configMap, { data: { a: '1' } }), old)).toEqual(['immutable']);
+    expect(problems(configMap, withDefaults(configMap, { data: { a: '1' }, immutable: true }), old)).toEqual(
+      [],
+    );
   });
 
   test("a Secret's type cannot be changed", () => {
-    expect(problems(secret, made(secret, { type: 'b' }), made(secret, { type: 'a' }))).toEqual(['type']);
+    expect(
+      problems(secret, withDefaults(secret, { type: 'b' }), withDefaults(secret, { type: 'a' })),
+    ).toEqual(['type']);
   });
 });
 
 describe('a node', () => {
   const statusCell = (fields: object): unknown =>
-    node.columns.find(({ name }) => name === 'Status')?.cell(made(node, fields), 0);
+    node.columns.find(({ name }) => name === 'Status')?.cell(withDefaults(node, fields), 0);
 
   test.each<[string, object, string]>([
     ['Unknown', {}, 'Unknown'],
@@ -103,7 +112,7 @@ describe('a node', () => {
   });
 
   test('rejects a taint with an invalid key', () => {
-    const tainted = made(node, { spec: { taints: [{ key: 'a b', effect: 'NoSchedule' }] } });
+    const tainted = withDefaults(node, { spec: { taints: [{ key: 'a b', effect: 'NoSchedule' }] } });
     expect(problems(node, tainted)).toEqual(['spec.taints[0].key']);
   });
 });
@@ -124,8 +133,8 @@ describe('priorities', () => {
   });
 
   test('the value of a PriorityClass cannot be changed', () => {
-    const old = made(priorityClass, { value: 1 });
-    expect(problems(priorityClass, made(priorityClass, { value: 2 }), old)).toEqual(['value']);
+    const old = withDefaults(priorityClass, { value: 1 });
+    expect(problems(priorityClass, withDefaults(priorityClass, { value: 2 }), old)).toEqual(['value']);
   });
 });
 
@@ -156,6 +165,6 @@ describe('the kind registry', () => {
 });
 
 test('a node may omit nodeInfo fields, because Go clients omit empty values', () => {
-  const draft = made(node, { status: { nodeInfo: { osImage: 'Debian' } } });
+  const draft = withDefaults(node, { status: { nodeInfo: { osImage: 'Debian' } } });
   expect(compileSchema(node.schema).validate(draft)).toEqual([]);
 });

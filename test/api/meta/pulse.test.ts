@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { Pulse } from '../../../api/meta/streams/pulse.ts';
+import { LivenessMonitor } from '../../../api/meta/streams/pulse.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 
 const pulseOf = (answers: boolean) => {
   const clock = new VirtualClock();
   const told = { asked: 0, silentMs: [] as number[] };
-  const pulse = new Pulse({
+  const pulse = new LivenessMonitor({
     clock,
     ask: async () => {
       told.asked++;
@@ -57,7 +57,7 @@ it.each([
 ])('the liveness check gives up on a frozen peer, %s', async (_when, answer, given) => {
   const clock = lateBy(600);
   let silent = 0;
-  const pulse = new Pulse({
+  const pulse = new LivenessMonitor({
     clock,
     ask: () => new Promise<void>((resolve) => answer === 'late' && clock.after(2_100, resolve)),
     timeoutMs: 2_000,

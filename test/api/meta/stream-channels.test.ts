@@ -16,7 +16,7 @@ import {
   execQuery,
   execRequestOf,
   portOf,
-  refusalText,
+  upgradeErrorResponse,
 } from '../../../api/meta/streams/stream-requests.ts';
 import { reasonOf } from '../../reason-of.ts';
 
@@ -180,7 +180,7 @@ it('the server picks the best subprotocol that both sides support, regardless of
 });
 
 it('a rejected upgrade is a single HTTP response, even if the error message contains line breaks', () => {
-  const text = refusalText(new ApiError('NotFound', 'no\r\nSet-Cookie: evil=1\r\n\r\n<html>'));
+  const text = upgradeErrorResponse(new ApiError('NotFound', 'no\r\nSet-Cookie: evil=1\r\n\r\n<html>'));
   const [head = '', body = ''] = text.split('\r\n\r\n');
   expect(head).not.toContain('evil');
   expect(JSON.parse(body)).toMatchObject({ code: 404, reason: 'NotFound' });

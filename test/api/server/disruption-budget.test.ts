@@ -4,7 +4,7 @@ import { openMemoryStore } from '../../../api/store/memory-store.ts';
 import type { Store } from '../../../api/store/store.ts';
 import { sleep, systemClock } from '../../../lib/clock.ts';
 import { stores } from '../../kit/stores.ts';
-import { type Answer, addNode, jobDraft, jobs, TestServer, taskDraft, tasks } from './test-server.ts';
+import { type TestResponse, addNode, jobDraft, jobs, TestServer, taskDraft, tasks } from './test-server.ts';
 
 async function serve(server: TestServer, name: string, job: string): Promise<void> {
   const draft = taskDraft(name) as { spec: object };
@@ -20,10 +20,10 @@ async function serveJob(server: TestServer, name: string, replicas: number): Pro
   return members;
 }
 
-const evict = (server: TestServer, name: string): Promise<Answer> =>
+const evict = (server: TestServer, name: string): Promise<TestResponse> =>
   server.post(`${tasks}/${name}/eviction`, { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name } });
 
-const statusesOf = (answers: readonly Answer[]): number[] => answers.map(({ status }) => status).sort();
+const statusesOf = (answers: readonly TestResponse[]): number[] => answers.map(({ status }) => status).sort();
 
 describe('one server', () => {
   let server: TestServer;
@@ -103,7 +103,7 @@ describe('a plan with evictions', () => {
 });
 
 /** Wraps a store so that its watch events arrive late. */
-function late(store: Store): Store {
+function withDelayedWatches(store: Store): Store {
   const watch: Store['watch'] = (prefix, fromRevision, handler) =>
     store.watch(prefix, fromRevision, {
       ...handler,
@@ -116,7 +116,7 @@ function late(store: Store): Store {
 
 it("a plan respects a budget that its server's cache has not observed yet", async () => {
   const store = openMemoryStore();
-  const [left, right] = [store, late(store)].map((each) => new TestServer({ store: each })) as [
+  const [left, right] = [store, withDelayedWatches(store)].map((each) => new TestServer({ store: each })) as [
     TestServer,
     TestServer,
   ];
@@ -134,7 +134,7 @@ it("a plan respects a budget that its server's cache has not observed yet", asyn
 /**
  * Wraps a store so that eviction writes are delayed, which lets other servers decide on evictions meanwhile.
  */
-function hesitant(store: Store): Store {
+function withDelayedEvictions(store: Store): Store {
   const transact: Store['transact'] = async (transaction) => {
     const isEviction = transaction.operations.some(({ key }) => key.startsWith('/registry/disruptions/'));
     if (isEviction) await sleep(systemClock, 5);
@@ -148,7 +148,9 @@ function hesitant(store: Store): Store {
 describe.each(stores)('two servers over one store (%s)', (_name, open) => {
   it('together never evict more than the budget allows', async () => {
     const { store, stop } = await open();
-    const servers = [hesitant(store), hesitant(store)].map((each) => new TestServer({ store: each }));
+    const servers = [withDelayedEvictions(store), withDelayedEvictions(store)].map(
+      (each) => new TestServer({ store: each }),
+    );
     const [left, right] = servers as [TestServer, TestServer];
     for (const { server } of servers) await server.start();
     await addNode(left, 'n1', { cpu: '40', pods: '200' });

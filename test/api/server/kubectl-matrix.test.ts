@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { KubectlServer, kubectls } from '../../kit/kubectl.ts';
-import { formatMatrix, redCells, runMatrix } from '../../kit/kubectl-matrix.ts';
+import { formatMatrix, failedCells, runMatrix } from '../../kit/kubectl-matrix.ts';
 import { kubectlRows } from './kubectl-rows.ts';
 
 let server: KubectlServer;
@@ -21,5 +21,5 @@ test('every verb works with every version of kubectl', { timeout: 600_000 }, asy
     inFlight: 6,
   });
   process.stdout.write(`${formatMatrix(matrix)}\n`);
-  expect(redCells(matrix)).toEqual([]);
+  expect(failedCells(matrix)).toEqual([]);
 });

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { KubectlServer, promisedKubectls, supportedKubectl } from '../../kit/kubectl.ts';
+import { KubectlServer, supportedKubectlBinaries, supportedKubectl } from '../../kit/kubectl.ts';
 import { needs } from '../../kit/prerequisites.ts';
 
 const job = (name: string, spec: object = {}, container: object = {}) => ({
@@ -20,7 +20,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-const promised = promisedKubectls();
+const promised = supportedKubectlBinaries();
 const newest = promised.at(-1) ?? 'kubectl';
 
 /** Runs the newest kubectl and returns its output. Throws if the exit code is not 0. */

@@ -4,13 +4,13 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Node } from '../../../api/kinds/nodes/node.ts';
-import { roomOf } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
+import { schedulableCapacity } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
 import { registryPrefix } from '../../../api/server/objects/keys.ts';
 import { readAllocation, sumOf } from '../../../api/server/writes/allocation.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
 import type { Store } from '../../../api/store/store.ts';
 import { type Random, seededRandom } from '../../../lib/random.ts';
-import { type Answer, addNode, nodeUser, TestServer, taskDraft, tasks } from './test-server.ts';
+import { type TestResponse, addNode, nodeUser, TestServer, taskDraft, tasks } from './test-server.ts';
 
 const plans = '/apis/gantry.dev/v1/plans';
 
@@ -21,10 +21,10 @@ async function addTask(server: TestServer, name: string, band: string, cpu: stri
   if (status !== 201) throw new Error(body.message);
 }
 
-const bind = (server: TestServer, name: string, node: string, lent?: unknown): Promise<Answer> =>
+const bind = (server: TestServer, name: string, node: string, lent?: unknown): Promise<TestResponse> =>
   server.post(plans, { binds: [{ namespace: 'default', name, node, lent }] });
 
-const reclaimable = (server: TestServer, node: string, cpu: string): Promise<Answer> =>
+const reclaimable = (server: TestServer, node: string, cpu: string): Promise<TestResponse> =>
   server.mergePatch(`/api/v1/nodes/${node}/status`, { status: { reclaimable: { cpu } } });
 
 describe('a task on reclaimed resources', () => {
@@ -121,7 +121,7 @@ it.each([1, 2, 3])(
       await addTask(first, `t${at}`, bands[at % 3]!, `${(at % 5) * 100 + 100}m`);
     const { revision: start } = await store.get(registryPrefix);
     await Promise.all(servers.map((server, at) => act(server, seededRandom(seed * 10 + at), count)));
-    expect(await brokenPromises(store, start)).toEqual({ lent: true, broken: [] });
+    expect(await capacityViolations(store, start)).toEqual({ lent: true, broken: [] });
     for (const { server } of servers) await server.close();
     await store.close();
   },
@@ -131,7 +131,7 @@ it.each([1, 2, 3])(
  * Checks every revision: guaranteed tasks must fit on the node, and new tasks on reclaimed resources must fit
  * within the amount that was reclaimable then.
  */
-async function brokenPromises(store: Store, start: number): Promise<{ lent: boolean; broken: string[] }> {
+async function capacityViolations(store: Store, start: number): Promise<{ lent: boolean; broken: string[] }> {
   const { revision: end } = await store.get(registryPrefix);
   const broken: string[] = [];
   const before = new Map<string, number>();
@@ -139,7 +139,7 @@ async function brokenPromises(store: Store, start: number): Promise<{ lent: bool
     for (const { value } of (await store.list('/registry/core/nodes/', { revision })).items) {
       const { metadata, status } = JSON.parse(value.toString()) as Node;
       const { kv } = await store.get(`/registry/allocations/${metadata.name}`, { revision });
-      const [used, room] = [sumOf(readAllocation(kv)), roomOf(status)];
+      const [used, room] = [sumOf(readAllocation(kv)), schedulableCapacity(status)];
       const lent = used['lent cpu'] ?? 0;
       if ((used['cpu'] ?? 0) > room['cpu']!) broken.push(`${revision}: ${metadata.name} is over-committed`);
       if (lent > (before.get(metadata.name) ?? 0) && lent > (room['lent cpu'] ?? 0))

@@ -12,7 +12,7 @@ beforeEach(async () => {
 afterEach(() => server.close());
 
 const pod = { kind: 'Pod', apiVersion: 'v1', namespace: 'default', name: 'web' };
-const inNewerWords = {
+const eventsApiEvent = {
   metadata: { name: 'e1' },
   eventTime: '2030-01-01T10:00:00.123456Z',
   reportingController: 'example.com/robot',
@@ -23,7 +23,7 @@ const inNewerWords = {
   note: 'it was there',
   type: 'Normal',
 };
-const inOlderWords = {
+const coreEvent = {
   metadata: { name: 'e2' },
   involvedObject: pod,
   reason: 'Seen',
@@ -37,7 +37,7 @@ const inOlderWords = {
 
 describe('an event', () => {
   it('written through events.k8s.io is readable through core/v1', async () => {
-    expect((await server.post(newer, inNewerWords)).status).toBe(201);
+    expect((await server.post(newer, eventsApiEvent)).status).toBe(201);
     const { body } = await server.get(`${older}/e1`);
     expect(body).toMatchObject({
       apiVersion: 'v1',
@@ -50,7 +50,7 @@ describe('an event', () => {
   });
 
   it('written through core/v1 is readable through events.k8s.io, with an eventTime', async () => {
-    await server.post(older, inOlderWords);
+    await server.post(older, coreEvent);
     const { body } = await server.get(newer);
     expect(body).toMatchObject({ kind: 'EventList', apiVersion: 'events.k8s.io/v1' });
     expect(body.items).toMatchObject([
@@ -65,7 +65,7 @@ describe('an event', () => {
   });
 
   it('keeps its other fields when it is updated through the other API', async () => {
-    const { body: before } = await server.post(older, inOlderWords);
+    const { body: before } = await server.post(older, coreEvent);
     const { body: shown } = await server.get(`${newer}/e2`);
     await server.put(`${newer}/e2`, { ...shown, deprecatedCount: 5 });
     const { body: after } = await server.get(`${older}/e2`);
@@ -73,7 +73,7 @@ describe('an event', () => {
   });
 
   it('keeps generation 1 when it changes', async () => {
-    await server.post(newer, inNewerWords);
+    await server.post(newer, eventsApiEvent);
     for (const [path, patch] of [
       [newer, { note: 'it went' }],
       [older, { message: 'it came back' }],
@@ -84,7 +84,7 @@ describe('an event', () => {
   it('can be patched and watched through either API', async () => {
     const abort = new AbortController();
     const events = server.watch(`${newer}?watch=1`, { signal: abort.signal });
-    await server.post(older, inOlderWords);
+    await server.post(older, coreEvent);
     const seen = await take(events, 1);
     await server.mergePatch(`${newer}/e2`, { note: 'again' });
     seen.push(...(await take(events, 1)));
@@ -97,7 +97,7 @@ describe('an event', () => {
   });
 
   it('can be selected by its involved object, also if that is a Pod', async () => {
-    await server.post(newer, inNewerWords);
+    await server.post(newer, eventsApiEvent);
     for (const query of ['regarding.kind=Pod,regarding.name=web', 'reportingController=example.com/robot'])
       expect((await server.get(`${newer}?fieldSelector=${query}`)).body.items).toHaveLength(1);
     expect((await server.get(`${older}?fieldSelector=source=example.com/robot`)).body.items).toHaveLength(1);
@@ -106,7 +106,7 @@ describe('an event', () => {
   });
 
   it('has the same table columns in both APIs', async () => {
-    await server.post(newer, inNewerWords);
+    await server.post(newer, eventsApiEvent);
     const headers = { accept: 'application/json;as=Table;v=v1;g=meta.k8s.io' };
     const [one, other] = await Promise.all([newer, older].map((url) => server.get(url, { headers })));
     expect(one?.body.rows[0].cells).toEqual(other?.body.rows[0].cells);

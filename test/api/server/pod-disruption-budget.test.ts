@@ -1,6 +1,6 @@
 /** All voluntary evictions respect PodDisruptionBudgets, with the same rules as in Kubernetes. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type Answer, addNode, jobDraft, jobs, TestServer, taskDraft, tasks } from './test-server.ts';
+import { type TestResponse, addNode, jobDraft, jobs, TestServer, taskDraft, tasks } from './test-server.ts';
 
 const budgets = '/apis/policy/v1/namespaces/default/poddisruptionbudgets';
 
@@ -41,7 +41,7 @@ async function runAll(app: string, facts: readonly TaskFacts[]): Promise<string[
   return names;
 }
 
-const budget = (app: string, spec: object): Promise<Answer> =>
+const budget = (app: string, spec: object): Promise<TestResponse> =>
   server.post(budgets, {
     apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',
@@ -49,7 +49,7 @@ const budget = (app: string, spec: object): Promise<Answer> =>
     spec: { selector: { matchLabels: { app } }, ...spec },
   });
 
-const evict = (name: string): Promise<Answer> =>
+const evict = (name: string): Promise<TestResponse> =>
   server.post(
     `${tasks.replace('/apis/gantry.dev/v1', '/api/v1').replace('/tasks', '/pods')}/${name}/eviction`,
     {

@@ -1,7 +1,7 @@
 /** Every row of Kubernetes' table of resourceVersion, resourceVersionMatch, limit and continue. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../../lib/clock.ts';
-import { type Answer, configMapDraft, TestServer } from './test-server.ts';
+import { type TestResponse, configMapDraft, TestServer } from './test-server.ts';
 
 const namespace = '/api/v1/namespaces/table';
 const root = `${namespace}/configmaps`;
@@ -24,10 +24,10 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-const namesOf = ({ body }: Answer): string =>
+const namesOf = ({ body }: TestResponse): string =>
   body.items.map((item: { metadata: { name: string } }) => item.metadata.name).join('');
 
-const list = (query: string): Promise<Answer> =>
+const list = (query: string): Promise<TestResponse> =>
   server.get(`${root}?${query.replaceAll('PAST', past).replaceAll('NOW', now).replaceAll('TOKEN', token)}`);
 
 describe('a list', () => {
@@ -126,7 +126,7 @@ describe('a future resourceVersion', () => {
 
 describe('a compacted version', () => {
   let old: TestServer;
-  let first: Answer;
+  let first: TestResponse;
   beforeAll(async () => {
     old = await TestServer.start();
     for (const name of ['a', 'b', 'c'])
@@ -137,7 +137,8 @@ describe('a compacted version', () => {
   });
   afterAll(() => old.close());
 
-  const read = (query: string): Promise<Answer> => old.get(`/api/v1/namespaces/default/configmaps?${query}`);
+  const read = (query: string): Promise<TestResponse> =>
+    old.get(`/api/v1/namespaces/default/configmaps?${query}`);
 
   it.each(['resourceVersionMatch=Exact&', 'limit=1&'])('read with %s is expired', async (query) => {
     const { status, body } = await read(`${query}resourceVersion=${first.body.metadata.resourceVersion}`);

@@ -1,6 +1,6 @@
 /** Lists and gets: selectors, pages of one snapshot, versions. */
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { type Answer, configMapDraft, configMaps, jobDraft, jobs, TestServer } from './test-server.ts';
+import { type TestResponse, configMapDraft, configMaps, jobDraft, jobs, TestServer } from './test-server.ts';
 
 let server: TestServer;
 beforeAll(async () => {
@@ -8,7 +8,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-const namesOf = ({ body }: Answer): string[] =>
+const namesOf = ({ body }: TestResponse): string[] =>
   body.items.map((item: { metadata: { name: string } }) => item.metadata.name);
 
 describe('a list', () => {

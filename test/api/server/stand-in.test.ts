@@ -3,7 +3,7 @@
  * job can start a replacement first.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type Answer, addNode, jobDraft, jobs, TestServer, taskDraft, tasks } from './test-server.ts';
+import { type TestResponse, addNode, jobDraft, jobs, TestServer, taskDraft, tasks } from './test-server.ts';
 
 const annotations = { 'gantry.dev/stand-in': 'first', 'gantry.dev/reason': 'n1 is drained' };
 const surging = { type: 'Service', replicas: 2, update: { maxSurge: 1 } };
@@ -45,7 +45,7 @@ const evict = (
   name: string,
   metadata: object = { annotations },
   deleteOptions: object = {},
-): Promise<Answer> =>
+): Promise<TestResponse> =>
   server.post(`${tasks}/${name}/eviction`, { metadata: { name, ...metadata }, deleteOptions });
 
 interface Stored {

@@ -19,7 +19,7 @@ export function nodeUser(name: string): User {
 /** Untyped JSON, so that tests can read any field of a response. */
 type Json = ReturnType<typeof JSON.parse>;
 
-export interface Answer {
+export interface TestResponse {
   status: number;
   headers: Record<string, string | string[]>;
   body: Json;
@@ -59,7 +59,12 @@ export class TestServer {
     await this.store.close();
   }
 
-  async raw(method: string, url: string, body?: unknown, options: RequestOptions = {}): Promise<Answer> {
+  async raw(
+    method: string,
+    url: string,
+    body?: unknown,
+    options: RequestOptions = {},
+  ): Promise<TestResponse> {
     const bytes =
       body === undefined ? Buffer.alloc(0) : Buffer.isBuffer(body) ? body : Buffer.from(JSON.stringify(body));
     const response = await this.server.handle({
@@ -78,7 +83,7 @@ export class TestServer {
   put = (url: string, body: unknown, options?: RequestOptions) => this.raw('PUT', url, body, options);
   delete = (url: string, body?: unknown, options?: RequestOptions) => this.raw('DELETE', url, body, options);
 
-  mergePatch(url: string, body: unknown, options: RequestOptions = {}): Promise<Answer> {
+  mergePatch(url: string, body: unknown, options: RequestOptions = {}): Promise<TestResponse> {
     const headers = { 'content-type': 'application/merge-patch+json', ...options.headers };
     return this.raw('PATCH', url, body, { ...options, headers });
   }

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { versionPrefix } from '../../../api/server/objects/keys.ts';
 import { removeOldVersions } from '../../../api/server/reconcilers/old-versions.ts';
-import { fitted } from '../../../api/server/transactions/fitted.ts';
+import { fitTransaction } from '../../../api/server/transactions/fitted.ts';
 import { jobDraft, jobs, nodeUser, TestServer, taskDraft, tasks } from './test-server.ts';
 
 let server: TestServer;
@@ -96,8 +96,8 @@ it('users of a recreated namespace cannot read the history of the earlier one', 
 it('the history entry is dropped if it would make a transaction too large', () => {
   const write = { type: 'put', key: '/registry/x', value: Buffer.alloc(1_450_000) } as const;
   const past = { type: 'put', key: `${versionPrefix}x`, value: Buffer.alloc(100_000) } as const;
-  expect(fitted({ compares: [], operations: [write, past] }).operations).toEqual([write]);
-  expect(fitted({ compares: [], operations: [past] }).operations).toEqual([past]);
+  expect(fitTransaction({ compares: [], operations: [write, past] }).operations).toEqual([write]);
+  expect(fitTransaction({ compares: [], operations: [past] }).operations).toEqual([past]);
 });
 
 it('the oldest versions are deleted when the count per object or the total size exceeds its limit', async () => {

@@ -10,7 +10,7 @@ import { TestEtcd } from '../../kit/etcd.ts';
 import { leastMs } from '../../kit/time-spent.ts';
 import { put, write } from './backend.ts';
 import { checkHistory, recordClients } from './history-checker.ts';
-import { eventually, gaps, tolerant } from './patience.ts';
+import { eventually, missingOrDuplicateRevisions, withReadRetries } from './patience.ts';
 import { WatchRecorder } from './watch-recorder.ts';
 
 describe('the etcd store on three members', () => {
@@ -31,7 +31,11 @@ describe('the etcd store on three members', () => {
     const recorder = new WatchRecorder();
     const watch = store.watch('', first + 1, recorder);
     const leader = (await leaderOf(members))!;
-    const clients = recordClients(tolerant(store), { clients: 16, turns: 80, random: seededRandom(5) });
+    const clients = recordClients(withReadRetries(store), {
+      clients: 16,
+      turns: 80,
+      random: seededRandom(5),
+    });
     await recorder.count(50);
     await leader.kill();
     const operations = await clients;
@@ -39,7 +43,7 @@ describe('the etcd store on three members', () => {
     await recorder.count(last - first);
     watch.cancel();
     await leader.launch();
-    expect(gaps(recorder.revisions, first + 1, last - first)).toEqual([]);
+    expect(missingOrDuplicateRevisions(recorder.revisions, first + 1, last - first)).toEqual([]);
     expect(checkHistory(operations, recorder.events.slice(0, -1))).toEqual([]);
   });
 
@@ -108,7 +112,7 @@ describe('the etcd store on three members', () => {
     await recorder.count(last - first + 1);
     watch.cancel();
     expect(elapsedMs).toBeLessThan(2_500);
-    expect(gaps(recorder.revisions, first, last - first + 1)).toEqual([]);
+    expect(missingOrDuplicateRevisions(recorder.revisions, first, last - first + 1)).toEqual([]);
     expect(recorder.error).toBeUndefined();
   });
 });

@@ -16,7 +16,7 @@ import { freePorts } from '../../kit/free-port.ts';
 import { leastMs } from '../../kit/time-spent.ts';
 import { compareAndPut, put, write } from './backend.ts';
 import { checkHistory, recordClients } from './history-checker.ts';
-import { eventually, gaps, tolerant, untilExists } from './patience.ts';
+import { eventually, missingOrDuplicateRevisions, withReadRetries, untilExists } from './patience.ts';
 import { WatchRecorder } from './watch-recorder.ts';
 
 let etcd: TestEtcd;
@@ -73,7 +73,7 @@ describe('a watch on etcd', () => {
     await recorder.count(count);
     watch.cancel();
     expect(proxy.cuts).toBeGreaterThan(2);
-    expect(gaps(recorder.revisions, first, count)).toEqual([]);
+    expect(missingOrDuplicateRevisions(recorder.revisions, first, count)).toEqual([]);
     expect(recorder.events).toHaveLength(count);
   });
 
@@ -87,7 +87,7 @@ describe('a watch on etcd', () => {
     }
     await recorder.count(200);
     watch.cancel();
-    expect(gaps(recorder.revisions, revision + 1, 200)).toEqual([]);
+    expect(missingOrDuplicateRevisions(recorder.revisions, revision + 1, 200)).toEqual([]);
   });
 
   test('that misses a compaction while disconnected is Expired', async () => {
@@ -242,7 +242,7 @@ describe('etcd killed during writes', () => {
     const last = await eventually(() => write(direct, put('last', '')));
     await recorder.count(last - revision);
     watch.cancel();
-    expect(gaps(recorder.revisions, revision + 1, last - revision)).toEqual([]);
+    expect(missingOrDuplicateRevisions(recorder.revisions, revision + 1, last - revision)).toEqual([]);
     const seen = new Map(
       recorder.events.map((event) =>
         event.type === 'put' ? [event.kv.modRevision, `${event.kv.value}`] : [0, ''],
@@ -266,7 +266,7 @@ describe('etcd killed during writes', () => {
       untilCut = cutEvery;
       proxy.cut();
     };
-    const operations = await recordClients(tolerant(store), {
+    const operations = await recordClients(withReadRetries(store), {
       clients: 16,
       turns: 60,
       random: seededRandom(3),
@@ -308,7 +308,7 @@ describe('the unmodified etcd3 library fails these checks', () => {
     await sentinel;
     client.close();
     expect(proxy.cuts).toBe(1);
-    expect(gaps(seen, first, count).length).toBeGreaterThan(500);
+    expect(missingOrDuplicateRevisions(seen, first, count).length).toBeGreaterThan(500);
   });
 
   test('its retries report a successful compare-and-swap as failed', async () => {

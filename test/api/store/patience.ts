@@ -30,7 +30,7 @@ export async function eventually<T>(attempt: () => Promise<T>): Promise<T> {
 }
 
 /** Wraps a store so that failed `get` calls are retried. This is safe because reads have no side effects. */
-export function tolerant(inner: Store): Store {
+export function withReadRetries(inner: Store): Store {
   return new Proxy(inner, {
     get(target, name) {
       if (name === 'get') return (key: string) => eventually(() => target.get(key));
@@ -44,7 +44,11 @@ export function tolerant(inner: Store): Store {
  * Returns the revisions that are missing or duplicated in `seen`, among the `count` revisions starting at
  * `first`.
  */
-export function gaps(seen: readonly Revision[], first: Revision, count: number): Revision[] {
+export function missingOrDuplicateRevisions(
+  seen: readonly Revision[],
+  first: Revision,
+  count: number,
+): Revision[] {
   const times = new Map<Revision, number>();
   for (const revision of seen) times.set(revision, (times.get(revision) ?? 0) + 1);
   return Array.from({ length: count }, (_, at) => first + at).filter((at) => times.get(at) !== 1);

@@ -12,11 +12,11 @@ import {
   readJoinToken,
 } from '../../../api/meta/certificates/join-token.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
-import { firstContact, serverUrlOf } from '../../../client/access/first-contact.ts';
+import { discoverCluster, serverUrlOf } from '../../../client/access/first-contact.ts';
 import {
   nodeCertificates,
   requestCertificate,
-  serverAuthority,
+  serverCaSpec,
 } from '../../../client/access/requested-certificate.ts';
 import { connect } from '../../../client/http-client.ts';
 import { ControlPlane } from '../../controllers/control-plane.ts';
@@ -52,7 +52,7 @@ afterAll(async () => {
 
 it('a machine verifies the cluster with the join token and gets a certificate for a key that it generated', async () => {
   const config = await eventually('the cluster tells who it is', () =>
-    firstContact(address, readJoinToken(joinTokenOf(token, authority))).catch(() => undefined),
+    discoverCluster(address, readJoinToken(joinTokenOf(token, authority))).catch(() => undefined),
   );
   expect(config).toMatchObject({ ca: authority, token: `${token.id}.${token.secret}` });
   const client = connect(config);
@@ -92,7 +92,7 @@ it('a node gets its certificates and a server gets an intermediate CA without ma
   const [join, serve] = [createBootstrapToken(), createBootstrapToken()];
   await cluster.client.create(Secret, bootstrapSecretOf(join));
   await cluster.client.create(Secret, bootstrapSecretOf(serve, { groups: [serversGroup] }));
-  const config = await firstContact(address, readJoinToken(joinTokenOf(join, authority)));
+  const config = await discoverCluster(address, readJoinToken(joinTokenOf(join, authority)));
   const wanted = nodeCertificates('n1', '127.0.0.1');
   const machine = connect(config);
   const { certPem: clientCertificate, keyPem: clientKey } = await requestCertificate(machine, wanted.client);
@@ -103,13 +103,13 @@ it('a node gets its certificates and a server gets an intermediate CA without ma
   await expect(requestCertificate(node, elsewhere, { timeoutMs: 500 })).rejects.toThrow(
     /is waiting for approval \(the signer cannot verify that 10\.0\.0\.9 belongs to node n1 \(verified hosts: n1, 127\.0\.0\.1\)\); run /,
   );
-  await expect(requestCertificate(machine, serverAuthority('s2'))).rejects.toThrow(
+  await expect(requestCertificate(machine, serverCaSpec('s2'))).rejects.toThrow(
     /^signer gantry.dev\/authority rejected the certificate request: only control plane servers may request an intermediate CA/,
   );
   const server = connect({ ...config, token: `${serve.id}.${serve.secret}` });
-  const own = await requestCertificate(server, serverAuthority('s2'));
+  const own = await requestCertificate(server, serverCaSpec('s2'));
   expect(new X509Certificate(own.certPem).ca).toBe(true);
-  const member = await requestCertificate(server, serverAuthority('s2', 'store'));
+  const member = await requestCertificate(server, serverCaSpec('s2', 'store'));
   expect(new X509Certificate(member.certPem).checkIssued(new X509Certificate(storeAuthority))).toBe(true);
   const ann = { commonName: 'ann', usage: 'client', days: 1 } as const;
   const signed = await issueCertificate(own, ann);
@@ -125,12 +125,12 @@ it('a node gets its certificates and a server gets an intermediate CA without ma
 
 it('a join token of another cluster is rejected before any credential is sent to the server', async () => {
   const other = await createCertificateAuthority();
-  await expect(firstContact(address, readJoinToken(joinTokenOf(token, other.certPem)))).rejects.toMatchObject(
-    {
-      reason: 'Forbidden',
-      message: expect.stringContaining('does not belong to the cluster that issued the join token'),
-    },
-  );
+  await expect(
+    discoverCluster(address, readJoinToken(joinTokenOf(token, other.certPem))),
+  ).rejects.toMatchObject({
+    reason: 'Forbidden',
+    message: expect.stringContaining('does not belong to the cluster that issued the join token'),
+  });
 });
 
 it('the timeout error names the certificate request that is waiting for approval', async () => {

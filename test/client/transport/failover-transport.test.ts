@@ -90,7 +90,7 @@ async function connected(servers: string[]): Promise<HttpClient> {
 }
 
 /** Advances the clock until the client probes the server's /livez, and then past the probe's timeout. */
-async function outlast(server: FakeServer): Promise<void> {
+async function expireLivenessProbe(server: FakeServer): Promise<void> {
   await clock.advance(1_000);
   await vi.waitFor(() => expect(server.pulses).toBe(1), patience);
   await clock.advance(2_000);
@@ -114,7 +114,7 @@ test('reads and idempotent writes fail over from a frozen server, and other writ
   const answers = [client.get(ConfigMap, map.metadata), client.update(ConfigMap, map)];
   const unsure = expect(client.create(ConfigMap, map)).rejects.toMatchObject({ reason: 'Timeout' });
   await vi.waitFor(() => expect(first.seen).toHaveLength(3), patience);
-  await outlast(first);
+  await expireLivenessProbe(first);
   await Promise.all([...answers, unsure]);
   expect(second.seen.map((line) => line.split(' ')[0]).sort()).toEqual(['GET', 'PUT']);
 });
@@ -128,7 +128,7 @@ test('a watch on a frozen server ends, so that it can resume on another server',
   const end = expect(watch.next()).rejects.toMatchObject({ reason: 'ServiceUnavailable' });
   await clock.advance(1_000);
   expect(first.pulses).toBe(0);
-  await outlast(first);
+  await expireLivenessProbe(first);
   await end;
   await client.get(ConfigMap, map.metadata);
   expect(second.seen).toHaveLength(1);

@@ -33,7 +33,7 @@ async function serve(options: HttpServerOptions = {}): Promise<string> {
 }
 
 /** Sends a raw HTTP request, because fetch would normalize the path. */
-async function askPlainly(url: string, request: string): Promise<string> {
+async function rawRequest(url: string, request: string): Promise<string> {
   const { hostname, port } = new URL(url);
   const socket = connect(Number(port), hostname);
   socket.end(`${request}\r\nhost: x\r\nconnection: close\r\n\r\n`);
@@ -48,7 +48,7 @@ test.each(['/things/a', '/nothing', '/things/%E0%A4%A', '/../x', '*'])(
     };
     const url = await serve({ admit });
     for (const method of ['GET', 'DELETE', 'PROPFIND'])
-      expect(await askPlainly(url, `${method} ${path} HTTP/1.1`)).toMatch(/^HTTP\/1.1 403 .*not you/s);
+      expect(await rawRequest(url, `${method} ${path} HTTP/1.1`)).toMatch(/^HTTP\/1.1 403 .*not you/s);
   },
 );
 

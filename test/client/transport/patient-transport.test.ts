@@ -1,6 +1,6 @@
 /** Tests retries after HTTP 429, on a virtual clock. */
 import { expect, test } from 'vitest';
-import { PatientTransport } from '../../../client/transport/patient-transport.ts';
+import { RetryAfterTransport } from '../../../client/transport/patient-transport.ts';
 import type { Transport, TransportAnswer, TransportRequest } from '../../../client/transport/transport.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 
@@ -42,7 +42,7 @@ const noJitter = { next: () => 0 };
 test('a throttled request is retried after the Retry-After delay', async () => {
   const clock = new VirtualClock();
   const server = new BusyServer(2);
-  const answer = new PatientTransport(server, clock, noJitter).request(request);
+  const answer = new RetryAfterTransport(server, clock, noJitter).request(request);
   await clock.advance(1999);
   expect(server.sent).toBe(1);
   await clock.advance(1);
@@ -54,7 +54,7 @@ test('a throttled request is retried after the Retry-After delay', async () => {
 
 test('a throttled stream is retried', async () => {
   const clock = new VirtualClock();
-  const opened = new PatientTransport(new BusyServer(1), clock, noJitter).stream(request);
+  const opened = new RetryAfterTransport(new BusyServer(1), clock, noJitter).stream(request);
   await clock.advance(2000);
   const chunks: string[] = [];
   for await (const chunk of (await opened).chunks) chunks.push(chunk.toString());
@@ -64,7 +64,7 @@ test('a throttled stream is retried', async () => {
 test('the caller gets the 429 after ten retries', async () => {
   const clock = new VirtualClock();
   const server = new BusyServer(Number.POSITIVE_INFINITY);
-  const answer = new PatientTransport(server, clock, noJitter).request(request);
+  const answer = new RetryAfterTransport(server, clock, noJitter).request(request);
   await clock.advance(60_000);
   expect((await answer).status).toBe(429);
   expect(server.sent).toBe(11);
@@ -79,7 +79,7 @@ test('a 429 is not retried if Retry-After is missing or too long', async () => {
   ];
   for (const headers of refusals) {
     const server = new BusyServer(1, headers);
-    expect((await new PatientTransport(server, clock, noJitter).request(request)).status).toBe(429);
+    expect((await new RetryAfterTransport(server, clock, noJitter).request(request)).status).toBe(429);
     expect(server.sent).toBe(1);
   }
 });
@@ -88,7 +88,10 @@ test('aborting during the retry delay fails the request immediately and sends no
   const clock = new VirtualClock();
   const server = new BusyServer(1);
   const abort = new AbortController();
-  const answer = new PatientTransport(server, clock, noJitter).request({ ...request, signal: abort.signal });
+  const answer = new RetryAfterTransport(server, clock, noJitter).request({
+    ...request,
+    signal: abort.signal,
+  });
   await clock.advance(1000);
   abort.abort();
   await expect(answer).rejects.toMatchObject({ reason: 'Timeout' });
@@ -99,7 +102,7 @@ test('aborting during the retry delay fails the request immediately and sends no
 test('jitter adds up to half of the Retry-After delay', async () => {
   const clock = new VirtualClock();
   const server = new BusyServer(1);
-  const answer = new PatientTransport(server, clock, { next: () => 0.5 }).request(request);
+  const answer = new RetryAfterTransport(server, clock, { next: () => 0.5 }).request(request);
   await clock.advance(2499);
   expect(server.sent).toBe(1);
   await clock.advance(1);

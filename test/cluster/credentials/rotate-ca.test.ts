@@ -18,7 +18,7 @@ import { mergeContext } from '../../../client/access/kubeconfig-file.ts';
 import {
   createRequest,
   nodeCertificates,
-  serverAuthority,
+  serverCaSpec,
 } from '../../../client/access/requested-certificate.ts';
 import type { Client } from '../../../client/client.ts';
 import { readKeyPair } from '../../../cluster/certificates.ts';
@@ -27,12 +27,12 @@ import { finishCaRotation, rotateCa } from '../../../cluster/credentials/rotate-
 import type { RotationContext } from '../../../cluster/credentials/rotation-progress.ts';
 import { followOnce } from '../../../cluster/credentials/server-rotation.ts';
 import { writeJson } from '../../../cluster/host/json-file.ts';
-import { tellClusterName } from '../../../cluster/install/announcement.ts';
+import { publishClusterName } from '../../../cluster/install/announcement.ts';
 import { ensureOwnCertificates } from '../../../cluster/install/machine-certificates.ts';
 import { createMachineHome, type MachineHome, machineHome } from '../../../cluster/install/machine-home.ts';
-import { authorityIn } from '../../../cluster/install/machine-parts.ts';
+import { signingCaPath } from '../../../cluster/install/machine-parts.ts';
 import { writeIdentity } from '../../../cluster/install/node-identity.ts';
-import { tellMember } from '../../../cluster/install/store-directory.ts';
+import { publishMember } from '../../../cluster/install/store-directory.ts';
 import { issue, parseRequest } from '../../../controllers/certificate-signer/authority.ts';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { silentLogger as logger } from '../../../lib/logger.ts';
@@ -69,7 +69,7 @@ beforeEach(async () => {
   const api = await TestServer.start();
   api.server.advertise({ address: '10.0.0.1', port: 6443 });
   plane = ControlPlane.around(api);
-  await tellClusterName(plane.client, 'test');
+  await publishClusterName(plane.client, 'test');
   const [first, second] = [await addServer(1), await addServer(2)];
   oldRoot = await read(first.pki, 'ca.crt');
   const signer = join(second.pki, 'authority');
@@ -110,8 +110,8 @@ async function addServer(number: number): Promise<MachineHome> {
   await createMachineHome(home);
   await writeJson(home.recordFile, machine);
   if (servers[0]) {
-    const { keyPem, requestPem } = await createRequest(serverAuthority(machine.name));
-    const base = authorityIn(servers[0].pki, {});
+    const { keyPem, requestPem } = await createRequest(serverCaSpec(machine.name));
+    const base = signingCaPath(servers[0].pki, {});
     const certPem = await issue(
       await parseRequest(Buffer.from(requestPem).toString('base64')),
       { certificate: `${base}.crt`, key: `${base}.key` },
@@ -122,7 +122,7 @@ async function addServer(number: number): Promise<MachineHome> {
   }
   await ensureOwnCertificates(home, machine);
   await mergeContext(join(place, 'user'), 'test', await loadClusterConfig([join(place, 'admin.kubeconfig')]));
-  await tellMember(plane.client, machine, 'the store CA');
+  await publishMember(plane.client, machine, 'the store CA');
   const step = async (signal: AbortSignal): Promise<void> => {
     await followOnce({ home, reload: async () => {}, clock, logger }, machine, {
       client: plane.client,

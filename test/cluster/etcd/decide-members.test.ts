@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { decideVotes, type KnownMember } from '../../../api/store/etcd-members.ts';
+import { learnersToPromote, type KnownMember } from '../../../api/store/etcd-members.ts';
 import { decideJoining } from '../../../cluster/etcd/decide-members.ts';
 
 const member = (name: string, isLearner = false): KnownMember => ({
@@ -18,11 +18,11 @@ test.each([
   [['m1', 'm2'], [], []],
 ])('with voters %j and learners %j, promotes %j', (voters, learners, expected) => {
   const all = [...voters.map((name) => member(name)), ...learners.map((name) => member(name, true))];
-  expect(decideVotes(all).map(({ name }) => name)).toEqual(expected);
+  expect(learnersToPromote(all).map(({ name }) => name)).toEqual(expected);
 });
 
 test('a learner that was never started is not promoted', () => {
-  expect(decideVotes([member('m1'), member('m2'), { ...member('m3', true), name: '' }])).toEqual([]);
+  expect(learnersToPromote([member('m1'), member('m2'), { ...member('m3', true), name: '' }])).toEqual([]);
 });
 
 test('a joining member replaces an existing member with the same name or peer URL', () => {

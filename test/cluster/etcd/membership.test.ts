@@ -12,7 +12,7 @@ import { createCertificateAuthority, issueCertificate } from '../../../api/serve
 import { EtcdEndpoints } from '../../../api/store/etcd-endpoints.ts';
 import { membersOf, probeMembers } from '../../../api/store/etcd-members.ts';
 import { openStore } from '../../../api/store/open-store.ts';
-import { addMember, giveVotes, removeMember, updatePeerUrl } from '../../../cluster/etcd/membership.ts';
+import { addMember, promoteLearners, removeMember, updatePeerUrl } from '../../../cluster/etcd/membership.ts';
 import {
   clientEndpoint,
   memberArgs,
@@ -84,11 +84,11 @@ async function kill(name: string): Promise<void> {
 
 async function joinAs(member: StoreMember): Promise<void> {
   await start(member, await addMember(access, member, systemClock));
-  await giveVotes(access, systemClock);
+  await promoteLearners(access, systemClock);
 }
 
 /** Returns the sorted member names, with learners in parentheses: `m1`, `(m2)`. */
-async function council(): Promise<string[]> {
+async function memberNames(): Promise<string[]> {
   return (await membersOf(access)).map(({ name, isLearner }) => (isLearner ? `(${name})` : name)).sort();
 }
 
@@ -99,14 +99,14 @@ test('etcd grows to three members, replaces one that lost its disk, changes the 
   await write(store, put('/a', '1'));
 
   await joinAs(second);
-  expect(await council()).toEqual(['(m2)', 'm1']);
+  expect(await memberNames()).toEqual(['(m2)', 'm1']);
   await joinAs(third);
-  expect(await council()).toEqual(['m1', 'm2', 'm3']);
+  expect(await memberNames()).toEqual(['m1', 'm2', 'm3']);
 
   await kill(second.name);
   await rm(join(directory, second.name), { recursive: true });
   await joinAs(second);
-  expect(await council()).toEqual(['m1', 'm2', 'm3']);
+  expect(await memberNames()).toEqual(['m1', 'm2', 'm3']);
 
   await kill(third.name);
   const moved = { ...spare, name: third.name };
@@ -120,11 +120,11 @@ test('etcd grows to three members, replaces one that lost its disk, changes the 
   await updatePeerUrl(access, moved, systemClock);
   expect((await membersOf(access)).map(({ peerUrl }) => peerUrl)).toContain(peerUrl(moved));
   await expect(addMember(access, third, systemClock)).rejects.toThrow(/a server named m3 is running/);
-  expect(await council()).toEqual(['m1', 'm2', 'm3']);
+  expect(await memberNames()).toEqual(['m1', 'm2', 'm3']);
 
   await kill(third.name);
   await removeMember(access, third.name, systemClock);
-  expect(await council()).toEqual(['m1', 'm2']);
+  expect(await memberNames()).toEqual(['m1', 'm2']);
   const url = storeUrl([second], directory);
   const other = await openStore(url, { clock: systemClock, logger: silentLogger });
   expect((await other.get('/a')).kv?.value.toString()).toBe('1');

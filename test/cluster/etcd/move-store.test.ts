@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { ContinuedStore } from '../../../api/store/continued-store.ts';
+import { MigratedStore } from '../../../api/store/continued-store.ts';
 import { EtcdStore } from '../../../api/store/etcd-store.ts';
 import { openStore } from '../../../api/store/open-store.ts';
 import type { ListOptions, Store } from '../../../api/store/store.ts';
@@ -98,7 +98,7 @@ describe('a store with a revision offset', () => {
     async () => {
       const prefix = `/continued-${++stores}/`;
       const inner = new EtcdStore({ endpoints: [etcd.endpoint], prefix, ...options });
-      const store = new ContinuedStore(inner, async () => 1_000_000);
+      const store = new MigratedStore(inner, async () => 1_000_000);
       return { store, passTime: (ms) => sleep(systemClock, ms), close: () => store.close() };
     },
     { durable: false },

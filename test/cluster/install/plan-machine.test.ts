@@ -5,13 +5,17 @@
 import { describe, expect, it } from 'vitest';
 import { ipv6RangeAnnotation, serviceRangeAnnotation } from '../../../api/kinds/services/service-labels.ts';
 import type { ServerFlags } from '../../../cluster/install/machine-flags.ts';
-import { type MachineRecord, machineHome, usualDirectories } from '../../../cluster/install/machine-home.ts';
-import { agentArgs, machineParts } from '../../../cluster/install/machine-parts.ts';
-import { planServer, refuseOtherFamilies } from '../../../cluster/install/plan-machine.ts';
+import {
+  type MachineRecord,
+  machineHome,
+  defaultDirectories,
+} from '../../../cluster/install/machine-home.ts';
+import { agentArgs, machineComponents } from '../../../cluster/install/machine-parts.ts';
+import { planServer, checkIpFamilies } from '../../../cluster/install/plan-machine.ts';
 import { unitText } from '../../../cluster/install/systemd-unit.ts';
 import { parseFlags } from '../../../nodeagent/flags.ts';
 
-const home = machineHome(usualDirectories);
+const home = machineHome(defaultDirectories);
 const facts = { hostName: 'Alpha', addresses: ['10.0.0.10', '192.168.1.5'] };
 const installation = { node: '/usr/bin/node', dist: '/opt/gantry/dist' };
 
@@ -60,7 +64,7 @@ describe('a server', () => {
       store: expect.stringMatching(/^etcd:\/\/10.0.0.10:2379\?/),
       member: {},
     });
-    const parts = machineParts(home, machine, { installation, isRoot: true, hasLogs: false });
+    const parts = machineComponents(home, machine, { installation, isRoot: true, hasLogs: false });
     expect(parts[0]).toMatchObject({ name: 'etcd', command: 'etcd' });
     const alone = planServer(machine, { ...options, store: 'memory' }, { home, facts });
     expect(alone.server).toEqual({ port: 6443, names: [], store: 'memory' });
@@ -80,7 +84,7 @@ describe('a server', () => {
     const options = { wait: '60s', configDir: '', dataDir: '', runDir: '' };
     const machine = planServer(undefined, options, { home, facts: { ...facts, canHaveMember: true } });
     machine.server!.member = { isRemoved: true };
-    const parts = machineParts(home, machine, { installation, isRoot: true, hasLogs: false });
+    const parts = machineComponents(home, machine, { installation, isRoot: true, hasLogs: false });
     expect(parts.map(({ name }) => name)).toEqual([`node-${machine.name}`]);
   });
 
@@ -103,7 +107,7 @@ describe('a server', () => {
     const joins = (annotations: object, ipFamilies: string[] | undefined, ...own: string[]): void => {
       const [address = '', secondAddress] = own;
       const machine = { address, ...(secondAddress ? { secondAddress } : {}) };
-      refuseOtherFamilies({ metadata: { annotations }, spec: { ipFamilies } } as never, machine);
+      checkIpFamilies({ metadata: { annotations }, spec: { ipFamilies } } as never, machine);
     };
     const [a, b] = ['10.0.0.10', 'fd00::10'];
     joins({}, undefined, a);
@@ -129,7 +133,7 @@ describe('a server', () => {
 it('each component is started, and the agent gets flags that it accepts', () => {
   const machine = plan({ agentFlag: ['cpu-policy=static', 'port=10251'] });
   const setting = { installation, isRoot: true, hasLogs: false };
-  const parts = machineParts(home, machine, setting);
+  const parts = machineComponents(home, machine, setting);
   expect(parts.map(({ name }) => name)).toEqual([
     'apiserver',
     'controllers',
@@ -148,7 +152,7 @@ it('each component is started, and the agent gets flags that it accepts', () => 
 });
 
 it('the unit file quotes and escapes paths for systemd', () => {
-  const directories = { ...usualDirectories, data: '/srv/our data/100%' };
+  const directories = { ...defaultDirectories, data: '/srv/our data/100%' };
   const text = unitText(directories, installation);
   expect(text).toContain(
     'ExecStart=/usr/bin/node /opt/gantry/dist/cluster/machines/main.js /etc/gantry "/srv/our data/100%%" /run/gantry\n',

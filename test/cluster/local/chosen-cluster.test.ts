@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import {
   type ChoiceEnvironment,
-  clusterThere,
+  existingClusterName,
   clusterToStart,
 } from '../../../cluster/local/chosen-cluster.ts';
 
@@ -30,17 +30,17 @@ it.each([
   ['else the default one, which is said to be missing', ['a', 'b'], 'work', 'dev'],
 ])('without --name, the selected cluster is %s', async (_fact, names, current, chosen) => {
   clusters(names, current);
-  expect(await clusterThere({}, environment)).toBe(chosen);
+  expect(await existingClusterName({}, environment)).toBe(chosen);
   expect(await clusterToStart({}, environment)).toBe('dev');
 });
 
 it('--context selects its local cluster', async () => {
   clusters(['a', 'dev'], '');
-  expect(await clusterThere({ context: 'gantry-a' }, environment)).toBe('a');
-  await expect(clusterThere({ context: 'work' }, environment)).rejects.toThrow(
+  expect(await existingClusterName({ context: 'gantry-a' }, environment)).toBe('a');
+  await expect(existingClusterName({ context: 'work' }, environment)).rejects.toThrow(
     'not belong to a local cluster',
   );
-  await expect(clusterThere({ name: 'a', context: 'gantry-a' }, environment)).rejects.toThrow(
+  await expect(existingClusterName({ name: 'a', context: 'gantry-a' }, environment)).rejects.toThrow(
     'specify only one',
   );
 });

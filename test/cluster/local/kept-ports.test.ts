@@ -1,10 +1,10 @@
 import { afterEach, expect, it } from 'vitest';
 import { ReservedPorts } from '../../../cluster/host/ports.ts';
 import { identify } from '../../../cluster/host/process-identity.ts';
-import { KeptPorts, partHasPort } from '../../../cluster/local/kept-ports.ts';
+import { PortReservations, componentHasPort } from '../../../cluster/local/kept-ports.ts';
 import { freePorts } from '../../kit/free-port.ts';
 
-const kept = new KeptPorts();
+const kept = new PortReservations();
 const others = new ReservedPorts();
 afterEach(async () => {
   others.release();
@@ -32,6 +32,6 @@ it('a stopped component keeps its port as long as a supervisor holds it', async 
   const [port = 0] = await freePorts(1);
   const supervisor = identify(process.pid)!;
   await kept.keep([port]);
-  expect(await partHasPort({ supervisor, parts: {} }, 'apiserver', port)).toBe(true);
-  expect(await partHasPort({ parts: {} }, 'apiserver', port)).toBe(false);
+  expect(await componentHasPort({ supervisor, parts: {} }, 'apiserver', port)).toBe(true);
+  expect(await componentHasPort({ parts: {} }, 'apiserver', port)).toBe(false);
 });

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { ReservedPorts } from '../../../cluster/host/ports.ts';
 import { type ClusterRecord, clusterHome } from '../../../cluster/local/cluster-home.ts';
-import { partsOf } from '../../../cluster/local/parts.ts';
+import { componentsOf } from '../../../cluster/local/parts.ts';
 import { type Plan, planCluster, wholeNumber } from '../../../cluster/local/plan.ts';
 import { freePorts } from '../../kit/free-port.ts';
 
@@ -43,7 +43,7 @@ describe('the plan of a cluster', () => {
     const fetched = { ...known.nodes[0]!, name: 'big-1', port: 12_345, machine };
     const { nodes } = await plan({ nodes: '2' }, { ...known, nodes: [...known.nodes, fetched] });
     expect(nodes.map(({ name }) => name)).toEqual(['n1', 'n2', 'big-1']);
-    const parts = partsOf(home, { ...known, nodes }, { node: 'node', dist: '/dist' });
+    const parts = componentsOf(home, { ...known, nodes }, { node: 'node', dist: '/dist' });
     expect(parts.at(-1)?.args.at(-1)).toBe('--labels=pool=big');
   });
 
@@ -56,20 +56,20 @@ describe('the plan of a cluster', () => {
 
   it('remembers disabled controllers and rejects unknown controller names', async () => {
     const record = await plan({ nodes: '0' }, await plan({ nodes: '0', controllers: '*,-deployment' }));
-    const parts = partsOf(home, record, { node: 'node', dist: '/dist' });
+    const parts = componentsOf(home, record, { node: 'node', dist: '/dist' });
     expect(parts[1]?.args.slice(-2)).toEqual(['--controllers', '*,-deployment']);
     await expect(plan({ controllers: '*,-deployments' })).rejects.toThrow(/unknown controller 'deployments'/);
   });
 
   it('can be a bare control plane', async () => {
     const record = await plan({ nodes: '0' });
-    const parts = partsOf(home, record, { node: 'node', dist: '/dist' });
+    const parts = componentsOf(home, record, { node: 'node', dist: '/dist' });
     expect(parts.map(({ name }) => name)).toEqual(['apiserver', 'controllers', 'scheduler']);
   });
 
   it('serves scheduler metrics on a stable loopback port', async () => {
     const record = await plan({ nodes: '0' });
-    const scheduler = partsOf(home, record, { node: 'node', dist: '/dist' }).at(-1);
+    const scheduler = componentsOf(home, record, { node: 'node', dist: '/dist' }).at(-1);
     expect(scheduler?.args.slice(-2)).toEqual([
       '--metrics-address',
       `127.0.0.1:${record.schedulerMetricsPort}`,
@@ -80,7 +80,7 @@ describe('the plan of a cluster', () => {
   it('starts the requested schedulers with their profiles and remembers them', async () => {
     const asked = ['default-scheduler=spread', 'batch=docs/examples/scheduler-profile.yaml'];
     const record = await plan({}, await plan({ scheduler: asked }));
-    const parts = partsOf(home, record, { node: 'node', dist: '/dist' });
+    const parts = componentsOf(home, record, { node: 'node', dist: '/dist' });
     const flagOf = (part: string, flag: string): string | undefined => {
       const { args = [] } = parts.find(({ name }) => name === part) ?? {};
       return args[args.indexOf(flag) + 1];
@@ -95,7 +95,7 @@ describe('the plan of a cluster', () => {
   it('joins three etcd members into one cluster and starts them first', async () => {
     const record = await plan({ etcd: '3', nodes: '0' });
     expect(record.store).toMatch(/^etcd:\/\/127\.0\.0\.1:\d+,127\.0\.0\.1:\d+,127\.0\.0\.1:\d+$/);
-    const [first] = partsOf(home, record, { node: 'node', dist: '/dist' });
+    const [first] = componentsOf(home, record, { node: 'node', dist: '/dist' });
     expect(first?.name).toBe('etcd-0');
     expect(first?.args.find((flag) => flag.startsWith('--initial-cluster='))?.split(',')).toHaveLength(3);
   });
@@ -108,7 +108,7 @@ describe('the plan of a cluster', () => {
     const known = await plan({ etcd: each.members, nodes: '0' });
     if (each.isOld) for (const member of known.etcd) delete member.peerTls;
     const record = await plan({ etcd: each.members }, known);
-    const [first] = partsOf(home, record, { node: 'node', dist: '/dist' });
+    const [first] = componentsOf(home, record, { node: 'node', dist: '/dist' });
     const { clientPort, peerPort } = known.etcd[0]!;
     expect(first?.args).toContain(`--listen-client-urls=https://127.0.0.1:${clientPort}`);
     expect(first?.args).toContain(`--listen-peer-urls=${each.peerScheme}://127.0.0.1:${peerPort}`);
@@ -148,8 +148,8 @@ describe('the plan of a cluster', () => {
     const moved = await plan({ port: String(port) }, known, runs);
     expect(await plan({}, known, runs)).toEqual(known);
     const installation = { node: 'node', dist: '/dist' };
-    const before = partsOf(home, known, installation);
-    for (const [index, part] of partsOf(home, moved, installation).entries())
+    const before = componentsOf(home, known, installation);
+    for (const [index, part] of componentsOf(home, moved, installation).entries())
       expect(part).not.toEqual(before[index]);
   });
 

@@ -3,12 +3,12 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Job } from '../../../api/kinds/resources.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
 import { onClock } from '../../../cluster/testing/test-cluster.ts';
-import { AlarmWorld, toSlack } from './world.ts';
+import { AlertWorld, toSlack } from './world.ts';
 
-let world: AlarmWorld;
+let world: AlertWorld;
 
 beforeEach(async () => {
-  world = await AlarmWorld.start();
+  world = await AlertWorld.start();
 });
 afterEach(() => world.stop());
 

@@ -1,29 +1,29 @@
 /** Tests the notifications in an object's status during long receiver outages and flapping alerts. */
 import { expect, test } from 'vitest';
-import { alarmTypes } from '../../../api/kinds/alerts/alarm-types.ts';
+import { alertTypes } from '../../../api/kinds/alerts/alarm-types.ts';
 import type { Notification, NotifyRule } from '../../../api/kinds/alerts/notify.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
-import { type Alarmed, decideNotifications } from '../../../controllers/alerts/decide.ts';
+import { type AlertingObject, decideNotifications } from '../../../controllers/alerts/decide.ts';
 import { afterAttempt, decideDelivery } from '../../../controllers/alerts/delivery/decide.ts';
-import { messageOf } from '../../../controllers/alerts/delivery/message.ts';
-import type { Trouble } from '../../../controllers/alerts/trouble.ts';
+import { buildAlertMessage } from '../../../controllers/alerts/delivery/message.ts';
+import type { ActiveAlert } from '../../../controllers/alerts/trouble.ts';
 
 const startMs = Date.parse('2030-01-01T00:00:00Z');
 const rules = (count: number): NotifyRule[] =>
   Array.from({ length: count }, (_, at) => ({
-    on: [...alarmTypes],
+    on: [...alertTypes],
     webhook: { url: `https://chat.example/${at}` },
   }));
 
 /**
  * Simulates a Probe whose alerts change every minute. Each step can mark the pending notifications as sent.
  */
-class Story {
+class ProbeTimeline {
   minute = 0;
   notify = rules(1);
   notifications: Notification[] = [];
 
-  pass(troubles: readonly Omit<Trouble, 'since'>[], state?: 'Sent'): Alarmed {
+  pass(troubles: readonly Omit<ActiveAlert, 'since'>[], state?: 'Sent'): AlertingObject {
     const nowMs = startMs + this.minute++ * 60_000;
     const since = timestamp(nowMs);
     const standing = { troubles: troubles.map((each) => ({ ...each, since })), isWell: !isDown(troubles) };
@@ -33,7 +33,7 @@ class Story {
     return decided;
   }
 
-  get object(): Alarmed {
+  get object(): AlertingObject {
     const { notify, notifications } = this;
     const metadata = { name: 'shop', namespace: 'default', uid: 'u' };
     return {
@@ -46,14 +46,14 @@ class Story {
   }
 }
 
-const isDown = (troubles: readonly Omit<Trouble, 'since'>[]): boolean =>
+const isDown = (troubles: readonly Omit<ActiveAlert, 'since'>[]): boolean =>
   troubles.some(({ on }) => on === 'Failed');
 const down = { on: 'Failed', reason: 'Down', message: 'answered with 500' } as const;
 const certificate = { on: 'AtRisk', reason: 'CertificateEnds', message: 'its certificate ends' } as const;
 const budget = { on: 'AtRisk', reason: 'BudgetBurns', message: 'fails too often' } as const;
 
 test('an alert that flaps for a day while the receiver is down does not fill the status', () => {
-  const story = new Story();
+  const story = new ProbeTimeline();
   for (let times = 0; times < 700; times++) {
     story.pass([down]);
     story.pass([]);
@@ -65,7 +65,7 @@ test('an alert that flaps for a day while the receiver is down does not fill the
 });
 
 test('notifications for receivers that were removed from the spec are pruned', () => {
-  const story = new Story();
+  const story = new ProbeTimeline();
   for (const rule of rules(100)) {
     story.notify = [rule];
     story.pass([down], 'Sent');
@@ -74,7 +74,7 @@ test('notifications for receivers that were removed from the spec are pruned', (
 });
 
 test('each of many receivers is notified once of two simultaneous risks', () => {
-  const story = new Story();
+  const story = new ProbeTimeline();
   story.notify = rules(10).flatMap((rule, at) => [
     rule,
     { on: rule.on, email: { to: [`${at}@example.com`] } },
@@ -88,15 +88,15 @@ test('each of many receivers is notified once of two simultaneous risks', () => 
 });
 
 test('a recovery message lists the resolved and the active alerts, even after many other notifications', () => {
-  const story = new Story();
+  const story = new ProbeTimeline();
   story.pass([certificate, budget], 'Sent');
   for (let times = 0; times < 10; times++) {
     story.pass([certificate, budget, down], 'Sent');
     story.pass([certificate, budget], 'Sent');
   }
-  const tell = (object: Alarmed) => {
+  const tell = (object: AlertingObject) => {
     const notification = object.status.notifications!.find(({ state }) => state === 'Pending')!;
-    return messageOf([{ object, notification }]).alarms[0];
+    return buildAlertMessage([{ object, notification }]).alarms[0];
   };
   // Alertmanager has a single alert for both risks, so it is resolved only when both have cleared.
   expect(tell(story.pass([certificate], 'Sent'))).toMatchObject({
@@ -110,7 +110,7 @@ test('a recovery message lists the resolved and the active alerts, even after ma
 });
 
 test('a brief forward clock jump neither suppresses notifications nor causes endless retries', () => {
-  const story = new Story();
+  const story = new ProbeTimeline();
   story.minute = 60 * 24 * 365;
   story.pass([{ ...down, job: 'a' }]);
   story.notifications = story.notifications.map((each) =>

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { Receiver } from '../../../api/kinds/alerts/receiver.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
 import { testCluster } from '../../../cluster/testing/test-cluster.ts';
-import type { Message } from '../../../controllers/alerts/delivery/message.ts';
+import type { AlertMessage } from '../../../controllers/alerts/delivery/message.ts';
 import { send } from '../../../controllers/alerts/delivery/send.ts';
 import { outgoing } from '../../../controllers/outgoing/outgoing.ts';
 import { addressRanges } from '../../../lib/address-guard.ts';
@@ -25,7 +25,7 @@ const alarm = {
   since: '2030-01-01T00:00:00Z',
   command: 'gantry logs job/report',
 };
-const message: Message = {
+const message: AlertMessage = {
   id: 'an-id',
   title: `report failed: ${nasty}`,
   text: nasty,
@@ -58,7 +58,7 @@ const lookup = async () => [{ address: '127.0.0.1', family: 4 }];
 const loopback = addressRanges('127.0.0.1');
 const nothing = new BlockList();
 
-async function tell(
+async function sendTo(
   receiver: Receiver,
   {
     secrets = {},
@@ -86,7 +86,7 @@ async function tell(
 test('a webhook receives text escaped for Slack, the list of alerts, and the headers from its Secret', async () => {
   const { address, received } = await server();
   const secrets = { 'default/hook': { url: `http://${address}/in?x=1`, Authorization: 'Bearer abc\n' } };
-  await tell({ webhook: { secret: 'hook' } }, { secrets });
+  await sendTo({ webhook: { secret: 'hook' } }, { secrets });
   expect(received).toMatchObject([
     {
       url: '/in?x=1',
@@ -104,22 +104,22 @@ test('headers from a Secret cannot inject a second HTTP request', async () => {
   const { address, received } = await server();
   const webhook = { url: `http://${address}`, secret: 'hook' };
   for (const headers of [{ 'X-A': 'b\r\nX-C: d' }, { Host: 'other' }, { 'Content-Length': '3' }])
-    await expect(tell({ webhook }, { secrets: { 'default/hook': headers } })).rejects.toThrow(
+    await expect(sendTo({ webhook }, { secrets: { 'default/hook': headers } })).rejects.toThrow(
       "in the receiver's Secret",
     );
-  await expect(tell({ webhook })).rejects.toThrow('Secret default/hook not found');
+  await expect(sendTo({ webhook })).rejects.toThrow('Secret default/hook not found');
   expect(received).toEqual([]);
 });
 
 test('redirects are not followed, and errors omit the response body', async () => {
   const other = await server();
   const { address } = await server(302, { location: `http://${other.address}/` });
-  await expect(tell({ webhook: { url: `http://${address}` } })).rejects.toThrow(
+  await expect(sendTo({ webhook: { url: `http://${address}` } })).rejects.toThrow(
     /^the receiver responded with HTTP 302; redirects are not followed$/,
   );
   expect(other.received).toEqual([]);
   const failing = await server(500);
-  await expect(tell({ webhook: { url: `http://${failing.address}` } })).rejects.toThrow(
+  await expect(sendTo({ webhook: { url: `http://${failing.address}` } })).rejects.toThrow(
     /^the receiver responded with HTTP 500$/,
   );
 });
@@ -127,7 +127,7 @@ test('redirects are not followed, and errors omit the response body', async () =
 test('requests to loopback, by address or by name, are blocked unless an administrator allows them', async () => {
   const { address, received } = await server();
   for (const host of [address, address.replace('127.0.0.1', 'hook.example')])
-    await expect(tell({ webhook: { url: `http://${host}` } }, { allowed: nothing })).rejects.toThrow(
+    await expect(sendTo({ webhook: { url: `http://${host}` } }, { allowed: nothing })).rejects.toThrow(
       'may not be called',
     );
   expect(received).toEqual([]);
@@ -153,7 +153,7 @@ test('a Service can be addressed by the same DNS names that tasks use', async ()
     'http://inbox.default.svc.cluster.local:80/c',
     'http://inbox.default.svc.cluster.local./d',
   ])
-    await tell({ webhook: { url } }, { objects });
+    await sendTo({ webhook: { url } }, { objects });
   expect(received.map(({ url, headers }) => `${headers['host']}${url}`)).toEqual([
     'inbox/a',
     'inbox.default.svc/b',
@@ -161,7 +161,7 @@ test('a Service can be addressed by the same DNS names that tasks use', async ()
     'inbox.default.svc.cluster.local./d',
   ]);
   const refused = (url: string, more: object) =>
-    expect(tell({ webhook: { url } }, { objects, ...more })).rejects;
+    expect(sendTo({ webhook: { url } }, { objects, ...more })).rejects;
   await refused('http://inbox:81', {}).toThrow('Service default/inbox with port 81 not found');
   await refused('http://inbox', { objects: [service] }).toThrow('has no ready endpoints');
   await refused('http://inbox', { allowed: nothing }).toThrow('may not be called');
@@ -233,7 +233,7 @@ test('a receiver cannot bypass the NetworkPolicy of another namespace', () => {
 
 test('Alertmanager receives an alert with an expiry time', async () => {
   const { address, received } = await server();
-  await tell({ alertmanager: { url: `http://${address}/am/` } });
+  await sendTo({ alertmanager: { url: `http://${address}/am/` } });
   expect(received).toMatchObject([
     {
       url: '/am/api/v2/alerts',
@@ -285,7 +285,7 @@ test('the message text cannot inject email headers or recipients', async () => {
   const { port, lines } = await mailServer();
   const from = 'Gantry <gantry@example.com>';
   const secrets = { 'kube-system/gantry-mail': { url: `smtp://127.0.0.1:${port}`, from } };
-  await tell({ email: { to: ['ops@example.com'] } }, { secrets });
+  await sendTo({ email: { to: ['ops@example.com'] } }, { secrets });
   expect(lines.filter((line) => /^(MAIL|RCPT)/.test(line))).toEqual([
     'MAIL FROM:<gantry@example.com>',
     'RCPT TO:<ops@example.com>',
@@ -293,7 +293,7 @@ test('the message text cannot inject email headers or recipients', async () => {
   const head = lines.slice(lines.indexOf('DATA') + 1, lines.indexOf('', lines.indexOf('DATA')));
   expect(head.filter((line) => /^bcc/i.test(line))).toEqual([]);
   expect(head).toContain('Message-ID: <an-id@example.com>');
-  await expect(tell({ email: { to: ['ops@example.com'] } })).rejects.toThrow(
+  await expect(sendTo({ email: { to: ['ops@example.com'] } })).rejects.toThrow(
     'Secret kube-system/gantry-mail not found',
   );
 });
@@ -302,7 +302,7 @@ test('the SMTP password is not sent to a server without TLS', async () => {
   const { port, lines } = await mailServer();
   const url = `smtp://gantry:secret@127.0.0.1:${port}`;
   const secrets = { 'kube-system/gantry-mail': { url, from: 'gantry@example.com' } };
-  await expect(tell({ email: { to: ['ops@example.com'] } }, { secrets })).rejects.toThrow('TLS');
+  await expect(sendTo({ email: { to: ['ops@example.com'] } }, { secrets })).rejects.toThrow('TLS');
   expect(lines.filter((line) => /^(AUTH|MAIL)/.test(line))).toEqual([]);
 });
 
@@ -312,8 +312,8 @@ test('rejected recipients are reported when the email reaches the other recipien
     'kube-system/gantry-mail': { url: `smtp://127.0.0.1:${port}`, from: 'gantry@example.com' },
   };
   const to = ['ops@example.com', 'nobody@example.com'];
-  expect(await tell({ email: { to } }, { secrets })).toBe(
+  expect(await sendTo({ email: { to } }, { secrets })).toBe(
     'the mail server rejected these recipients: nobody@example.com',
   );
-  await expect(tell({ email: { to: to.slice(1) } }, { secrets })).rejects.toThrow('550 no such user');
+  await expect(sendTo({ email: { to: to.slice(1) } }, { secrets })).rejects.toThrow('550 no such user');
 });

@@ -9,9 +9,9 @@ import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
-import type { Message } from '../../../controllers/alerts/delivery/message.ts';
-import { alarmDeliveryController } from '../../../controllers/alerts/delivery/reconcile.ts';
-import { cronAlarmController, jobAlarmController } from '../../../controllers/alerts/reconcile.ts';
+import type { AlertMessage } from '../../../controllers/alerts/delivery/message.ts';
+import { alertDeliveryController } from '../../../controllers/alerts/delivery/reconcile.ts';
+import { cronJobAlertController, jobAlertController } from '../../../controllers/alerts/reconcile.ts';
 import { cronJobController } from '../../../controllers/cron-job/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 
@@ -20,11 +20,11 @@ const template = { spec: { containers: [{ name: 'main', command: ['true'] }] } }
 
 export const toSlack = { webhook: { url: 'https://chat.example/hooks/secret-part' } };
 
-export class AlarmWorld {
+export class AlertWorld {
   /** The messages that were delivered. */
-  readonly messages: Message[] = [];
+  readonly messages: AlertMessage[] = [];
   /** Simulates the receiver. Throw from this function to make a delivery fail. */
-  receive: (receiver: Receiver, message: Message) => Promise<void> | void = () => {};
+  receive: (receiver: Receiver, message: AlertMessage) => Promise<void> | void = () => {};
   #runtime: ControllerRuntime | undefined;
   readonly cluster: TestCluster;
 
@@ -32,23 +32,23 @@ export class AlarmWorld {
     this.cluster = cluster;
   }
 
-  static async start(): Promise<AlarmWorld> {
-    const world = new AlarmWorld(await testCluster());
+  static async start(): Promise<AlertWorld> {
+    const world = new AlertWorld(await testCluster());
     await world.startControllers();
     return world;
   }
 
   async startControllers(client: Client = this.controllersClient()): Promise<void> {
     const { clock, random } = this.cluster;
-    const send = async (receiver: Receiver, message: Message): Promise<undefined> => {
+    const send = async (receiver: Receiver, message: AlertMessage): Promise<undefined> => {
       await this.receive(receiver, message);
       this.messages.push(message);
     };
     const runtime = new ControllerRuntime({ logger: silentLogger, client, clock, random, component: 'test' })
-      .add(jobAlarmController)
-      .add(cronAlarmController)
+      .add(jobAlertController)
+      .add(cronJobAlertController)
       .add(cronJobController)
-      .add(alarmDeliveryController({ send }));
+      .add(alertDeliveryController({ send }));
     this.#runtime = runtime;
     const started = runtime.start();
     await this.cluster.until(() => runtime.hasSynced);

@@ -11,7 +11,10 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { SigningRequest } from '../../../api/kinds/certificates/signing-request.ts';
 import { CertificateSigningRequest } from '../../../api/kinds/resources.ts';
 import { createCertificateAuthority } from '../../../api/server/access/pki.ts';
-import { endOfRequestMs, secondsOf } from '../../../controllers/certificate-signer/decide.ts';
+import {
+  requestExpiryMs,
+  certificateLifetimeSeconds,
+} from '../../../controllers/certificate-signer/decide.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';
 
@@ -45,7 +48,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true });
 });
 
-async function ask(
+async function createRequest(
   subject: string,
   spec: Pick<SigningRequest['spec'], 'signerName' | 'usages' | 'expirationSeconds'>,
   names = '',
@@ -96,7 +99,7 @@ describe('the built-in Kubernetes signers', () => {
   it.each(['rsa:2048', 'ec'])(
     'issue the requested client certificate for a key of type %s after approval',
     async (key) => {
-      const asked = await ask(
+      const asked = await createRequest(
         '/O=devs/CN=jane',
         { signerName: client, usages: forClients, expirationSeconds: 3600 },
         '',
@@ -120,7 +123,7 @@ describe('the built-in Kubernetes signers', () => {
   ])(
     'issue certificates through %s that OpenSSL accepts: %s, %j %s',
     async (signerName, subject, usages, names, purpose) => {
-      const { status } = await approve(await ask(subject, { signerName, usages }, names));
+      const { status } = await approve(await createRequest(subject, { signerName, usages }, names));
       const file = join(directory, `issued-${count}`);
       await writeFile(file, Buffer.from(status.certificate ?? '', 'base64'));
       const authorityFile = join(directory, 'ca.crt');
@@ -130,7 +133,7 @@ describe('the built-in Kubernetes signers', () => {
 
   it('issue a node serving certificate with the requested names and addresses', async () => {
     const spec = { signerName: nodeServer, usages: forServers };
-    const asked = await ask('/O=system:nodes/CN=system:node:n1', spec, 'DNS:n1,IP:10.0.0.7');
+    const asked = await createRequest('/O=system:nodes/CN=system:node:n1', spec, 'DNS:n1,IP:10.0.0.7');
     expect(certificateIn(await approve(asked)).subjectAltName).toBe('DNS:n1, IP Address:10.0.0.7');
   });
 
@@ -167,7 +170,7 @@ describe('the built-in Kubernetes signers', () => {
       'usages did not match [digital signature key encipherment server auth]',
     ],
   ])('%s rejects %s for %j %s: %s', async (signerName, subject, usages, names, message) => {
-    const { status } = await approve(await ask(subject, { signerName, usages }, names));
+    const { status } = await approve(await createRequest(subject, { signerName, usages }, names));
     expect(status.certificate).toBeUndefined();
     expect(status.conditions).toContainEqual(
       expect.objectContaining({ type: 'Failed', status: 'True', reason: 'SignerValidationFailure', message }),
@@ -175,7 +178,7 @@ describe('the built-in Kubernetes signers', () => {
   });
 
   it.each(['system:masters', 'system:gantry'])('reject a request for membership of %s', async (group) => {
-    const asking = ask(`/O=${group}/CN=eve`, { signerName: client, usages: forClients });
+    const asking = createRequest(`/O=${group}/CN=eve`, { signerName: client, usages: forClients });
     await expect(asking).rejects.toMatchObject({
       reason: 'Forbidden',
       message: `use of ${client} signer with ${group} group is not allowed`,
@@ -195,18 +198,18 @@ describe('a CertificateSigningRequest', () => {
   const approved = { type: 'Approved', status: 'True' as const, lastUpdateTime: '1970-01-01T02:00:00Z' };
 
   it("is retained for a day while pending, for an hour once issued or denied, and never beyond its certificate's expiry", () => {
-    expect(endOfRequestMs(requestOf({}))).toBe(24 * hourMs);
-    expect(endOfRequestMs(requestOf({ conditions: [approved] }))).toBe(24 * hourMs);
+    expect(requestExpiryMs(requestOf({}))).toBe(24 * hourMs);
+    expect(requestExpiryMs(requestOf({ conditions: [approved] }))).toBe(24 * hourMs);
     const issued = requestOf({ conditions: [approved], certificate: 'MA==' });
-    expect(endOfRequestMs(issued)).toBe(3 * hourMs);
-    expect(endOfRequestMs(issued, 2.5 * hourMs)).toBe(2.5 * hourMs);
-    expect(endOfRequestMs(requestOf({ conditions: [{ ...approved, type: 'Denied' }] }))).toBe(3 * hourMs);
+    expect(requestExpiryMs(issued)).toBe(3 * hourMs);
+    expect(requestExpiryMs(issued, 2.5 * hourMs)).toBe(2.5 * hourMs);
+    expect(requestExpiryMs(requestOf({ conditions: [{ ...approved, type: 'Denied' }] }))).toBe(3 * hourMs);
   });
 
   it('gets a certificate of the requested duration, up to the maximum', () => {
     const spec = { request: '', signerName: client };
-    expect(secondsOf(spec, 86_400)).toBe(86_400);
-    expect(secondsOf({ ...spec, expirationSeconds: 3600 }, 86_400)).toBe(3600);
-    expect(secondsOf({ ...spec, expirationSeconds: 1e9 }, 86_400)).toBe(86_400);
+    expect(certificateLifetimeSeconds(spec, 86_400)).toBe(86_400);
+    expect(certificateLifetimeSeconds({ ...spec, expirationSeconds: 3600 }, 86_400)).toBe(3600);
+    expect(certificateLifetimeSeconds({ ...spec, expirationSeconds: 1e9 }, 86_400)).toBe(86_400);
   });
 });

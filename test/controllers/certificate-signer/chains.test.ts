@@ -32,7 +32,7 @@ afterAll(async () => {
 });
 
 /** Issues an intermediate CA with the given name, as the signer does for a control plane server. */
-async function authorityUnder({ certPem, keyPem }: KeyPair, name: string): Promise<KeyPair> {
+async function issueIntermediateCa({ certPem, keyPem }: KeyPair, name: string): Promise<KeyPair> {
   const files = { certificate: path(`${name}-by.crt`), key: path(`${name}-by.key`), mostSeconds: 60 };
   await Promise.all([writeFile(files.certificate, certPem), writeFile(files.key, keyPem)]);
   const curve = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
@@ -44,8 +44,8 @@ async function authorityUnder({ certPem, keyPem }: KeyPair, name: string): Promi
 }
 
 it('kubectl, Node and OpenSSL accept server and client certificates from a chain of three CAs', async () => {
-  const second = await authorityUnder(root, 'second');
-  const third = await authorityUnder(second, 'third');
+  const second = await issueIntermediateCa(root, 'second');
+  const third = await issueIntermediateCa(second, 'third');
   const organizations = ['system:masters'];
   const [serving, ann] = await Promise.all([
     issueCertificate(third, { commonName: 's', hosts: ['127.0.0.1'], usage: 'server', days: 1 }),

@@ -1,6 +1,6 @@
 /** Tests which CertificateSigningRequests are approved automatically. */
 import { expect, it } from 'vitest';
-import type { AskedCertificate } from '../../../api/kinds/certificates/signers.ts';
+import type { RequestedCertificate } from '../../../api/kinds/certificates/signers.ts';
 import { decideApproval } from '../../../controllers/certificate-signer/decide-approval.ts';
 
 const nodeClient = 'kubernetes.io/kube-apiserver-client-kubelet';
@@ -27,7 +27,7 @@ function decide(
   who: { username: string; groups: string[] },
   { node, hosts = [], organizations = ['system:nodes'], living = '', vouched = 'n1,10.0.0.1' }: Case,
 ) {
-  const asked: AskedCertificate = {
+  const asked: RequestedCertificate = {
     commonName: `system:node:${node}`,
     organizations,
     names: hosts.map((value) => ({ type: /^[\d.]+$/.test(value) ? 'ip' : 'dns', value })),

@@ -11,21 +11,21 @@ import { AcmeServer } from '../../kit/acme-server.ts';
 import { eventually, patience } from '../../kit/eventually.ts';
 import { needs, program } from '../../kit/prerequisites.ts';
 import { ControlPlane } from '../control-plane.ts';
-import { reportProxy, startWayIn } from './way-in.ts';
+import { reportProxy, startIngressProxy } from './way-in.ts';
 
 const namespace = 'default';
 const customerKey = 'zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W';
 
 describe('an ACME server', needs(program('pebble')), () => {
   let plane: ControlPlane;
-  let wayIn: Awaited<ReturnType<typeof startWayIn>>;
+  let wayIn: Awaited<ReturnType<typeof startIngressProxy>>;
   let authority: AcmeServer;
   let programs: string;
 
   beforeAll(async () => {
     programs = await mkdtemp(join(tmpdir(), 'gantry-test-dns-'));
     plane = await ControlPlane.start();
-    wayIn = await startWayIn(plane);
+    wayIn = await startIngressProxy(plane);
     const httpPort = wayIn.proxy.ports.http;
     // Pebble rejects 25% of nonces, because real ACME servers also expire them.
     const environment = { PEBBLE_WFE_NONCEREJECT: '25' };

@@ -5,9 +5,9 @@ import { validityOf } from '../../../api/meta/certificates/certificate.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
 import { type Attempt, attemptKey, pauseAfter } from '../../../controllers/certificates/attempt.ts';
 import { decideCertificate, renewalOf } from '../../../controllers/certificates/decide.ts';
-import { settingsIn } from '../../../controllers/certificates/settings.ts';
-import { textOf } from '../../../controllers/certificates/standing.ts';
-import { wantedCertificate } from '../../../controllers/certificates/wanted-certificate.ts';
+import { parseAcmeSettings } from '../../../controllers/certificates/settings.ts';
+import { formatCertificateStatuses } from '../../../controllers/certificates/standing.ts';
+import { desiredCertificate } from '../../../controllers/certificates/wanted-certificate.ts';
 import { ingress } from '../ingress/objects.ts';
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
@@ -97,32 +97,33 @@ describe('the desired certificate', () => {
 
   it('covers the hosts of all Ingresses that name the Secret', () => {
     const served = [auto('a', 'a.example'), auto('b', 'B.example')];
-    expect(wantedCertificate('one/cert', served)).toMatchObject({ hosts: ['a.example', 'b.example'] });
-    expect(wantedCertificate('one/other', served)).toBeUndefined();
+    expect(desiredCertificate('one/cert', served)).toMatchObject({ hosts: ['a.example', 'b.example'] });
+    expect(desiredCertificate('one/other', served)).toBeUndefined();
     expect(
-      wantedCertificate('one/cert', [ingress('c', {}, { tls: [{ secretName: 'cert' }] })]),
+      desiredCertificate('one/cert', [ingress('c', {}, { tls: [{ secretName: 'cert' }] })]),
     ).toBeUndefined();
   });
 
   it('covers the hosts of the rules if the TLS section lists none', () => {
     const plain = auto('a', 'a.example');
     plain.spec!.tls = [{ secretName: 'cert' }];
-    expect(wantedCertificate('one/cert', [plain])?.hosts).toEqual(['a.example']);
+    expect(desiredCertificate('one/cert', [plain])?.hosts).toEqual(['a.example']);
   });
 
   it('excludes a host that belongs to another namespace or has a certificate in another Secret', () => {
     const first = auto('first', 'a.example');
-    const taken = wantedCertificate('two/cert', [first, auto('late', 'a.example', { namespace: 'two' })]);
+    const taken = desiredCertificate('two/cert', [first, auto('late', 'a.example', { namespace: 'two' })]);
     expect(taken).toMatchObject({ hosts: [], problem: expect.stringContaining('Ingress one/first') });
     const second = auto('second', 'a.example', { secretName: 'again' });
-    expect(wantedCertificate('one/again', [first, second])?.problem).toContain('in Secret cert');
-    expect(wantedCertificate('one/cert', [first, second])).not.toHaveProperty('problem');
+    expect(desiredCertificate('one/again', [first, second])?.problem).toContain('in Secret cert');
+    expect(desiredCertificate('one/cert', [first, second])).not.toHaveProperty('problem');
   });
 });
 
 describe('the certificate issuer settings', () => {
   const directory = 'https://acme.example/directory';
-  const read = (data?: Record<string, string>) => settingsIn(data && ({ data } as unknown as ConfigMap));
+  const read = (data?: Record<string, string>) =>
+    parseAcmeSettings(data && ({ data } as unknown as ConfigMap));
 
   it('default to the cluster CA unless ACME is configured', () => {
     expect(read()).toBeUndefined();
@@ -153,6 +154,6 @@ it('the status of several certificates lists the worst first', () => {
     short,
     message: `m${index}`,
   }));
-  expect(textOf(standings)).toBe('failed: m3; m2; m1; m0');
-  expect(textOf(standings.slice(0, 2))).toBe('until 2027-03-24: m1; m0');
+  expect(formatCertificateStatuses(standings)).toBe('failed: m3; m2; m1; m0');
+  expect(formatCertificateStatuses(standings.slice(0, 2))).toBe('until 2027-03-24: m1; m0');
 });

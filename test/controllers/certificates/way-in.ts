@@ -4,7 +4,7 @@
  */
 import { Task } from '../../../api/kinds/resources.ts';
 import { decideRoutes } from '../../../controllers/ingress/decide-routes.ts';
-import { Follower } from '../../../controllers/ingress/proxy/follower.ts';
+import { RouteSyncer } from '../../../controllers/ingress/proxy/follower.ts';
 import { ingressSource } from '../../../controllers/ingress/proxy/ingress-source.ts';
 import { systemClock as clock } from '../../../lib/clock.ts';
 import { silentLogger as logger } from '../../../lib/logger.ts';
@@ -13,7 +13,7 @@ import type { ControlPlane } from '../control-plane.ts';
 import { world } from '../ingress/objects.ts';
 import { TestProxy } from '../ingress/proxy.ts';
 
-export async function startWayIn(
+export async function startIngressProxy(
   plane: ControlPlane,
 ): Promise<{ proxy: TestProxy; stop: () => Promise<void> }> {
   const proxy = await TestProxy.start(decideRoutes(world([])).routes);
@@ -22,7 +22,7 @@ export async function startWayIn(
     groups: ['system:serviceaccounts', 'system:authenticated'],
   };
   const informing = { client: plane.clientAs(user), clock, logger };
-  const follower = new Follower({ ...informing, driver: proxy.driver, source: ingressSource(informing) });
+  const follower = new RouteSyncer({ ...informing, driver: proxy.driver, source: ingressSource(informing) });
   await follower.start();
   return {
     proxy,

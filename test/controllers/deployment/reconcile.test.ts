@@ -20,7 +20,7 @@ import {
   replicaSetController,
   replicationControllerController,
 } from '../../../controllers/deployment/replica-set.ts';
-import { homeOf } from '../../../controllers/job/node-fit.ts';
+import { targetNodeOf } from '../../../controllers/job/node-fit.ts';
 import { lastWrite } from '../last-write.ts';
 import { WorkloadCluster } from '../workloads/workload-cluster.ts';
 
@@ -241,7 +241,7 @@ test('pods whose template names a node run there', async () => {
   const template = { metadata: { labels: { app: 'web' } }, spec: { nodeName: 'n1', containers } };
   await create('v1', { template });
   await settled('NewReplicaSetAvailable');
-  for (const pod of await pods()) expect(homeOf(pod)).toBe('n1');
+  for (const pod of await pods()) expect(targetNodeOf(pod)).toBe('n1');
 });
 
 test('a relabeled pod is released and replaced, and is adopted again when its label is restored', async () => {
@@ -350,7 +350,11 @@ test('a Deployment and its ReplicaSet report ReplicaFailure while a quota blocks
   await cluster.until(told(undefined));
 });
 
-const earlierSet = (image: string, replicas: number, annotations: Record<string, string> = {}) => {
+const createExistingReplicaSet = (
+  image: string,
+  replicas: number,
+  annotations: Record<string, string> = {},
+) => {
   const template = { metadata: { labels: { app: 'web' } }, spec: { containers: [{ name: 'main', image }] } };
   return cluster.client.create(ReplicaSet, {
     metadata: { namespace, name: 'earlier', labels: { app: 'web' }, annotations },
@@ -360,7 +364,7 @@ const earlierSet = (image: string, replicas: number, annotations: Record<string,
 
 test('an existing ReplicaSet is adopted as the old revision, and its pods are replaced gradually', async () => {
   const revision = 'deployment.kubernetes.io/revision';
-  await earlierSet('v1', 4, { [revision]: '3546343826724305832' });
+  await createExistingReplicaSet('v1', 4, { [revision]: '3546343826724305832' });
   await cluster.until(async () => {
     await runPods();
     return (await cluster.client.get(ReplicaSet, { namespace, name: 'earlier' })).status.readyReplicas === 4;
@@ -395,7 +399,7 @@ test('an existing ReplicaSet is adopted as the old revision, and its pods are re
 });
 
 test("an existing ReplicaSet with the Deployment's template is deleted once its pods are gone", async () => {
-  await earlierSet('v1', 2);
+  await createExistingReplicaSet('v1', 2);
   await create('v1', { strategy: { type: 'Recreate' } });
   await settled('NewReplicaSetAvailable');
   await cluster.until(async () => {

@@ -8,7 +8,7 @@ import {
 } from '../../../api/kinds/services/service-labels.ts';
 import { ownerReference } from '../../../api/meta/object-meta.ts';
 import { type Action, decideEndpoints, maxEndpointsPerSlice } from '../../../controllers/endpoints/decide.ts';
-import { wantedGroups, wantedGroupsOfJob } from '../../../controllers/endpoints/wanted.ts';
+import { desiredEndpointGroups, desiredJobEndpointGroups } from '../../../controllers/endpoints/wanted.ts';
 
 interface TaskFacts {
   ready?: boolean;
@@ -49,10 +49,10 @@ function service(spec: object = {}): Service {
 
 const labels = { [serviceNameLabel]: 'web', [managedByLabel]: endpointsManager };
 const decide = (of: Service, tasks: Task[], slices: readonly EndpointSlice[]): Action[] =>
-  decideEndpoints({ uid: 'uid-web', prefix: 'web', labels }, wantedGroups(of, tasks), slices);
+  decideEndpoints({ uid: 'uid-web', prefix: 'web', labels }, desiredEndpointGroups(of, tasks), slices);
 
 /** Returns the slices that result from applying the actions. */
-function carryOut(slices: readonly EndpointSlice[], actions: readonly Action[]): EndpointSlice[] {
+function applyActions(slices: readonly EndpointSlice[], actions: readonly Action[]): EndpointSlice[] {
   const next = new Map(slices.map((slice) => [slice.metadata.name, slice]));
   for (const action of actions) {
     if (action.do === 'delete') next.delete(action.slice.metadata.name);
@@ -70,7 +70,7 @@ function carryOut(slices: readonly EndpointSlice[], actions: readonly Action[]):
 }
 
 const settled = (tasks: Task[], slices: EndpointSlice[] = [], of = service()): EndpointSlice[] =>
-  carryOut(slices, decide(of, tasks, slices));
+  applyActions(slices, decide(of, tasks, slices));
 const namesIn = (slices: readonly EndpointSlice[]): (string | undefined)[] =>
   slices.flatMap(({ endpoints }) => endpoints.map(({ targetRef }) => targetRef?.name));
 
@@ -78,16 +78,16 @@ describe('endpoints', () => {
   test("have one slice per IP family: the Service's families, or all families for a job", () => {
     const dual = { ...task('a'), status: { ...task('a').status, addresses: ['10.0.0.1', 'fd88::1'] } };
     const tasks = [dual, task('b')];
-    const shown = (groups: ReturnType<typeof wantedGroups>): string[] =>
+    const shown = (groups: ReturnType<typeof desiredEndpointGroups>): string[] =>
       groups.map(({ addressType, endpoints }) =>
         [addressType, ...endpoints.flatMap(({ addresses }) => addresses)].join(' '),
       );
     const [ipv4, ipv6] = ['IPv4 10.0.0.1 10.0.0.1', 'IPv6 fd88::1'];
-    expect(shown(wantedGroups(service(), tasks))).toEqual([ipv4]);
-    expect(shown(wantedGroups(service({ ipFamilies: ['IPv6'] }), tasks))).toEqual([ipv6]);
+    expect(shown(desiredEndpointGroups(service(), tasks))).toEqual([ipv4]);
+    expect(shown(desiredEndpointGroups(service({ ipFamilies: ['IPv6'] }), tasks))).toEqual([ipv6]);
     const both = service({ ipFamilies: ['IPv4', 'IPv6'] });
-    expect(shown(wantedGroups(both, tasks))).toEqual([ipv4, ipv6]);
-    expect(shown(wantedGroupsOfJob(tasks))).toEqual([ipv4, ipv6]);
+    expect(shown(desiredEndpointGroups(both, tasks))).toEqual([ipv4, ipv6]);
+    expect(shown(desiredJobEndpointGroups(tasks))).toEqual([ipv4, ipv6]);
     const names = decide(both, tasks, []).map((action) => (action.do === 'create' ? action.name : ''));
     expect(new Set(names).size).toBe(2);
   });
@@ -167,7 +167,7 @@ test('a task that is being moved gets no new connections once its replacement is
   const leaving = task('a');
   leaving.status.conditions?.push({ type: 'Leaving', status: 'True' });
   const readyOnes = (tasks: Task[]): unknown[] =>
-    wantedGroups(service(), tasks).flatMap(({ endpoints }) =>
+    desiredEndpointGroups(service(), tasks).flatMap(({ endpoints }) =>
       endpoints.flatMap(({ conditions, targetRef }) => (conditions.ready ? targetRef?.name : [])),
     );
   expect(readyOnes([leaving, task('b', { ready: false })])).toEqual(['a']);
@@ -176,7 +176,7 @@ test('a task that is being moved gets no new connections once its replacement is
 
 test("a job's endpoints use the task indexes as hostnames and the container ports", () => {
   const ports = [{ name: 'http', containerPort: 80, hostPort: 20001, protocol: 'TCP' }];
-  expect(wantedGroupsOfJob([task('a', { ports })])).toMatchObject([
+  expect(desiredJobEndpointGroups([task('a', { ports })])).toMatchObject([
     {
       ports: [{ name: 'http', port: 20001, protocol: 'TCP' }],
       endpoints: [{ hostname: '0', addresses: ['10.0.0.1'] }],

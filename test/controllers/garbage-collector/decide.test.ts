@@ -4,7 +4,7 @@ import {
   decideChild,
   decideOwner,
   foregroundFinalizer,
-  heldBy,
+  blockingFinalizer,
   type OwnerState,
   orphanFinalizer,
   withoutFinalizer,
@@ -50,9 +50,11 @@ describe('an owner', () => {
   const going = { deletionTimestamp: '2030-01-01T00:00:00Z' };
 
   test('is held by a garbage collection finalizer only while it is being deleted', () => {
-    expect(heldBy(object({ finalizers: [foregroundFinalizer] }))).toBeUndefined();
-    expect(heldBy(object({ finalizers: ['other', orphanFinalizer], ...going }))).toBe(orphanFinalizer);
-    expect(heldBy(object({ finalizers: ['other'], ...going }))).toBeUndefined();
+    expect(blockingFinalizer(object({ finalizers: [foregroundFinalizer] }))).toBeUndefined();
+    expect(blockingFinalizer(object({ finalizers: ['other', orphanFinalizer], ...going }))).toBe(
+      orphanFinalizer,
+    );
+    expect(blockingFinalizer(object({ finalizers: ['other'], ...going }))).toBeUndefined();
   });
 
   test('in foreground deletion deletes its dependents and waits for the blocking ones', () => {

@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import { decideGateway } from '../../../controllers/gateway/decide-gateway.ts';
 import { isServed } from '../../../controllers/gateway/listeners.ts';
-import type { GatewayWorld } from '../../../controllers/gateway/world.ts';
+import type { GatewayClusterState } from '../../../controllers/gateway/world.ts';
 import { secretFor } from '../ingress/objects.ts';
 import {
   gateway,
@@ -27,7 +27,7 @@ const shop = await secretFor('shop.example');
 /**
  * Returns `NAME Accepted ResolvedRefs` for each route. A condition that is false is replaced by its reason.
  */
-const verdictsOf = (world: GatewayWorld, of = gateway()): string[] =>
+const verdictsOf = (world: GatewayClusterState, of = gateway()): string[] =>
   decideGateway(of, world).verdicts.map(({ route, refusal, unresolved, partly }) =>
     [
       route.object.metadata.name,
@@ -260,7 +260,7 @@ describe('listeners', () => {
 
 describe('the proxy configuration', () => {
   const to = (name: string, ...matches: object[]) => ({ matches, backendRefs: [ref(name)] });
-  const target = (world: GatewayWorld, place: string): unknown => {
+  const target = (world: GatewayClusterState, place: string): unknown => {
     const { exact, prefixes, plans } = decideGateway(gateway(), world).routes;
     const follow = (name: string | undefined): unknown => {
       const plan = plans.get(name ?? '');

@@ -15,7 +15,7 @@ import { gateway, httpRoute, path, ref, tcpRoute, tlsRoute, worldOf } from './ob
 
 let proxy: TestProxy;
 let ports: Record<'http' | 'tls' | 'tcp' | 'https', number>;
-let entrance: Gateway;
+let testGateway: Gateway;
 /** The port of the task behind each Service. */
 const tasks: Record<string, number> = { web: 9, api: 9, flaky: 9 };
 /** The request bodies that the `flaky` backend received, by path. */
@@ -38,7 +38,7 @@ beforeAll(async () => {
     hostname: `${name}.example`,
     tls: { certificateRefs: [{ name }] },
   });
-  entrance = gateway([
+  testGateway = gateway([
     { name: 'http', port: http, protocol: 'HTTP' },
     ending('shop', 'HTTPS'),
     ending('open', 'TLS'),
@@ -97,7 +97,7 @@ beforeAll(async () => {
    */
   const decided = () => {
     const routes = {
-      ...decideGateway(entrance, world).routes,
+      ...decideGateway(testGateway, world).routes,
       metricsTokenDigest: metricsTokenDigest(metricsSecret),
     };
     const here = [...routes.backends].map(

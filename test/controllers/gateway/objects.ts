@@ -1,5 +1,5 @@
 /**
- * Builders for Gateway API objects, with defaults applied as by the API server, and for a `GatewayWorld` that
+ * Builders for Gateway API objects, with defaults applied as by the API server, and for a `GatewayClusterState` that
  * contains them.
  */
 import type { ParentReference } from '../../../api/kinds/gateways/reference-shapes.ts';
@@ -19,7 +19,7 @@ import type {
 } from '../../../api/kinds/resources.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { compileSchema } from '../../../api/server/schema/schema.ts';
-import type { GatewayWorld } from '../../../controllers/gateway/world.ts';
+import type { GatewayClusterState } from '../../../controllers/gateway/world.ts';
 import { service, slice } from '../ingress/objects.ts';
 
 let age = 0;
@@ -27,7 +27,7 @@ let age = 0;
 /**
  * Builds and validates an object that is newer than all previous ones. `name` is `NAME` or `NAMESPACE/NAME`.
  */
-function made(kindName: string, name: string, spec: object): AnyObject {
+function buildObject(kindName: string, name: string, spec: object): AnyObject {
   const kind = builtinKinds.find((each) => each.group === names.Gateway.group && each.kind === kindName)!;
   const [own = '', namespace = 'default'] = name.split('/').reverse();
   const creationTimestamp = new Date(Date.UTC(2026, 0, 1) + ++age * 1000).toISOString();
@@ -54,19 +54,19 @@ export const https = (secret: string, fields: object = {}) => ({
 });
 
 export const gateway = (listeners: object[] = [http()], spec: object = {}): Gateway =>
-  made('Gateway', 'web', { gatewayClassName: 'gantry', listeners, ...spec }) as unknown as Gateway;
+  buildObject('Gateway', 'web', { gatewayClassName: 'gantry', listeners, ...spec }) as unknown as Gateway;
 
 const toWeb = { parentRefs: [{ name: 'web', namespace: 'default' }] };
 export const httpRoute = (name: string, rules?: object[], spec: object = {}) =>
-  made('HTTPRoute', name, { ...toWeb, ...(rules ? { rules } : {}), ...spec }) as unknown as HTTPRoute;
+  buildObject('HTTPRoute', name, { ...toWeb, ...(rules ? { rules } : {}), ...spec }) as unknown as HTTPRoute;
 export const grpcRoute = (name: string, rules: object[], spec: object = {}) =>
-  made('GRPCRoute', name, { ...toWeb, rules, ...spec }) as unknown as GRPCRoute;
+  buildObject('GRPCRoute', name, { ...toWeb, rules, ...spec }) as unknown as GRPCRoute;
 export const tlsRoute = (name: string, backendRefs: object[], spec: object = {}) =>
-  made('TLSRoute', name, { ...toWeb, rules: [{ backendRefs }], ...spec }) as unknown as TLSRoute;
+  buildObject('TLSRoute', name, { ...toWeb, rules: [{ backendRefs }], ...spec }) as unknown as TLSRoute;
 export const tcpRoute = (name: string, backendRefs: object[], spec: object = {}) =>
-  made('TCPRoute', name, { ...toWeb, rules: [{ backendRefs }], ...spec }) as unknown as TCPRoute;
+  buildObject('TCPRoute', name, { ...toWeb, rules: [{ backendRefs }], ...spec }) as unknown as TCPRoute;
 export const grant = (namespace: string, from: object, to: object) =>
-  made('ReferenceGrant', `${namespace}/grant`, {
+  buildObject('ReferenceGrant', `${namespace}/grant`, {
     from: [{ group: names.Gateway.group, namespace: 'default', ...from }],
     to: [{ group: '', ...to }],
   }) as unknown as ReferenceGrant;
@@ -82,16 +82,16 @@ export const path = (value: string, fields: object = {}) => ({ path: { value }, 
 
 const ownClass = { metadata: { name: 'gantry' }, spec: { controllerName: 'gantry.dev/gateway' } };
 
-/** Builds a `GatewayWorld`. By default, each of `services` has one task that is named after it. */
+/** Builds a `GatewayClusterState`. By default, each of `services` has one task that is named after it. */
 export function worldOf({
   services = { 'default/web': {}, 'default/api': {} },
   secrets = {},
   slices = (key: string) => [slice({ [`${key.split('/')[1]}-0`]: '10.0.0.1' })],
   ...objects
-}: Partial<Omit<GatewayWorld, 'service' | 'secret'>> & {
+}: Partial<Omit<GatewayClusterState, 'service' | 'secret'>> & {
   services?: Readonly<Record<string, object>>;
   secrets?: Readonly<Record<string, Secret>>;
-} = {}): GatewayWorld {
+} = {}): GatewayClusterState {
   return {
     classes: [ownClass as GatewayClass],
     gateways: [],

@@ -7,7 +7,7 @@ import type { MetricSpec } from '../../../api/kinds/autoscaling/metrics.ts';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
 import type { ReconcileContext } from '../../../client/controller.ts';
-import { answerMetrics } from '../../../controllers/horizontal-autoscaler/metrics.ts';
+import { evaluateMetrics } from '../../../controllers/horizontal-autoscaler/metrics.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { type ReachableTask, startReachableTask } from '../../api/server/reachable-task.ts';
 import { eventually } from '../../kit/eventually.ts';
@@ -164,5 +164,5 @@ it.each<[string, MetricSpec, number, object]>([
     clock: systemClock,
     signal: new AbortController().signal,
   } as unknown as ReconcileContext;
-  expect(await answerMetrics(question, context)).toMatchObject([{ replicas, status: current }]);
+  expect(await evaluateMetrics(question, context)).toMatchObject([{ replicas, status: current }]);
 });

@@ -1,15 +1,15 @@
 /** Tests how many tasks a job with `spec.scale` gets. The tests pass the time explicitly. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { wantedTasks } from '../../../api/kinds/jobs/job-state.ts';
+import { desiredTaskCount } from '../../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../../api/kinds/resources.ts';
 import {
   decideSize,
   metricsOf,
-  type SizeQuestion,
+  type SizeInput,
 } from '../../../controllers/horizontal-autoscaler/decide-size.ts';
 import { Histories } from '../../../controllers/horizontal-autoscaler/histories.ts';
-import type { Failure, Proposal } from '../../../controllers/horizontal-autoscaler/recommend.ts';
+import type { MetricFailure, Proposal } from '../../../controllers/horizontal-autoscaler/recommend.ts';
 
 const jobOf = (scale: object, status: object = {}): Job =>
   ({
@@ -23,10 +23,10 @@ const asks = (replicas: number, averageUtilization = 90): Proposal => ({
   what: 'cpu resource',
   status: { type: 'Resource', resource: { name: 'cpu', current: { averageUtilization } } },
 });
-const unknown: Failure = { reason: 'FailedGetResourceMetric', message: 'nobody answers' };
+const unknown: MetricFailure = { reason: 'FailedGetResourceMetric', message: 'nobody answers' };
 const nowMs = Date.parse('2030-01-01T00:00:00Z');
 
-function decide(job: Job, more: Partial<SizeQuestion> = {}) {
+function decide(job: Job, more: Partial<SizeInput> = {}) {
   const metrics = metricsOf(job.spec.scale!);
   const history = { recommendations: [], changes: [] };
   return decideSize({
@@ -149,7 +149,7 @@ describe('an autoscaled job', () => {
         let [turns, way] = [0, 0];
         for (const [round, replicas] of asked.entries()) {
           const atMs = round * 15_000;
-          const current = wantedTasks(job);
+          const current = desiredTaskCount(job);
           const size = decide(job, {
             answers: [replicas === 'unknown' ? unknown : asks(replicas)],
             history: histories.of('web', current, atMs),

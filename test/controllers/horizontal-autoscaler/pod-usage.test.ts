@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
 import {
   type Goal,
-  type Measured,
+  type MeasuredPod,
   replicasByUsage,
 } from '../../../controllers/horizontal-autoscaler/pod-usage.ts';
 
@@ -20,7 +20,7 @@ interface Pod {
   ageSeconds?: number;
 }
 
-const pod = ({ uses, phase = 'Running', isReady = true, ageSeconds = 3600 }: Pod): Measured => ({
+const pod = ({ uses, phase = 'Running', isReady = true, ageSeconds = 3600 }: Pod): MeasuredPod => ({
   task: {
     metadata: { name: 'p' },
     status: {

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { History } from '../../../controllers/horizontal-autoscaler/limits.ts';
 import {
-  type Failure,
+  type MetricFailure,
   type Proposal,
   recommend,
 } from '../../../controllers/horizontal-autoscaler/recommend.ts';
@@ -14,11 +14,11 @@ const asks = (replicas: number): Proposal => ({
   what: 'cpu resource',
   status: { type: 'Resource' },
 });
-const unknown: Failure = { reason: 'FailedGetResourceMetric', message: 'nobody answers' };
+const unknown: MetricFailure = { reason: 'FailedGetResourceMetric', message: 'nobody answers' };
 
 interface Case {
   has: number;
-  answers: (Proposal | Failure)[];
+  answers: (Proposal | MetricFailure)[];
   behavior?: object;
   history?: Partial<History>;
 }

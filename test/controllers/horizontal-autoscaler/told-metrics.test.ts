@@ -2,7 +2,7 @@
 import { describe, expect, it, test } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { findMetric, parseExposition } from '../../../controllers/horizontal-autoscaler/exposition.ts';
-import { ToldMetrics } from '../../../controllers/horizontal-autoscaler/told-metrics.ts';
+import { TaskMetricsScraper } from '../../../controllers/horizontal-autoscaler/told-metrics.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 
 describe('the Prometheus text parser', () => {
@@ -43,7 +43,7 @@ describe('the Prometheus text parser', () => {
  * message, for each scrape.
  */
 async function valuesOf(name: string, answers: readonly string[]): Promise<unknown[]> {
-  const [metrics, clock] = [new ToldMetrics(), new VirtualClock()];
+  const [metrics, clock] = [new TaskMetricsScraper(), new VirtualClock()];
   const tasks = [
     { metadata: { namespace: 'default', name: 'web-0-0', uid: 'u' }, status: { phase: 'Running' } },
   ];
@@ -103,6 +103,9 @@ test('an HTML error page from a task is summarized in one line', async () => {
   };
   const { signal } = new AbortController();
   const context = { key: 'default/web', clock: new VirtualClock(), signal, client: { stream } };
-  const reader = new ToldMetrics().reader({ metrics: undefined, tasks: tasks as Task[] }, context as never);
+  const reader = new TaskMetricsScraper().reader(
+    { metrics: undefined, tasks: tasks as Task[] },
+    context as never,
+  );
   await expect(reader({ name: 'load' })).rejects.toThrow(/^failed to scrape task web-0-0: 404 Not Found$/);
 });

@@ -33,7 +33,7 @@ const settles = (reason: string): Promise<void> =>
     expect(status.conditions?.find(({ type }) => type === 'Progressing')?.reason).toBe(reason);
   }, patience);
 /** Waits until the task is marked for deletion. A node agent would not stop it any earlier. */
-const isToEnd = (name: string): Promise<void> =>
+const untilTerminating = (name: string): Promise<void> =>
   vi.waitFor(async () => {
     const { metadata } = await plane.client.get(Task, { namespace: 'default', name });
     expect(metadata.deletionTimestamp).toBeDefined();
@@ -60,14 +60,14 @@ test('the canary traffic share applies until promotion, or after a rollback unti
 
   await change({ template: templateOf('v2') });
   await shareIs('web:0-0=5');
-  await isToEnd('web-0-0');
+  await untilTerminating('web-0-0');
   await plane.end('web-0-0');
   await has('web-0-1', 'web-1-0');
   await plane.report(['web-0-1'], 'Running');
   await settles('CanariesReady');
 
   await change({ template: templateOf('v1') });
-  await isToEnd('web-0-1');
+  await untilTerminating('web-0-1');
   // A terminating task gets no more requests, so the share may be removed from that point on, but not
   // earlier.
   await shareIs(undefined);

@@ -1,6 +1,6 @@
 /** Tests the routes that the ingress proxies get for a given set of objects. */
 import { describe, expect, it } from 'vitest';
-import { decideRoutes, type World } from '../../../controllers/ingress/decide-routes.ts';
+import { decideRoutes, type IngressClusterState } from '../../../controllers/ingress/decide-routes.ts';
 import { ingress, ownClass, secretFor, secretWithShortKey, service, slice, to, world } from './objects.ts';
 
 const [shop, other] = [await secretFor('shop.example'), await secretFor('other.example')];
@@ -8,14 +8,14 @@ const weak = await secretWithShortKey('shop.example');
 const web = { 'default/web': [service('web'), slice({ 'web-0-0': '10.0.0.1' })] } as const;
 const services = { ...web, 'default/api': [service('api'), slice({ 'api-0-0': '10.0.0.2' })] } as never;
 
-const problemsOf = (objects: World) =>
+const problemsOf = (objects: IngressClusterState) =>
   Object.fromEntries(
     [...decideRoutes(objects).problems].map(([key, problems]) => [
       key,
       problems.map(({ message }) => message),
     ]),
   );
-const reasonsOf = (objects: World) =>
+const reasonsOf = (objects: IngressClusterState) =>
   [...decideRoutes(objects).problems.values()].flat().map(({ reason }) => reason);
 
 describe('rules', () => {

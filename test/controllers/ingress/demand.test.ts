@@ -4,7 +4,7 @@
  */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Job, type Service } from '../../../api/kinds/resources.ts';
-import { Demand } from '../../../controllers/ingress/proxy/demand.ts';
+import { DemandReporter } from '../../../controllers/ingress/proxy/demand.ts';
 import type { Routes } from '../../../controllers/ingress/routes.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';
@@ -27,7 +27,7 @@ const routesTo = (ports: Record<string, number>): Routes => ({
 
 let plane: ControlPlane;
 let proxy: TestProxy;
-let demand: Demand;
+let demand: DemandReporter;
 let told: string[];
 beforeEach(async () => {
   [plane, proxy] = await Promise.all([ControlPlane.start(), TestProxy.start(routesTo({}))]);
@@ -41,7 +41,7 @@ beforeEach(async () => {
     metadata: { namespace: 'default', name: 'mill', annotations: { 'gantry.dev/wakes': 'mill' } },
   } as unknown as Service;
   const service = (key: string) => (key === 'default/mill' ? sleepy : undefined);
-  demand = new Demand({ client: { raw }, driver: proxy.driver, service });
+  demand = new DemandReporter({ client: { raw }, driver: proxy.driver, service });
 });
 afterEach(() => Promise.all([proxy.stop(), plane.stop()]));
 

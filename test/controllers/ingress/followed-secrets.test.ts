@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { Secret } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
-import { FollowedSecrets } from '../../../controllers/ingress/proxy/followed-secrets.ts';
+import { SecretPoller } from '../../../controllers/ingress/proxy/followed-secrets.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { silentLogger as logger } from '../../../lib/logger.ts';
 
@@ -13,7 +13,7 @@ test('a cached Secret is dropped on NotFound, but not on Forbidden from an API s
   let answer: () => Promise<Secret> = async () => secret;
   const refuse = (reason: 'Forbidden' | 'NotFound') => () => Promise.reject(new ApiError(reason, 'no'));
   const client = { get: () => answer() } as unknown as Client;
-  const secrets = new FollowedSecrets({ client, clock, logger, onChange: () => {} });
+  const secrets = new SecretPoller({ client, clock, logger, onChange: () => {} });
   await secrets.want(['default/shop']);
   secrets.start();
   answer = refuse('Forbidden');

@@ -376,7 +376,7 @@ describe('without a reload', () => {
     await proxy.driver.apply(grown);
     expect([(await ask('/')).name, (await ask('/a;b/c')).name]).toEqual(['web-0', 'new-0']);
     await proxy.driver.apply({ ...grown, certificates: new Map([['default/shop', certificate(pems[1]!)]]) });
-    expect(await shownCertificate('shop.example')).toBe(pems[1]!.split('-----')[2]!.replaceAll('\n', ''));
+    expect(await presentedCertificate('shop.example')).toBe(pems[1]!.split('-----')[2]!.replaceAll('\n', ''));
     expect(await workers()).toEqual(before);
     await vi.waitFor(async () => {
       await proxy.driver.removeLeft();
@@ -436,7 +436,7 @@ describe('without a reload', () => {
     const added = { pem: pems[1]!, hosts: ['new.example', '*.new.example'] };
     await proxy.driver.apply({ ...routes, certificates: new Map([...certificates, ['default/new', added]]) });
     for (const [host, pem] of Object.entries({ 'a.new.example': pems[1]!, 'shop.example': pems[0]! }))
-      expect(await shownCertificate(host)).toBe(pem.split('-----')[2]!.replaceAll('\n', ''));
+      expect(await presentedCertificate(host)).toBe(pem.split('-----')[2]!.replaceAll('\n', ''));
     expect(await workers()).toEqual(before);
   });
 
@@ -517,8 +517,8 @@ it('a reload refuses no new connection', async () => {
 
 it('hosts without a certificate get the self-signed one', async () => {
   const own = (await readFile(proxy.paths.ownCertificate, 'utf8')).split('-----')[2]!.replaceAll('\n', '');
-  expect(await shownCertificate('other.example')).toBe(own);
-  expect(await shownCertificate('shop.example')).not.toBe(own);
+  expect(await presentedCertificate('other.example')).toBe(own);
+  expect(await presentedCertificate('shop.example')).not.toBe(own);
 });
 
 it('a killed HAProxy restarts with all routes and receives later changes', async () => {
@@ -553,7 +553,7 @@ it('a restarted driver brings a running HAProxy to the desired state and deletes
 });
 
 /** Returns the certificate that the proxy presents for the server name, in base64. */
-function shownCertificate(servername: string): Promise<string> {
+function presentedCertificate(servername: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const options = { port: proxy.ports.https, host: '127.0.0.1', servername, rejectUnauthorized: false };
     const socket = connectTls(options, () => {

@@ -7,7 +7,7 @@ import { createAuthenticator } from '../../../api/server/access/authenticate.ts'
 import { type ApiServer, createApiServer } from '../../../api/server/server.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
 import type { Client } from '../../../client/client.ts';
-import { wantedCertificate } from '../../../controllers/certificates/wanted-certificate.ts';
+import { desiredCertificate } from '../../../controllers/certificates/wanted-certificate.ts';
 import { decideGateway } from '../../../controllers/gateway/decide-gateway.ts';
 import { decideRoutes } from '../../../controllers/ingress/decide-routes.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
@@ -106,8 +106,8 @@ describe('an Ingress host', () => {
     await create('b/shop', { rules: rulesFor('b.example'), tls }, automatic);
     await edit('a/first', { rules: rulesFor('shop.example'), tls });
     expect(servedBy(await stored())).toEqual({ 'b.example': 'b' });
-    expect(wantedCertificate('a/cert', await stored())?.hosts).toEqual([]);
-    expect(wantedCertificate('b/cert', await stored())?.hosts).toEqual(['shop.example']);
+    expect(desiredCertificate('a/cert', await stored())?.hosts).toEqual([]);
+    expect(desiredCertificate('b/cert', await stored())?.hosts).toEqual(['shop.example']);
   });
 
   it('is claimed in the same way as the catch-all default backend', async () => {
@@ -143,7 +143,7 @@ describe('a wildcard', () => {
     await create('b/shop', { rules: rulesFor('shop.apps.example') });
     const tls = [{ secretName: 'cert' }];
     await create('a/all', { rules: rulesFor('*.apps.example'), tls }, { 'gantry.dev/certificate': 'auto' });
-    expect(wantedCertificate('a/cert', await stored())).toMatchObject({
+    expect(desiredCertificate('a/cert', await stored())).toMatchObject({
       hosts: [],
       problem: expect.stringContaining('would also be valid for shop.apps.example'),
     });

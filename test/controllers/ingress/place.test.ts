@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { ingressFrontend } from '../../../controllers/ingress/proxy/frontends.ts';
-import { taskPlace } from '../../../controllers/ingress/proxy/place.ts';
+import { taskProxyLayout } from '../../../controllers/ingress/proxy/place.ts';
 
 test.each([
   [{ GANTRY_NODE_ADDRESS: '10.0.0.1' }, [':80', ':443']],
@@ -10,5 +10,5 @@ test.each([
     [':80', ':::80', ':443', ':::443'],
   ],
 ])('a proxy listens on IPv6 if its node has an IPv6 address: %o', (environment, expected) => {
-  expect(ingressFrontend(taskPlace(environment)).match(/(?<=bind )\S+/g)).toEqual(expected);
+  expect(ingressFrontend(taskProxyLayout(environment)).match(/(?<=bind )\S+/g)).toEqual(expected);
 });

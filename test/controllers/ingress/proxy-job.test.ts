@@ -13,7 +13,7 @@ import {
 } from '../../../api/kinds/resources.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
-import { keptOutBy } from '../../../controllers/ingress/kept-out.ts';
+import { blockingPolicies } from '../../../controllers/ingress/kept-out.ts';
 import { ingressController } from '../../../controllers/ingress/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 
@@ -99,10 +99,10 @@ it('an Ingress reports a NetworkPolicy that blocks proxies on other nodes from r
       proxies: ['10.0.0.1', '10.0.0.2', 'fd00::1', 'fd00::2'],
     };
     const servers = new Map([['web-0', { address: '10.64.1.5', port: 8080, protocol: 'http' as const }]]);
-    expect(keptOutBy(servers, { task: () => task, policies, proxies })).toBeUndefined();
+    expect(blockingPolicies(servers, { task: () => task, policies, proxies })).toBeUndefined();
     // The proxies reach an IPv6 backend from their IPv6 addresses, which the policy does not allow.
     servers.set('web-0', { address: 'fd64::5', port: 8080, protocol: 'http' });
-    expect(keptOutBy(servers, { task: () => task, policies, proxies })).toEqual(['default/wall']);
+    expect(blockingPolicies(servers, { task: () => task, policies, proxies })).toEqual(['default/wall']);
   } finally {
     await stop();
   }

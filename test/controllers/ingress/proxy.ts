@@ -8,9 +8,9 @@ import { createServer, type IncomingMessage, type RequestListener, type Server }
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { askWith } from '../../../controllers/ingress/proxy/control-socket.ts';
+import { createCommandSender } from '../../../controllers/ingress/proxy/control-socket.ts';
 import { Driver } from '../../../controllers/ingress/proxy/driver.ts';
-import { type Place, pathsIn } from '../../../controllers/ingress/proxy/place.ts';
+import { type ProxyLayout, pathsIn } from '../../../controllers/ingress/proxy/place.ts';
 import { selfSigned } from '../../../controllers/ingress/proxy/self-signed.ts';
 import type { Routes } from '../../../controllers/ingress/routes.ts';
 import { systemClock as clock } from '../../../lib/clock.ts';
@@ -21,11 +21,11 @@ export class TestProxy {
   readonly ports: { http: number; https: number; metrics: number };
   driver: Driver;
   readonly paths: ReturnType<typeof pathsIn>;
-  readonly ask = askWith(clock);
+  readonly ask = createCommandSender(clock);
   /** HAProxy's log output. */
   output = '';
   readonly #directory: string;
-  readonly #place: Place;
+  readonly #place: ProxyLayout;
   readonly #servers = new Map<string, Server>();
   #process: ChildProcess | undefined;
 

@@ -7,7 +7,7 @@ import { decideRoutes } from '../../../controllers/ingress/decide-routes.ts';
 import {
   changedAnnotations,
   emptySummary,
-  isOnlyReport,
+  isStatusOnlyChange,
   type Summary,
 } from '../../../controllers/ingress/summary.ts';
 import { gateway, httpRoute, https, parent, ref, worldOf } from '../gateway/objects.ts';
@@ -76,7 +76,7 @@ it('an Ingress shows its problems until they are resolved', () => {
 it("the proxies ignore the controller's own reports on an Ingress, but no other change", () => {
   const old = { ...ingress('shop', { 'shop.example/': 'web' }), kind: 'Ingress' };
   const isReport = (metadata: object, more: object = {}): boolean =>
-    isOnlyReport({
+    isStatusOnlyChange({
       type: 'updated',
       old,
       object: { ...old, metadata: { ...old.metadata, ...metadata }, ...more },

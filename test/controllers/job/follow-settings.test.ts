@@ -13,10 +13,10 @@ import {
   Secret,
   Task,
 } from '../../../api/kinds/resources.ts';
-import { pinsOf, settingsAnnotation } from '../../../api/kinds/tasks/task-settings.ts';
+import { parseConfigPins, settingsAnnotation } from '../../../api/kinds/tasks/task-settings.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import { followSettings, RecentSettings } from '../../../controllers/job/follow-settings.ts';
-import { settingsBack } from '../../../operations/jobs/job-settings.ts';
+import { planSettingsRestore } from '../../../operations/jobs/job-settings.ts';
 import { patience } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';
 
@@ -59,7 +59,7 @@ const tasksAre = (...names: string[]) => soon(async () => expect(await plane.tas
  */
 async function levelOf(name: string): Promise<string | undefined> {
   const task = (await plane.tasks()).find(({ metadata }) => metadata.name === name);
-  const asOf = pinsOf(task?.metadata ?? {}).get('configmap/conf')?.revision;
+  const asOf = parseConfigPins(task?.metadata ?? {}).get('configmap/conf')?.revision;
   expect(asOf).toBeDefined();
   return (await plane.clientOfNode('n1').get(ConfigMap, key('conf'), { asOf })).data?.['level'];
 }
@@ -131,7 +131,7 @@ test('a rollback restores the earlier ConfigMaps and Secrets in one transaction,
   await change('debug');
   await plane.client.patch(Secret, key('db'), { type: 'merge', body: { stringData: { password: 'new' } } });
   await plane.client.delete(ConfigMap, key('conf'));
-  const back = await settingsBack(plane.client, before as never);
+  const back = await planSettingsRestore(plane.client, before as never);
   expect(back.told).toEqual([
     expect.stringMatching(/^configmap\/conf as of [-\d]+ [:\d]+ \(also used by job\/api\)$/),
     expect.stringMatching(/^secret\/db as of .* \(also used by job\/api\)$/),
@@ -153,7 +153,8 @@ test('at most ten of the jobs that share a ConfigMap roll out at the same time',
   const begun = async (): Promise<number> =>
     (await settled()).filter(
       ({ spec }) =>
-        pinsOf(spec.template.metadata).get('configmap/conf')?.revision === conf.metadata.resourceVersion,
+        parseConfigPins(spec.template.metadata).get('configmap/conf')?.revision ===
+        conf.metadata.resourceVersion,
     ).length;
   await soon(async () => expect(await begun()).toBeGreaterThanOrEqual(10));
   expect(await begun()).toBe(10);
@@ -200,7 +201,7 @@ test('pinning an old version of a Secret requires permission to read the Secret'
   await soon(async () => {
     const { metadata } = (await plane.client.get(Job, key('e'))).spec.template;
     expect(metadata.labels).toMatchObject(labels);
-    expect(pinsOf(metadata).size).toBe(0);
+    expect(parseConfigPins(metadata).size).toBe(0);
   });
 });
 
@@ -231,8 +232,8 @@ test('pins are dropped for ConfigMaps that no template references any more', asy
     await plane.client.patch(Job, key('web'), { type: 'merge', body });
     await soon(async () => {
       const { metadata, spec } = await plane.client.get(Job, key('web'));
-      expect([...pinsOf(spec.template.metadata).keys()]).toEqual([`configmap/${name}`]);
-      const followed = [...pinsOf(metadata, 'gantry.dev/followed-settings').keys()].sort();
+      expect([...parseConfigPins(spec.template.metadata).keys()]).toEqual([`configmap/${name}`]);
+      const followed = [...parseConfigPins(metadata, 'gantry.dev/followed-settings').keys()].sort();
       expect(followed).toEqual(['configmap/conf', `configmap/${name}`, 'secret/db']);
     });
   }

@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
 import type { Job, Node, Task } from '../../../api/kinds/resources.ts';
 import { disconnectedCondition, isServing, isTerminal } from '../../../api/kinds/tasks/task-phase.ts';
 import { conditionOf, isConditionTrue } from '../../../api/meta/conditions.ts';
-import { homeOf } from '../../../controllers/job/node-fit.ts';
+import { targetNodeOf } from '../../../controllers/job/node-fit.ts';
 import { updateLimits } from '../../../controllers/job/plan-service.ts';
 import { nodeOf } from './transcript.ts';
 import { newJob, type Snapshot, templateOf, World } from './world.ts';
@@ -216,7 +216,7 @@ test('a PerNode job converges to one live task on every node after any history',
       play(world, history, () => {});
       world.nodes = nodesOf([3, 0, 3, 3, 3]);
       heal(world);
-      expect(world.live.map(homeOf).sort()).toEqual(['n0', 'n2', 'n3', 'n4']);
+      expect(world.live.map(targetNodeOf).sort()).toEqual(['n0', 'n2', 'n3', 'n4']);
       expect(world.tasks.size).toBe(4);
       expect(world.job.status).toMatchObject({ nodes: 4, updatedReplicas: 4, readyReplicas: 4 });
     }),

@@ -8,7 +8,7 @@ import { interceptClient } from '../../../client/client-interceptor.ts';
 import type { ReconcileContext } from '../../../client/controller.ts';
 import { type Fault, FaultyClient } from '../../../client/testing/index.ts';
 import { reconcileJob } from '../../../controllers/job/reconcile.ts';
-import { TurnPacer } from '../../../controllers/job/turn-pacer.ts';
+import { ReconcilePacer } from '../../../controllers/job/turn-pacer.ts';
 import { type Clock, sleep, systemClock, VirtualClock } from '../../../lib/clock.ts';
 import { patience } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';
@@ -208,10 +208,10 @@ describe.each<[Fault, number]>([
 /**
  * Runs one reconcile with a cache that holds the given job and tasks, regardless of what the API server has.
  */
-function turn(
+function reconcileOnce(
   job: Job,
   tasks: Task[],
-  pacer: TurnPacer,
+  pacer: ReconcilePacer,
   client = plane.client,
   clock: Clock = systemClock,
 ): Promise<unknown> {
@@ -273,7 +273,7 @@ test('a delayed create request does not duplicate an AtMostOnce task', async () 
     },
   });
   const reconcile = async (client: Client): Promise<unknown> =>
-    turn(await plane.client.get(Job, web), [], new TurnPacer(), client);
+    reconcileOnce(await plane.client.get(Job, web), [], new ReconcilePacer(), client);
   await expect(reconcile(slow)).rejects.toThrow('timed out waiting for a response');
   await reconcile(plane.client);
   await arrive().catch(() => {});
@@ -285,7 +285,7 @@ describe('tasks that are too large together for one transaction', () => {
   const large = { type: 'Service', replicas: 63, template: { metadata, spec: { containers } } };
 
   test('are created one by one', async () => {
-    await turn(await createJob(large), [], new TurnPacer());
+    await reconcileOnce(await createJob(large), [], new ReconcilePacer());
     expect(await plane.tasks()).toHaveLength(63);
   });
 
@@ -312,7 +312,7 @@ test('a lost task that reports again just before its deletion is not duplicated'
       return proceed();
     },
   });
-  await turn(await plane.client.get(Job, web), [lost], new TurnPacer(), client);
+  await reconcileOnce(await plane.client.get(Job, web), [lost], new ReconcilePacer(), client);
   expect(await plane.taskNames()).toEqual(['web-0-0']);
 });
 
@@ -325,18 +325,18 @@ test('the controller skips a status write that would conflict because its cache 
       return proceed();
     },
   });
-  const pacer = new TurnPacer();
-  await turn(job, [], pacer, client);
-  await turn(job, [], pacer, client);
+  const pacer = new ReconcilePacer();
+  await reconcileOnce(job, [], pacer, client);
+  await reconcileOnce(job, [], pacer, client);
   expect(verbs).toEqual(['updateStatus']);
-  await turn(await plane.client.get(Job, web), [], pacer, client);
+  await reconcileOnce(await plane.client.get(Job, web), [], pacer, client);
   expect(verbs).toEqual(['updateStatus']);
 });
 
 test('a job is still reconciled after a restore of the store discards its latest status', async () => {
   const job = await createJob({ type: 'Service', replicas: 1 });
-  const [pacer, clock] = [new TurnPacer(), new VirtualClock()];
-  const restored = () => turn(job, [], pacer, plane.client, clock);
+  const [pacer, clock] = [new ReconcilePacer(), new VirtualClock()];
+  const restored = () => reconcileOnce(job, [], pacer, plane.client, clock);
   await restored();
   await plane.end('web-0-0');
   await clock.advance(60_000);
@@ -346,7 +346,7 @@ test('a job is still reconciled after a restore of the store discards its latest
 
 describe('a controller with a stale task cache', () => {
   async function reconcileSeeing(tasks: Task[]): Promise<void> {
-    await turn(await plane.client.get(Job, web), tasks, new TurnPacer());
+    await reconcileOnce(await plane.client.get(Job, web), tasks, new ReconcilePacer());
   }
 
   test('does not duplicate a task that is missing from the cache', async () => {
@@ -367,10 +367,10 @@ describe('a controller with a stale task cache', () => {
       call: async ({ verb, resource }, proceed) =>
         verb === 'list' && resource === Task ? ({ items: [] } as never) : proceed(),
     });
-    await turn(job, [], new TurnPacer(), client);
+    await reconcileOnce(job, [], new ReconcilePacer(), client);
     await plane.end('web-1-0', 'web-4-0');
     const kept = (await plane.tasks()).map(({ metadata }) => metadata.uid);
-    await turn(await plane.client.get(Job, web), [], new TurnPacer(), client);
+    await reconcileOnce(await plane.client.get(Job, web), [], new ReconcilePacer(), client);
     const tasks = await plane.tasks();
     expect(tasks.map(({ spec }) => spec.index)).toEqual([0, 1, 2, 3, 4, 5, 6]);
     expect(tasks.map(({ metadata }) => metadata.uid)).toEqual(expect.arrayContaining(kept));

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Condition } from '../../../api/meta/conditions.ts';
-import { standingConditions } from '../../../controllers/job/standing.ts';
+import { kstatusConditions } from '../../../controllers/job/standing.ts';
 
 const progressing = (status: 'True' | 'False', reason: string): Condition => ({
   type: 'Progressing',
@@ -41,6 +41,6 @@ it.each<[string, string, Condition[], string]>([
   ['a job that is suspended', 'Suspended', [isTrue('Suspended')], 'Ready=True'],
   ['a job that its queue has not admitted', 'Queued', [], 'Ready=False Reconciling=True'],
 ])('%s', (_fact, phase, conditions, expected) => {
-  const standing = standingConditions(phase, conditions);
+  const standing = kstatusConditions(phase, conditions);
   expect(standing.map(({ type, status }) => `${type}=${status}`).join(' ')).toBe(expected);
 });

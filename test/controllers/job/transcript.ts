@@ -19,7 +19,7 @@
  */
 
 import type { Job, Node } from '../../../api/kinds/resources.ts';
-import { standingTypes } from '../../../controllers/job/standing.ts';
+import { kstatusTypes } from '../../../controllers/job/standing.ts';
 import { newJob, templateOf, World } from './world.ts';
 
 export function runTranscript(text: string): string {
@@ -123,7 +123,7 @@ function describeStatus({ spec, status }: Job): string {
   const { phase, nodes, readyReplicas, updatedReplicas, replicas, succeeded, failed, completedIndexes } =
     status;
   // Omit the kstatus conditions, which are derived from the others and have their own tests.
-  const own = (status.conditions ?? []).filter(({ type }) => !standingTypes.includes(type));
+  const own = (status.conditions ?? []).filter(({ type }) => !kstatusTypes.includes(type));
   const conditions = own.map((condition) => `${condition.type}=${condition.status}/${condition.reason}`);
   const counts =
     spec.type !== 'Batch'

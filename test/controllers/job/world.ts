@@ -4,7 +4,7 @@
  * has not finished only gets a deletionTimestamp, and any other task is removed immediately.
  */
 
-import { isLeaving, whyNoStandIn } from '../../../api/kinds/disruptions/stand-in.ts';
+import { isLeaving, whyCannotSurge } from '../../../api/kinds/disruptions/stand-in.ts';
 import { promotedTemplateAnnotation } from '../../../api/kinds/jobs/job-labels.ts';
 import type { Job, Node, Task } from '../../../api/kinds/resources.ts';
 import {
@@ -17,9 +17,9 @@ import {
 import { withCondition } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { draftOf } from '../../../controllers/job/act.ts';
-import { givesBack } from '../../../controllers/job/admission.ts';
+import { releasesQueueCapacity } from '../../../controllers/job/admission.ts';
 import { decideJob } from '../../../controllers/job/decide.ts';
-import { homeOf } from '../../../controllers/job/node-fit.ts';
+import { targetNodeOf } from '../../../controllers/job/node-fit.ts';
 import { type Action, type JobDecision, taskName } from '../../../controllers/job/plan.ts';
 
 export type Snapshot = ReadonlyMap<string, Task>;
@@ -71,7 +71,7 @@ export class World {
    */
   reconcile({ view = this.tasks, writes = Number.POSITIVE_INFINITY } = {}): Action[] {
     const expected = this.decide(view);
-    if (expected.actions.length === 0 && !givesBack(this.job, expected.status)) {
+    if (expected.actions.length === 0 && !releasesQueueCapacity(this.job, expected.status)) {
       if (writes > 0) this.job = { ...this.job, status: expected.status };
       return [];
     }
@@ -167,7 +167,8 @@ export class World {
       ...task,
       spec: {
         ...task.spec,
-        nodeName: homeOf(task) ?? (JSON.stringify(task.spec.affinity ?? '').includes('"n1"') ? 'n2' : 'n1'),
+        nodeName:
+          targetNodeOf(task) ?? (JSON.stringify(task.spec.affinity ?? '').includes('"n1"') ? 'n2' : 'n1'),
       },
       status: {
         ...task.status,
@@ -182,7 +183,7 @@ export class World {
   /** Evicts a task as the API server does when the replacement must start first. */
   leave(name: string): void {
     const task = this.tasks.get(name);
-    if (!task || !isServing(task) || whyNoStandIn(this.job) !== undefined) {
+    if (!task || !isServing(task) || whyCannotSurge(this.job) !== undefined) {
       this.delete(name, 'evicted');
       return;
     }

@@ -21,7 +21,7 @@ type Status = Task['status'];
  */
 const silentMs = 500;
 
-export const agentsOf = (isSilent: (node: string) => boolean) =>
+export const simulatedAgents = (isSilent: (node: string) => boolean) =>
   controller(Task)
     .reads(Node)
     .options({ name: 'agents', concurrency: 16 })

@@ -15,14 +15,14 @@ import { sleep, systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { Scheduler } from '../../../scheduler/scheduler.ts';
 import { admin, ControlPlane } from '../control-plane.ts';
-import { agentsOf } from './agents.ts';
+import { simulatedAgents } from './agents.ts';
 import { usageOf } from './usage.ts';
 
-export type Keeper = 'gantry' | 'kubernetes';
+export type ControllerImplementation = 'gantry' | 'kubernetes';
 
 const program = 'kube-controller-manager';
 /** Maps the name of each of Gantry's workload controllers to the name of its Kubernetes counterpart. */
-const keptByEither: Record<string, string> = {
+const workloadControllerNames: Record<string, string> = {
   deployment: 'deployment',
   'replica-set': 'replicaset',
   'stateful-set': 'statefulset',
@@ -36,7 +36,7 @@ const keptByEither: Record<string, string> = {
 };
 
 /** The same mapping for the controllers that detect unreachable nodes and evict their pods. */
-const ofNodes: Record<string, string> = {
+const nodeControllerNames: Record<string, string> = {
   'node-lifecycle': 'node-lifecycle-controller',
   'taint-eviction': 'taint-eviction-controller',
 };
@@ -45,7 +45,7 @@ const ofNodes: Record<string, string> = {
  * them.
  */
 const renewMs = 1000;
-export const silentAfterSeconds = 10;
+export const unreachableAfterSeconds = 10;
 
 export class ComparedCluster {
   readonly client: Client;
@@ -65,7 +65,10 @@ export class ComparedCluster {
   /**
    * Starts a cluster. With `losesNodes`, nodes have short leases that are renewed until `silence` is called.
    */
-  static async start(keeper: Keeper, { losesNodes = false } = {}): Promise<ComparedCluster> {
+  static async start(
+    keeper: ControllerImplementation,
+    { losesNodes = false } = {},
+  ): Promise<ComparedCluster> {
     let client: Client | undefined;
     const nodeClient = usageOf(() => client);
     const cluster = new ComparedCluster(
@@ -98,7 +101,7 @@ export class ComparedCluster {
   }
 
   async #addNode(name: string, losesNodes: boolean): Promise<void> {
-    await this.#plane.addNode(name, { leaseDurationSeconds: losesNodes ? silentAfterSeconds : 3600 });
+    await this.#plane.addNode(name, { leaseDurationSeconds: losesNodes ? unreachableAfterSeconds : 3600 });
     const addresses = [{ type: 'InternalIP', address: name }];
     // All scenarios share the nodes and leave their pods running, so the nodes need a high pod capacity.
     const room = { pods: '1000' };
@@ -113,7 +116,7 @@ export class ComparedCluster {
     await this.client.patch(Node, { name }, { type: 'merge', body }, { subresource: 'status' });
   }
 
-  async #start(keeper: Keeper, losesNodes: boolean): Promise<void> {
+  async #start(keeper: ControllerImplementation, losesNodes: boolean): Promise<void> {
     const { signal } = this.#abort;
     const nodes = ['n1', 'n2', 'n3'];
     for (const name of nodes) await this.#addNode(name, losesNodes);
@@ -122,21 +125,21 @@ export class ComparedCluster {
     scheduler.watch();
     const client = this.#plane.controllersClient();
     const runtime = new ControllerRuntime({ client, component: 'agents', logger: silentLogger }).add(
-      agentsOf((node) => this.#silent.has(node)),
+      simulatedAgents((node) => this.#silent.has(node)),
     );
     this.#ended.push(
       scheduler.lead(this.client, signal).then(() => scheduler.stop()),
       runtime.run(signal),
     );
     if (keeper === 'gantry') return this.#plane.startControllers();
-    const theirs = { ...keptByEither, ...(losesNodes ? ofNodes : {}) };
+    const theirs = { ...workloadControllerNames, ...(losesNodes ? nodeControllerNames : {}) };
     this.#plane.startControllers(undefined, { isChosen: (name) => !(name in theirs) });
     const kubeconfig = join(this.#directory, 'kubeconfig');
     await this.#plane.listen(kubeconfig, admin);
     const flags = [
       `--kubeconfig=${kubeconfig}`,
       `--controllers=${Object.values(theirs).join(',')}`,
-      `--node-monitor-grace-period=${silentAfterSeconds}s`,
+      `--node-monitor-grace-period=${unreachableAfterSeconds}s`,
       '--node-monitor-period=1s',
       '--use-service-account-credentials=false',
       '--leader-elect=false',

@@ -49,13 +49,13 @@ export async function endStateOf(client: Client, namespace: string): Promise<End
   let text = withRevisions(JSON.stringify(state), objects);
   for (const { metadata, kind } of [...objects, ...pods]) {
     text = text.replaceAll(metadata.uid ?? '', `[uid of ${kind}]`);
-    if (kind === 'Pod' && !staysCalled(metadata)) text = text.replaceAll(metadata.name, '[pod]');
+    if (kind === 'Pod' && !hasStableName(metadata)) text = text.replaceAll(metadata.name, '[pod]');
   }
   const renamed = JSON.parse(text) as EndState;
   return { ...renamed, pods: renamed.pods.sort() };
 }
 
-const staysCalled = ({ labels = {} }: AnyObject['metadata']): boolean =>
+const hasStableName = ({ labels = {} }: AnyObject['metadata']): boolean =>
   labels['statefulset.kubernetes.io/pod-name'] !== undefined;
 
 /** Replaces each template hash with its revision number, because Gantry computes hashes differently. */

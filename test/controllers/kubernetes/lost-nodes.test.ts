@@ -15,7 +15,7 @@ import { type Scenario, Stage, template } from './scenario.ts';
 const lost = 'n3';
 const selector = { matchLabels: { app: 'web' } };
 /** Returns a pod template that tolerates an unreachable or not-ready node for the given number of seconds. */
-const patient = (tolerationSeconds: number) => {
+const toleratingTemplate = (tolerationSeconds: number) => {
   const { metadata, spec } = template('runs');
   const toleration = { operator: 'Exists', effect: 'NoExecute', tolerationSeconds };
   const tolerations = ['unreachable', 'not-ready'].map((what) => ({
@@ -34,7 +34,9 @@ const scenarios: readonly LossScenario[] = [
   {
     name: 'a Deployment replaces its pods on other nodes when their toleration expires',
     run: async (stage) => {
-      await stage.create('Deployment', 'web', { spec: { replicas: 2, selector, template: patient(1) } });
+      await stage.create('Deployment', 'web', {
+        spec: { replicas: 2, selector, template: toleratingTemplate(1) },
+      });
       await stage.until('Deployment', 'web', { availableReplicas: 2 });
     },
     after: async (stage) => {
@@ -50,7 +52,9 @@ const scenarios: readonly LossScenario[] = [
   {
     name: 'a Deployment whose pods have a long toleration waits',
     run: async (stage) => {
-      await stage.create('Deployment', 'web', { spec: { replicas: 2, selector, template: patient(3600) } });
+      await stage.create('Deployment', 'web', {
+        spec: { replicas: 2, selector, template: toleratingTemplate(3600) },
+      });
       await stage.until('Deployment', 'web', { availableReplicas: 2 });
     },
     after: (stage) => stage.until('Deployment', 'web', { availableReplicas: 0, unavailableReplicas: 2 }),
@@ -59,7 +63,7 @@ const scenarios: readonly LossScenario[] = [
     name: 'a StatefulSet waits for the node',
     differs: 'its pod is Unknown here, and counts as one of its revision; there it is being deleted',
     run: async (stage) => {
-      const spec = { replicas: 1, serviceName: 'web', selector, template: patient(1) };
+      const spec = { replicas: 1, serviceName: 'web', selector, template: toleratingTemplate(1) };
       await stage.create('StatefulSet', 'web', { spec });
       await stage.until('StatefulSet', 'web', { availableReplicas: 1 });
     },

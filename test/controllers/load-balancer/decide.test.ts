@@ -1,6 +1,6 @@
 import { describe, expect, it, test } from 'vitest';
 import type { Service } from '../../../api/kinds/resources.ts';
-import { balanced } from '../../../api/kinds/services/load-balancer.ts';
+import { withLoadBalancerAddresses } from '../../../api/kinds/services/load-balancer.ts';
 import { parsePool } from '../../../controllers/load-balancer/address-pool.ts';
 import { type BalancerView, decideBalancing } from '../../../controllers/load-balancer/decide.ts';
 import { parseRange } from '../../../lib/ip-address.ts';
@@ -14,7 +14,7 @@ function service(name: string, spec: object = {}, status: object = {}): Service 
 }
 
 const having = (address: string, node: string | undefined, each: Service): Service =>
-  balanced(each, { addresses: address.split('+'), node }, 0);
+  withLoadBalancerAddresses(each, { addresses: address.split('+'), node }, 0);
 
 /** Returns the outcome for each Service: `address@node`, `released`, or the reason why it waits. */
 function outcome(services: Service[], view: Partial<BalancerView> = {}): Record<string, string> {

@@ -5,8 +5,8 @@
 import { beforeEach, expect, it, vi } from 'vitest';
 import { ConfigMap, EndpointSlice, Event, Lease, Node, Service } from '../../../api/kinds/resources.ts';
 import {
-  answeringNodeAnnotation,
-  balanced,
+  announcingNodeAnnotation,
+  withLoadBalancerAddresses,
   pendingCondition,
   poolRecord,
 } from '../../../api/kinds/services/load-balancer.ts';
@@ -59,8 +59,8 @@ async function expose(name: string, more: object = {}): Promise<void> {
 const addressOf = async (name: string): Promise<string | undefined> =>
   (await cluster.client.get(Service, at(name))).status.loadBalancer?.ingress?.[0]?.ip;
 
-const answering = async (): Promise<string | undefined> =>
-  (await cluster.client.get(Service, at('web'))).metadata.annotations?.[answeringNodeAnnotation];
+const announcingNode = async (): Promise<string | undefined> =>
+  (await cluster.client.get(Service, at('web'))).metadata.annotations?.[announcingNodeAnnotation];
 
 /** Renews the node's Lease, with the annotations that mark the node as able to announce addresses. */
 async function renew(name: string): Promise<void> {
@@ -166,7 +166,11 @@ it('the API server rejects an address that another Service already has', async (
   await expose('shop');
   await cluster.until(() => addressOf('shop'));
   const shop = await cluster.client.get(Service, at('shop'));
-  const same = balanced(shop, { addresses: [(await addressOf('web')) ?? ''], node: undefined }, 0);
+  const same = withLoadBalancerAddresses(
+    shop,
+    { addresses: [(await addressOf('web')) ?? ''], node: undefined },
+    0,
+  );
   await expect(cluster.client.updateStatus(Service, same)).rejects.toThrow('is already allocated');
   await cluster.client.delete(Service, at('web'));
   await cluster.client.updateStatus(Service, same);
@@ -178,12 +182,12 @@ it('another node announces the address within seconds of a node failure, even wh
   await expose('web');
   await cluster.until(() => addressOf('web'));
   await expose('bad');
-  const first = await cluster.until(answering);
+  const first = await cluster.until(announcingNode);
   const other = first === 'n1' ? 'n2' : 'n1';
   await renewFor(8, ['n1', 'n2']);
-  expect(await answering()).toBe(first);
+  expect(await announcingNode()).toBe(first);
   await renewFor(8, [other]);
-  expect(await answering()).toBe(other);
+  expect(await announcingNode()).toBe(other);
   expect(await addressOf('web')).toBe('192.0.2.200');
   const { items } = await cluster.client.list(Event, { namespace: 'default' });
   const said = items.filter(({ involvedObject }) => involvedObject.name === 'bad');
@@ -194,12 +198,12 @@ it('an address stays on its node after a cluster restart, although another node 
   await addNode('n2');
   await run('192.0.2.200');
   await expose('web');
-  expect(await cluster.until(answering)).toBe('n2');
+  expect(await cluster.until(announcingNode)).toBe('n2');
   await addNode('n1');
   await restart('192.0.2.200');
   await renewFor(4, ['n1']);
   await renewFor(8, ['n1', 'n2']);
-  expect(await answering()).toBe('n2');
+  expect(await announcingNode()).toBe('n2');
 });
 
 it('with externalTrafficPolicy Local, the first node with a ready endpoint after a restart takes the address and keeps it', async () => {
@@ -207,14 +211,14 @@ it('with externalTrafficPolicy Local, the first node with a ready endpoint after
   await setEndpoints({ n1: false, n2: true });
   await run('192.0.2.200');
   await expose('web', { externalTrafficPolicy: 'Local' });
-  expect(await cluster.until(answering)).toBe('n2');
+  expect(await cluster.until(announcingNode)).toBe('n2');
   await restart('192.0.2.200');
   // n2 is healthy, but cannot serve a connection until its own endpoint is ready.
   await setEndpoints({ n1: true, n2: false });
   await renewFor(2, ['n1', 'n2']);
-  expect(await answering()).toBe('n1');
+  expect(await announcingNode()).toBe('n1');
   // Moving back would end the connections through n1.
   await setEndpoints({ n1: true, n2: true });
   await renewFor(8, ['n1', 'n2']);
-  expect(await answering()).toBe('n1');
+  expect(await announcingNode()).toBe('n1');
 });

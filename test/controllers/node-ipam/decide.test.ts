@@ -1,10 +1,10 @@
 import { describe, expect, it, test } from 'vitest';
 import { type NodeRange, nodeRangesData, readNodeRanges } from '../../../api/kinds/nodes/node-ranges.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
-import { readClusterRanges, usualClusterRange } from '../../../controllers/node-ipam/cluster-range.ts';
+import { readClusterRanges, defaultClusterRange } from '../../../controllers/node-ipam/cluster-range.ts';
 import { decideRanges } from '../../../controllers/node-ipam/decide.ts';
 
-const cluster = readClusterRanges({ ...usualClusterRange, clusterCidr: '10.64.0.0/22' });
+const cluster = readClusterRanges({ ...defaultClusterRange, clusterCidr: '10.64.0.0/22' });
 
 /**
  * Builds a node. `range` is its podCIDR, `waits` if it is waiting for one, or `uses` if it uses a range that
@@ -122,7 +122,7 @@ describe('the pod CIDR of a node', () => {
   });
 
   it('is allocated per IP family that the cluster and the node share, and is not extended later', () => {
-    const flags = { ...usualClusterRange, clusterCidr: 'fd64::/48,10.64.0.0/22' };
+    const flags = { ...defaultClusterRange, clusterCidr: 'fd64::/48,10.64.0.0/22' };
     const clusters = readClusterRanges(flags);
     const dual = (name: string, range: string): Node => {
       const known = node(name, range);
@@ -150,7 +150,7 @@ describe('the pod CIDR of a node', () => {
   });
 
   it('is not allocated until every IP family has a free range, because it cannot change later', () => {
-    const clusters = readClusterRanges({ ...usualClusterRange, clusterCidr: '10.64.0.0/22,fd64::/48' });
+    const clusters = readClusterRanges({ ...defaultClusterRange, clusterCidr: '10.64.0.0/22,fd64::/48' });
     const second = { type: 'InternalIP', address: 'fd00::2' } as const;
     const waiting = node('n2', 'waits');
     waiting.status.addresses?.push(second);
@@ -165,7 +165,7 @@ describe('the pod CIDR of a node', () => {
 
   it('is unique across a thousand nodes', () => {
     const many = Array.from({ length: 1000 }, (_, index) => node(`n${index}`, 'waits', '192.0.2.1'));
-    const { ranges } = decideRanges(many, [], readClusterRanges(usualClusterRange));
+    const { ranges } = decideRanges(many, [], readClusterRanges(defaultClusterRange));
     expect(new Set(ranges.map(({ range }) => range)).size).toBe(1000);
     expect(ranges.every(({ range }) => /^10\.(6[4-9]|7\d)\.\d+\.0\/24$/.test(range))).toBe(true);
   });
@@ -184,5 +184,5 @@ test.each([
   [{ nodeCidrMaskSize: 'x' }, /--node-cidr-mask-size/],
   [{ clusterCidr: '10.0.0.0/8', nodeCidrMaskSize: '28' }, /more than 65536 node subnets/],
 ])('%j is rejected with an error that names the flag', (given, message) => {
-  expect(() => readClusterRanges({ ...usualClusterRange, ...given })).toThrow(message);
+  expect(() => readClusterRanges({ ...defaultClusterRange, ...given })).toThrow(message);
 });

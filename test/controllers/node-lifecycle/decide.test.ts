@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Lease, Task } from '../../../api/kinds/resources.ts';
-import { decideNodes, type Memory } from '../../../controllers/node-lifecycle/decide.ts';
+import { decideNodes, type LifecycleState } from '../../../controllers/node-lifecycle/decide.ts';
 import { defaultRates, zoneStateOf } from '../../../controllers/node-lifecycle/zones.ts';
 import { Fleet } from './fleet.ts';
 
@@ -172,7 +172,7 @@ describe('when a Node object is deleted', () => {
       status: { phase: 'Running' },
     } as unknown as Task;
     const fencedAt: number[] = [];
-    let memory: Memory | undefined;
+    let memory: LifecycleState | undefined;
     for (let second = 0; second <= 120; second++) {
       // The lease is renewed every 5 s, for the last time at 60 s.
       const renewTime = `${Math.min(60, Math.floor(second / 5) * 5)}`;

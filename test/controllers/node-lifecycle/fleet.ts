@@ -7,7 +7,11 @@ import { taints } from '../../../api/kinds/nodes/taints.ts';
 import type { Lease, Node, Task } from '../../../api/kinds/resources.ts';
 import { disconnectedCondition } from '../../../api/kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../../api/meta/conditions.ts';
-import { decideNodes, type Memory, type NodeAction } from '../../../controllers/node-lifecycle/decide.ts';
+import {
+  decideNodes,
+  type LifecycleState,
+  type NodeAction,
+} from '../../../controllers/node-lifecycle/decide.ts';
 import { defaultRates } from '../../../controllers/node-lifecycle/zones.ts';
 
 interface Machine {
@@ -19,7 +23,7 @@ interface Machine {
 
 export class Fleet {
   nowMs = 0;
-  memory: Memory | undefined;
+  memory: LifecycleState | undefined;
   readonly machines = new Map<string, Machine>();
   /** The controller's actions, each as `<seconds> <action>`. */
   readonly journal: string[] = [];

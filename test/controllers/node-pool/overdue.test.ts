@@ -1,7 +1,7 @@
 /** Tests overdue machines, which take much longer to join than earlier machines of their pool did. */
 import { beforeEach, expect, test } from 'vitest';
-import { arrivalSecondsAfter } from '../../../api/kinds/autoscaling/pool-arrivals.ts';
-import { nextLookMs } from '../../../controllers/node-pool/next-look.ts';
+import { updateJoinTimeEstimate } from '../../../api/kinds/autoscaling/pool-arrivals.ts';
+import { requeueDelayMs } from '../../../controllers/node-pool/next-look.ts';
 import { newPool, PoolWorld } from './world.ts';
 
 let world: PoolWorld;
@@ -28,7 +28,7 @@ test('an overdue machine gets a replacement, and its timeout does not count as a
   const [lost] = want(2);
   after(80);
   expect(world.machines('Arriving')).toEqual([lost]);
-  expect(nextLookMs(world.pool, world.nowMs)).toBe(10_001);
+  expect(requeueDelayMs(world.pool, world.nowMs)).toBe(10_001);
   after(10);
   const [, another = ''] = world.machines('Arriving');
   after(60, [another]);
@@ -70,8 +70,8 @@ test("the join time comes from the Node's creation time, however late the contro
 });
 
 test('the expected join time decays after a slow machine as fast ones join', () => {
-  let seconds = arrivalSecondsAfter(60, 280);
-  expect(arrivalSecondsAfter(seconds, 60)).toBeGreaterThan(260);
-  for (let machine = 0; machine < 60; machine++) seconds = arrivalSecondsAfter(seconds, 60);
+  let seconds = updateJoinTimeEstimate(60, 280);
+  expect(updateJoinTimeEstimate(seconds, 60)).toBeGreaterThan(260);
+  for (let machine = 0; machine < 60; machine++) seconds = updateJoinTimeEstimate(seconds, 60);
   expect(seconds).toBe(60);
 });

@@ -54,7 +54,7 @@ async function wants(wanted: number, leaving: string[] = []): Promise<void> {
   await plane.client.patch(NodePool, { name: 'big' }, patch, { subresource: 'status' });
 }
 
-const says = (type: string, pattern: RegExp): Promise<true> =>
+const untilCondition = (type: string, pattern: RegExp): Promise<true> =>
   eventually(`${type} ${pattern}`, async () => {
     const { conditions = [] } = (await pool()).status;
     const { reason, message } = conditions.find((condition) => condition.type === type) ?? {};
@@ -69,9 +69,9 @@ test("a machine is provisioned by the operator's program, labeled, drained and d
   await createPool({ command: ['machines', '$(id)'] });
   await wants(1);
   const id = await eventually('a machine', async () => (await pool()).status.machines?.[0]?.id);
-  await says('Provisioned', /^Arriving/);
+  await untilCondition('Provisioned', /^Arriving/);
   await plane.addNode(id);
-  await says('Provisioned', /^AsWanted/);
+  await untilCondition('Provisioned', /^AsWanted/);
   const node = await eventually('its labels', async () => {
     const found = await plane.client.get(Node, { name: id });
     return found.metadata.labels?.['disk'] === undefined ? undefined : found;
@@ -102,13 +102,13 @@ test("a machine is provisioned by the operator's program, labeled, drained and d
 test('only programs in the provider directory are run, and the pool reports how to add one', async () => {
   plane.startControllers();
   await createPool({ command: ['machines'] }, { min: 1 });
-  await says(
+  await untilCondition(
     'Provisioned',
     /^NoProvider: cannot run machines: .*start the controllers with --machine-providers <directory>, and put the program there$/,
   );
   await plane.stopControllers();
   plane.startControllers(undefined, { machineProviders: directory });
-  await says('Provisioned', /^NoProvider: program machines not found in /);
+  await untilCondition('Provisioned', /^NoProvider: program machines not found in /);
   expect((await pool()).status.machines).toEqual([]);
   await plane.client.delete(NodePool, { name: 'big' });
   await eventually('its end', async () => (await plane.client.list(NodePool)).items.length === 0);
@@ -118,7 +118,7 @@ test("the condition shows the end of a failed program's stderr as plain text", a
   await program(`printf 'long story\\n\\033[31mquota\\033[0m exceeded\\a' >&2; exit 3`);
   plane.startControllers(undefined, { machineProviders: directory });
   await createPool({ command: ['machines'] }, { min: 1 });
-  await says(
+  await untilCondition(
     'Provisioned',
     /^ProviderFails: machine big-\w{5}-1 machines failed with exit code 3: long story quota exceeded$/,
   );
@@ -128,7 +128,7 @@ test('a program that times out is killed with its child processes', async () => 
   await program(`sleep 1000 & echo $! > ${directory}/log; wait`);
   plane.startControllers(undefined, { machineProviders: directory });
   await createPool({ command: ['machines'], timeout: '1s' }, { min: 1 });
-  await says('Provisioned', /^ProviderFails: .* timed out after 1 s$/);
+  await untilCondition('Provisioned', /^ProviderFails: .* timed out after 1 s$/);
   const [pid] = await log();
   await eventually('its end', () => {
     try {
@@ -163,7 +163,10 @@ test("a webhook on loopback is called with a Secret's token only if the Secret i
   try {
     plane.startControllers();
     await createPool({ webhook: { url: `http://${host}/pools`, secret: 'others' } }, { min: 1 });
-    await says('Provisioned', /^ProviderFails: .* secret kube-system\/others is for a different host/);
+    await untilCondition(
+      'Provisioned',
+      /^ProviderFails: .* secret kube-system\/others is for a different host/,
+    );
     expect(asked).toEqual([]);
     const webhook = { url: `http://${host}/pools`, secret: 'mine' };
     const body = { spec: { provision: { webhook }, release: { webhook } } };
@@ -184,9 +187,9 @@ test('a deleted pool keeps a machine with a retained volume, across a restart, u
   plane.startControllers(undefined, { machineProviders: directory });
   await createPool({ command: ['machines'] }, { min: 1 });
   const id = await eventually('a machine', async () => (await pool()).status.machines?.[0]?.id);
-  await says('Provisioned', /^Arriving/);
+  await untilCondition('Provisioned', /^Arriving/);
   await plane.addNode(id);
-  await says('Provisioned', /^AsWanted/);
+  await untilCondition('Provisioned', /^AsWanted/);
   await plane.client.create(PersistentVolume, {
     metadata: { name: 'pvc-1' },
     spec: {
@@ -200,7 +203,7 @@ test('a deleted pool keeps a machine with a retained volume, across a restart, u
   await plane.stopControllers();
   await plane.client.delete(NodePool, { name: 'big' });
   plane.startControllers(undefined, { machineProviders: directory });
-  await says('Released', /^HoldsVolumes: .* volume pvc-1 \(retained from claim default\/data\)/);
+  await untilCondition('Released', /^HoldsVolumes: .* volume pvc-1 \(retained from claim default\/data\)/);
   expect((await plane.client.get(Node, { name: id })).spec.unschedulable).toBeUndefined();
   expect(await log()).toEqual(['provision']);
   await plane.client.delete(PersistentVolume, { name: 'pvc-1' });

@@ -5,7 +5,7 @@
 import type { Machine, Node, NodePool, PersistentVolume, Task } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { decidePool } from '../../../controllers/node-pool/decide.ts';
-import type { Answer } from '../../../controllers/node-pool/machine-step.ts';
+import type { ProviderResult } from '../../../controllers/node-pool/machine-step.ts';
 import { leavingAnnotation, type Step } from '../../../controllers/node-pool/steps.ts';
 
 export const call = { command: ['machines'], timeout: '2m' };
@@ -47,9 +47,9 @@ export class PoolWorld {
   readonly lost = new Set<string>();
   problem: string | undefined;
   /** Simulates the provider's response. `again` is true if this machine was requested before. */
-  provide: (machine: Machine, again: boolean) => Answer = () => ({ ok: true });
-  takeBack: (machine: Machine) => Answer = () => ({ ok: true });
-  readonly #answers = new Map<string, { about: string; answer: Answer }>();
+  provide: (machine: Machine, again: boolean) => ProviderResult = () => ({ ok: true });
+  takeBack: (machine: Machine) => ProviderResult = () => ({ ok: true });
+  readonly #answers = new Map<string, { about: string; answer: ProviderResult }>();
 
   constructor(pool = newPool()) {
     this.pool = pool;

@@ -10,7 +10,7 @@ import type { Probe } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
 import { outgoing } from '../../../controllers/outgoing/outgoing.ts';
-import { ask } from '../../../controllers/probe/ask.ts';
+import { runCheck } from '../../../controllers/probe/ask.ts';
 import { addressRanges } from '../../../lib/address-guard.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { listening } from '../../kit/listening.ts';
@@ -19,10 +19,10 @@ import { plainCaches } from '../../kit/plain-caches.ts';
 const signal = new AbortController().signal;
 const usual = { periodSeconds: 30, timeoutSeconds: 20, failureThreshold: 2, certificateDays: 14 };
 
-function answerTo(asked: Partial<Probe['spec']>, allowed = addressRanges('127.0.0.1')) {
+function runProbe(asked: Partial<Probe['spec']>, allowed = addressRanges('127.0.0.1')) {
   const spec = { ...usual, ...asked };
   const way = outgoing({ namespace: 'default', allowed }, plainCaches([]));
-  return ask(spec, { outgoing: way, clock: systemClock, signal });
+  return runCheck(spec, { outgoing: way, clock: systemClock, signal });
 }
 
 test('an HTTP probe succeeds with the expected status and text, including after a redirect', async () => {
@@ -32,7 +32,7 @@ test('an HTTP probe succeeds with the expected status and text, including after 
     response.end('all is well');
   });
   const page = (path: string, more: object = {}) =>
-    answerTo({ http: { url: `http://${address}${path}`, ...more } });
+    runProbe({ http: { url: `http://${address}${path}`, ...more } });
   expect(await page('/')).toMatchObject({ isGood: true });
   expect(await page('/moved', { text: 'is well' })).toMatchObject({ isGood: true });
   expect(await page('/moved', { status: 302 })).toMatchObject({ isGood: true });
@@ -56,7 +56,7 @@ test('a redirect is followed only if its target is allowed', async () => {
   };
   const way = { ...outgoing({ namespace: 'default' }, plainCaches([])), targetOf };
   const spec = { ...usual, http: { url: `http://${address}` } };
-  const answer = await ask(spec, { outgoing: way, clock: systemClock, signal });
+  const answer = await runCheck(spec, { outgoing: way, clock: systemClock, signal });
   expect(answer).toMatchObject({ isGood: false, message: 'may not be called' });
   expect(calls).toBe(0);
 });
@@ -77,10 +77,10 @@ test('an HTTPS probe verifies certificates and reports the earliest expiry', asy
   };
   const last = await pages(9);
   const caBundle = Buffer.from(authority.certPem).toString('base64');
-  const good = await answerTo({ http: { url: `https://${await pages(5, `https://${last}`)}`, caBundle } });
+  const good = await runProbe({ http: { url: `https://${await pages(5, `https://${last}`)}`, caBundle } });
   expect(good.isGood).toBe(true);
   expect(Math.round((Date.parse(good.certificateEndTime ?? '') - Date.now()) / 86_400_000)).toBe(5);
-  expect(await answerTo({ http: { url: `https://${last}` } })).toMatchObject({ isGood: false });
+  expect(await runProbe({ http: { url: `https://${last}` } })).toMatchObject({ isGood: false });
 });
 
 test('a TCP probe succeeds if the port accepts connections', async () => {
@@ -88,12 +88,12 @@ test('a TCP probe succeeds if the port accepts connections', async () => {
   onTestFinished(() => void server.close());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
-  expect(await answerTo({ tcp: { host: '127.0.0.1', port } })).toMatchObject({ isGood: true });
-  const refused = await answerTo({ tcp: { host: '127.0.0.1', port } }, addressRanges('10.0.0.1'));
+  expect(await runProbe({ tcp: { host: '127.0.0.1', port } })).toMatchObject({ isGood: true });
+  const refused = await runProbe({ tcp: { host: '127.0.0.1', port } }, addressRanges('10.0.0.1'));
   expect(refused.message).toContain('may not be called');
   const nowhere = { ...outgoing({ namespace: 'default', lookup: async () => [] }, plainCaches([])) };
   const spec = { ...usual, tcp: { host: 'nowhere.example', port } };
-  const answer = await ask(spec, { outgoing: nowhere, clock: systemClock, signal });
+  const answer = await runCheck(spec, { outgoing: nowhere, clock: systemClock, signal });
   expect(answer.message).toContain('nowhere.example has no address');
 });
 
@@ -114,12 +114,12 @@ test('a DNS probe succeeds with the expected answer', async () => {
   socket.bind(0, '127.0.0.1');
   await once(socket, 'listening');
   const server = `127.0.0.1:${socket.address().port}`;
-  const look = (name: string, answer: string) => answerTo({ dns: { name, type: 'A', answer, server } });
+  const look = (name: string, answer: string) => runProbe({ dns: { name, type: 'A', answer, server } });
   expect(await look('web.example', '10.0.0.9')).toMatchObject({ isGood: true });
   expect(await look('web.example', '10.0.0.8')).toMatchObject({
     message: 'the DNS lookup returned 10.0.0.9, expected 10.0.0.8',
   });
   expect(await look('other.example', '10.0.0.9')).toMatchObject({ isGood: false });
-  const long = await answerTo({ dns: { name: 'long.example', type: 'TXT', answer: 'v=spf1', server } });
+  const long = await runProbe({ dns: { name: 'long.example', type: 'TXT', answer: 'v=spf1', server } });
   expect(long.message).toMatch(/^…b+c+, expected v=spf1$/);
 });

@@ -1,13 +1,13 @@
 /** Tests the status and notifications of Probes against the real API server with a virtual clock. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { stateOf } from '../../../api/kinds/probes/probe-state.ts';
+import { currentProbeState } from '../../../api/kinds/probes/probe-state.ts';
 import { Probe } from '../../../api/kinds/resources.ts';
 import type { Client } from '../../../client/client.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { FaultyClient } from '../../../client/testing/index.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
-import { alarmDeliveryController } from '../../../controllers/alerts/delivery/reconcile.ts';
-import { probeAlarmController } from '../../../controllers/alerts/reconcile.ts';
+import { alertDeliveryController } from '../../../controllers/alerts/delivery/reconcile.ts';
+import { probeAlertController } from '../../../controllers/alerts/reconcile.ts';
 import { probeController } from '../../../controllers/probe/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 
@@ -39,8 +39,8 @@ async function startControllers(client: Client = cluster.clientAs(user)): Promis
     component: 'test',
   })
     .add(probeController({ ask }))
-    .add(probeAlarmController)
-    .add(alarmDeliveryController({ send }));
+    .add(probeAlertController)
+    .add(alertDeliveryController({ send }));
   const started = runtime.start();
   await cluster.until(() => runtime.hasSynced);
   await started;
@@ -99,11 +99,11 @@ test('time without a running controller is Unknown and counts as neither up nor 
   await runtime.stop({ graceMs: 0 });
   const before = await probe();
   await cluster.clock.advance(3600 * seconds);
-  expect(stateOf(before, cluster.clock.now())).toBe('Unknown');
+  expect(currentProbeState(before, cluster.clock.now())).toBe('Unknown');
   await startControllers();
   await cluster.clock.advance(100 * seconds);
   const { status } = await probe();
-  expect(stateOf(await probe(), cluster.clock.now())).toBe('Up');
+  expect(currentProbeState(await probe(), cluster.clock.now())).toBe('Up');
   expect(status.history?.days).toMatchObject([{ bad: 0 }]);
   expect(status.history?.days?.[0]?.good).toBeLessThan(20);
 });

@@ -1,14 +1,14 @@
 /** Tests what a Probe's status retains from earlier results. */
 import { expect, test } from 'vitest';
 import type { Probe } from '../../../api/kinds/resources.ts';
-import type { Answer } from '../../../controllers/probe/ask.ts';
-import { type ProbeStatus, withAnswer } from '../../../controllers/probe/status.ts';
+import type { CheckResult } from '../../../controllers/probe/ask.ts';
+import { type ProbeStatus, statusAfterCheck } from '../../../controllers/probe/status.ts';
 
 test('the certificate expiry is retained until the spec changes or a check succeeds without a certificate', () => {
   const http = { url: 'http://shop.example' };
-  const after = (before: ProbeStatus, answer: Partial<Answer>, generation = 1): ProbeStatus => {
+  const after = (before: ProbeStatus, answer: Partial<CheckResult>, generation = 1): ProbeStatus => {
     const probe = { metadata: { name: 'shop', generation }, spec: { http, failureThreshold: 2 } };
-    return withAnswer(probe as Probe, before, { isGood: false, latencyMs: 1, ...answer }, 0);
+    return statusAfterCheck(probe as Probe, before, { isGood: false, latencyMs: 1, ...answer }, 0);
   };
   const certificateEndTime = '2030-01-01T00:00:00Z';
   // The HTTP URL has a certificate because it redirected to HTTPS.

@@ -5,7 +5,7 @@
 import fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import { Ledger, type QueueTerms } from '../../../controllers/queue/ledger.ts';
-import { type Applicant, shareOut } from '../../../controllers/queue/share-out.ts';
+import { type Applicant, allocateShares } from '../../../controllers/queue/share-out.ts';
 
 const queue = (name: string, terms: Partial<QueueTerms> = {}): QueueTerms => ({
   name,
@@ -34,7 +34,7 @@ const job = (uid: string, queueName: string, facts: Partial<Applicant> = {}): Ap
 };
 
 const tasksOf = (queues: QueueTerms[], jobs: Applicant[]): Record<string, number> =>
-  Object.fromEntries(shareOut({ queues, jobs }).tasks);
+  Object.fromEntries(allocateShares({ queues, jobs }).tasks);
 
 describe('idle capacity', () => {
   it('is divided by dominant share, as in the example of the DRF paper', () => {
@@ -109,7 +109,7 @@ describe('guaranteed capacity', () => {
  */
 function settle(queues: QueueTerms[], jobs: Applicant[]): Record<string, number> {
   for (let turn = 0; turn < 20; turn++) {
-    const { tasks, reserved } = shareOut({ queues, jobs });
+    const { tasks, reserved } = allocateShares({ queues, jobs });
     for (const one of jobs) {
       one.tasks = one.held = tasks.get(one.uid) ?? 0;
       one.reserved = reserved.get(one.uid) ?? 0;
@@ -135,7 +135,7 @@ describe('when usage exceeds the shared capacity', () => {
       job('lender', 'lender', { wanted: 25, requests: { cpu: 2 } }),
     ];
     for (let turn = 0; turn < 120; turn++) {
-      const { tasks, reserved } = shareOut({ queues, jobs: [guest, lender] });
+      const { tasks, reserved } = allocateShares({ queues, jobs: [guest, lender] });
       for (const one of [guest, lender]) {
         one.tasks = tasks.get(one.uid) ?? 0;
         one.held = Math.max(one.tasks, one.held - 1);
@@ -271,7 +271,7 @@ test('no limit is exceeded while jobs arrive, and every queue eventually gets it
         if (turn === changeAt)
           queues = all.map(({ first, later }, index) => queue(`q${index}`, later ?? first));
         const had = structuredClone(jobs);
-        const { tasks, reserved, ledger } = shareOut({ queues, jobs });
+        const { tasks, reserved, ledger } = allocateShares({ queues, jobs });
         changes = 0;
         for (const one of jobs) {
           const next = tasks.get(one.uid) ?? 0;

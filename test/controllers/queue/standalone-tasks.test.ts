@@ -12,20 +12,20 @@ import { jobController } from '../../../controllers/job/reconcile.ts';
 import { queueController } from '../../../controllers/queue/reconcile.ts';
 import { reservationController } from '../../../controllers/reservation/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
+import { SchedulerCluster } from '../../scheduler/scheduler-cell.ts';
 
 const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };
 
-let cell: SchedulerCell;
+let testCluster: SchedulerCluster;
 let client: Client;
 let runtime: ControllerRuntime;
 /** The faults for the next transactions. Each fails either before it is sent or after it is stored. */
 let faults: ('before' | 'after')[];
 
 beforeEach(async () => {
-  cell = await SchedulerCell.open();
-  const { clock, random, clientAs } = cell.cluster;
-  client = cell.cluster.client;
+  testCluster = await SchedulerCluster.open();
+  const { clock, random, clientAs } = testCluster.cluster;
+  client = testCluster.cluster.client;
   faults = [];
   const faulty = interceptClient(clientAs(controllers), {
     call: async ({ verb }, proceed) => {
@@ -40,15 +40,15 @@ beforeEach(async () => {
     .add(reservationController)
     .add(jobController());
   const started = runtime.start();
-  await cell.cluster.until(() => runtime.hasSynced);
+  await testCluster.cluster.until(() => runtime.hasSynced);
   await started;
-  cell.startScheduler();
+  testCluster.startScheduler();
   // Each node has 4 CPUs.
-  for (const name of ['n1', 'n2']) await cell.createNode(name);
+  for (const name of ['n1', 'n2']) await testCluster.createNode(name);
 });
 afterEach(async () => {
   await runtime.stop({ graceMs: 0 });
-  await cell.close();
+  await testCluster.close();
 });
 
 /** Creates a namespace with a queue of the same name. */
@@ -80,7 +80,7 @@ const statusOf = async (name: string) => (await client.get(Queue, { name })).sta
 
 /** Lets the cluster settle, then returns the tasks that are bound and not being deleted. */
 async function placed(namespace: string): Promise<string[]> {
-  for (let step = 0; step < 40; step++) await cell.cluster.clock.advance(100);
+  for (let step = 0; step < 40; step++) await testCluster.cluster.clock.advance(100);
   const { items } = await client.list(Task, { namespace });
   return items
     .filter(({ metadata, spec }) => spec.nodeName !== undefined && metadata.deletionTimestamp === undefined)
@@ -88,7 +88,7 @@ async function placed(namespace: string): Promise<string[]> {
 }
 
 const end = (namespace: string, name: string) =>
-  cell.cluster.clientAs(controllers).delete(Task, { namespace, name }, { gracePeriodSeconds: 0 });
+  testCluster.cluster.clientAs(controllers).delete(Task, { namespace, name }, { gracePeriodSeconds: 0 });
 
 test('tasks without a job share the limit with jobs, and wait until there is capacity', async () => {
   await team('a', { limit: { cpu: '2' } });

@@ -69,7 +69,7 @@ const running = (): Promise<Task> =>
   });
 
 /** Advances the clock while n1 does not renew its Lease, and returns the StatefulSet's pod. */
-async function afterSilence(seconds: number): Promise<Task | undefined> {
+async function podAfterOutage(seconds: number): Promise<Task | undefined> {
   const { cluster } = workloads;
   const endMs = cluster.clock.now() + seconds * 1000;
   let beatAtMs = 0;
@@ -89,14 +89,14 @@ async function afterSilence(seconds: number): Promise<Task | undefined> {
 test('a StatefulSet waits for an unreachable node, where its pod may still be running', async () => {
   await create({});
   const { uid } = (await running()).metadata;
-  expect(await afterSilence(200)).toMatchObject({ metadata: { uid }, status: { phase: 'Unknown' } });
+  expect(await podAfterOutage(200)).toMatchObject({ metadata: { uid }, status: { phase: 'Unknown' } });
 });
 
 test('with AtMostOnce, the pod is replaced only after the node must have stopped it', async () => {
   await create({ annotations });
   const { uid, name } = (await running()).metadata;
-  expect(await afterSilence(leaseSeconds)).toMatchObject({ metadata: { uid } });
-  const next = await afterSilence(200);
+  expect(await podAfterOutage(leaseSeconds)).toMatchObject({ metadata: { uid } });
+  const next = await podAfterOutage(200);
   expect(next).toMatchObject({ metadata: { name }, spec: { attempt: 1 }, status: { phase: 'Pending' } });
   expect(next?.metadata.uid).not.toBe(uid);
 });

@@ -1,7 +1,7 @@
 /** Tests that NoExecute taints evict the tasks on a node that do not tolerate them. */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { Node, Task } from '../../../api/kinds/resources.ts';
-import { decideDepartures } from '../../../controllers/taint-eviction/decide.ts';
+import { decideTaintEvictions } from '../../../controllers/taint-eviction/decide.ts';
 import { patience } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';
 
@@ -31,7 +31,7 @@ describe('a task is evicted', () => {
     ],
     ['never for other effects', task([]), [{ ...taint, effect: 'NoSchedule' }], false, undefined],
   ])('%s', (_when, one, taints, isNow, nextMs) => {
-    const departures = decideDepartures(node(...taints), [one], nowMs);
+    const departures = decideTaintEvictions(node(...taints), [one], nowMs);
     expect([departures.now.length === 1, departures.nextMs]).toEqual([isNow, nextMs]);
   });
 });

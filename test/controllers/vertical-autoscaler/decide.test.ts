@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Job } from '../../../api/kinds/resources.ts';
 import { ObjectCache } from '../../../client/object-cache.ts';
-import { Memory } from '../../../controllers/vertical-autoscaler/memory.ts';
+import { UsageTracker } from '../../../controllers/vertical-autoscaler/memory.ts';
 import { recommend } from '../../../controllers/vertical-autoscaler/recommend.ts';
 import { SizedJob } from './sized-job.ts';
 
@@ -81,7 +81,7 @@ it("a cron job's run starts with the recommendation of the previous run", () => 
   const jobs = new ObjectCache<Job>();
   jobs.set(ofCron(run.job, 'nightly-1'));
   const next = ofCron({ ...run.job, status: {} }, 'nightly-2');
-  const evidence = new Memory().look('default/nightly-2', next, { jobs, tasks: [], nowMs: run.nowMs });
+  const evidence = new UsageTracker().look('default/nightly-2', next, { jobs, tasks: [], nowMs: run.nowMs });
   const { containers } = recommend(next, evidence!, { least: {}, most: {}, scaledBy: [], nowMs: run.nowMs })!;
   expect(containers[0]?.target).toEqual(run.job.status.recommendation?.containers[0]?.target);
 });

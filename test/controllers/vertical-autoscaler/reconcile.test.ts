@@ -16,14 +16,14 @@ import {
 import { conditionOf } from '../../../api/meta/conditions.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { deploymentController } from '../../../controllers/deployment/reconcile.ts';
-import { rightSizeController } from '../../../controllers/vertical-autoscaler/reconcile.ts';
+import { verticalAutoscalerController } from '../../../controllers/vertical-autoscaler/reconcile.ts';
 import { WorkloadCluster } from '../workloads/workload-cluster.ts';
 
 const metadata = { namespace: 'default', name: 'web' };
 
 let own: WorkloadCluster;
 beforeEach(async () => {
-  own = await WorkloadCluster.start(rightSizeController(), deploymentController());
+  own = await WorkloadCluster.start(verticalAutoscalerController(), deploymentController());
 });
 afterEach(() => own.stop());
 

@@ -9,7 +9,7 @@ import { timestamp } from '../../../api/meta/object-meta.ts';
 import { formatBytes, type ResourceAmounts, resourceAmounts } from '../../../api/meta/quantity.ts';
 import { ObjectCache } from '../../../client/object-cache.ts';
 import { decideSizes } from '../../../controllers/vertical-autoscaler/decide.ts';
-import { Memory } from '../../../controllers/vertical-autoscaler/memory.ts';
+import { UsageTracker } from '../../../controllers/vertical-autoscaler/memory.ts';
 import { recommend } from '../../../controllers/vertical-autoscaler/recommend.ts';
 
 const mebibyte = 1024 ** 2;
@@ -39,7 +39,7 @@ export class SizedJob {
   resizes = 0;
   readonly #largest: ResourceAmounts;
   readonly #jobs = new ObjectCache<Job>();
-  #memory = new Memory();
+  #memory = new UsageTracker();
 
   constructor({ resources, requests, limits, tasks = 1, largest = {} }: Options) {
     this.#largest = largest;
@@ -116,7 +116,7 @@ export class SizedJob {
   }
 
   restartController(): this {
-    this.#memory = new Memory();
+    this.#memory = new UsageTracker();
     return this;
   }
 

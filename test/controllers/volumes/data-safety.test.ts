@@ -65,7 +65,7 @@ const claimIs = (phase: string) =>
   });
 const volumes = async (): Promise<PersistentVolume[]> => (await plane.client.list(PersistentVolume)).items;
 const volumeIsGone = () => eventually('the volume is gone', async () => (await volumes()).length === 0);
-const lossSays = (text: string) =>
+const untilClaimLostEvent = (text: string) =>
   eventually(`an event with ${text}`, async () => {
     const { items } = await plane.client.list(Event, { namespace: key.namespace });
     return items.some(({ reason, message }) => reason === 'ClaimLost' && message?.includes(text));
@@ -90,7 +90,7 @@ it('a claim is Lost while its node does not exist, and its data stays', async ()
   const { file } = await writtenVolume('Delete');
   await plane.client.delete(Node, { name: 'n1' });
   await claimIs('Lost');
-  await lossSays('on node n1, which no longer exists');
+  await untilClaimLostEvent('on node n1, which no longer exists');
   await plane.stopControllers();
   await plane.client.create(Node, { metadata: { name: 'n1' } });
   plane.startControllers();
@@ -103,7 +103,7 @@ it('a claim is Lost while its directory is missing', async () => {
   renameSync(path, `${path}.unmounted`);
   await restartAgent();
   await claimIs('Lost');
-  await lossSays('that directory is missing');
+  await untilClaimLostEvent('that directory is missing');
   renameSync(`${path}.unmounted`, path);
   await restartAgent();
   await claimIs('Bound');

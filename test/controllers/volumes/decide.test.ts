@@ -55,7 +55,7 @@ const nothing: ClaimFacts = {
   waitsForConsumer: true,
 };
 const claimRef = { namespace: 'default', name: 'data', uid: 'u1' };
-const doings = (actions: readonly { do: string }[]): string[] => actions.map((action) => action.do);
+const actionTypes = (actions: readonly { do: string }[]): string[] => actions.map((action) => action.do);
 
 describe('a claim', () => {
   it('reports that it is waiting for its first task', () => {
@@ -85,7 +85,7 @@ describe('a claim', () => {
 
   it('binds to the volume that it names only if that volume is available and compatible', () => {
     const named = claimOf({ volumeName: 'v1' });
-    expect(doings(decideClaim(named, { ...nothing, volume: volumeOf() }))).toEqual(['bind']);
+    expect(actionTypes(decideClaim(named, { ...nothing, volume: volumeOf() }))).toEqual(['bind']);
     for (const taken of [
       volumeOf({ claimRef: { ...claimRef, uid: 'another' } }),
       volumeOf({ storageClassName: 'other' }),
@@ -97,20 +97,22 @@ describe('a claim', () => {
 
   it('binds to a volume that is reserved for its name', () => {
     const reserved = [volumeOf({ claimRef: { namespace: 'default', name: 'data' } })];
-    expect(doings(decideClaim(claimOf(), { ...nothing, reserved }))).toEqual(['bind']);
+    expect(actionTypes(decideClaim(claimOf(), { ...nothing, reserved }))).toEqual(['bind']);
   });
 
   it('completes a binding that an interrupted write left unfinished', () => {
     const { name, namespace = '', uid = '' } = claimOf().metadata;
     const boundTo = (of: string) => [volumeOf({ claimRef: { namespace, name, uid: of } })];
-    expect(doings(decideClaim(claimOf(), { ...nothing, reserved: boundTo(uid) }))).toEqual(['bind']);
-    expect(doings(decideClaim(claimOf(), { ...nothing, reserved: boundTo('earlier') }))).toEqual(['tell']);
+    expect(actionTypes(decideClaim(claimOf(), { ...nothing, reserved: boundTo(uid) }))).toEqual(['bind']);
+    expect(actionTypes(decideClaim(claimOf(), { ...nothing, reserved: boundTo('earlier') }))).toEqual([
+      'tell',
+    ]);
   });
 
   it('that is being deleted is released once no task uses it', () => {
     const deleted = claimOf({}, { metadata: { deletionTimestamp: '2030-01-01T00:00:00Z' } });
     expect(decideClaim(deleted, { ...nothing, isUsed: true })).toEqual([]);
-    expect(doings(decideClaim(deleted, nothing))).toEqual(['release']);
+    expect(actionTypes(decideClaim(deleted, nothing))).toEqual(['release']);
   });
 });
 
@@ -132,7 +134,7 @@ describe('a volume', () => {
 
   it('whose claim was deleted is deleted or retained according to its reclaim policy', () => {
     const released = { phase: 'Released' as const };
-    expect(doings(decideVolume(volumeOf({ claimRef }, released), gone))).toEqual(['delete']);
+    expect(actionTypes(decideVolume(volumeOf({ claimRef }, released), gone))).toEqual(['delete']);
     const kept = volumeOf({ claimRef, persistentVolumeReclaimPolicy: 'Retain' }, released);
     expect(decideVolume(kept, gone)).toEqual([]);
   });

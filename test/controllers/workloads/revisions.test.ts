@@ -39,7 +39,7 @@ const all = async (): Promise<ControllerRevision[]> =>
   (await cluster.client.list(ControllerRevision, { namespace })).items;
 
 /** Calls `newestRevision` repeatedly, as a controller would, until it has nothing more to write. */
-async function keep(): Promise<ControllerRevision> {
+async function syncRevisions(): Promise<ControllerRevision> {
   for (let turn = 0; turn < 5; turn++) {
     const owner = await cluster.client.get(Deployment, key);
     const revisions = await all();
@@ -57,15 +57,15 @@ const imagesByNumber = async (): Promise<[number, string | undefined][]> =>
 
 test('each template has a revision, and a rollback makes that revision the newest', async () => {
   await create();
-  const first = await keep();
+  const first = await syncRevisions();
   const hash = first.metadata.labels?.[revisionLabel];
   expect(first.metadata.name).toBe(`web-${hash}`);
   expect(first.metadata.labels).toMatchObject({ app: 'web' });
   expect(first.metadata.annotations).toEqual({ 'kubernetes.io/change-cause': 'first' });
   await setImage('v2');
-  await keep();
+  await syncRevisions();
   await setImage('v1');
-  expect((await keep()).metadata.uid).toBe(first.metadata.uid);
+  expect((await syncRevisions()).metadata.uid).toBe(first.metadata.uid);
   expect(await imagesByNumber()).toEqual([
     [2, 'v2'],
     [3, 'v1'],
@@ -74,7 +74,7 @@ test('each template has a revision, and a rollback makes that revision the newes
 
 test("a revision's data is the patch that restores its template", async () => {
   await create();
-  const { data } = await keep();
+  const { data } = await syncRevisions();
   await setImage('v2');
   await cluster.client.patch(Deployment, key, { type: 'strategic', body: data ?? {} });
   const { spec } = await cluster.client.get(Deployment, key);
@@ -83,7 +83,7 @@ test("a revision's data is the patch that restores its template", async () => {
 
 test('a name collision increments collisionCount without skipping a revision number', async () => {
   const owner = await create();
-  const { metadata, data } = await keep();
+  const { metadata, data } = await syncRevisions();
   await cluster.client.delete(ControllerRevision, metadata);
   const stranger = { ...owner, apiVersion: 'v1', kind: 'ConfigMap', name: 'x', uid: 'x', controller: true };
   const { apiVersion, kind, name, uid, controller } = stranger;
@@ -110,9 +110,9 @@ test('the oldest revisions beyond the limit are deleted', async () => {
   const owner = await create();
   for (const image of ['v1', 'v2', 'v3', 'v4']) {
     await setImage(image);
-    await keep();
+    await syncRevisions();
   }
-  const newest = await keep();
+  const newest = await syncRevisions();
   const unused = (await all()).filter(({ metadata }) => metadata.uid !== newest.metadata.uid);
   await dropOldRevisions(owner, unused, cluster.client);
   expect(await imagesByNumber()).toEqual([

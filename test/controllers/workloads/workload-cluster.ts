@@ -8,7 +8,7 @@ import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { ControllerDefinition } from '../../../client/controller.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
-import { homeOf } from '../../../controllers/job/node-fit.ts';
+import { targetNodeOf } from '../../../controllers/job/node-fit.ts';
 import { jobController } from '../../../controllers/job/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 
@@ -67,7 +67,7 @@ export class WorkloadCluster {
       const { name } = metadata;
       if (metadata.deletionTimestamp !== undefined) await this.cluster.endTasks(name);
       else if (status.phase !== 'Running' && spec.containers[0]?.image !== 'broken') {
-        const node = homeOf(task) ?? 'n1';
+        const node = targetNodeOf(task) ?? 'n1';
         await client.commit({ mode: 'Incremental', binds: [{ namespace, name, node }] });
         const now = timestamp(clock.now());
         const conditions = [{ type: 'Ready', status: 'True', lastTransitionTime: now }];

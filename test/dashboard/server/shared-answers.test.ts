@@ -3,7 +3,7 @@ import { gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { type HttpServer, httpServer } from '../../../client/transport/http-server.ts';
-import { SharedAnswers } from '../../../dashboard/server/shared-answers.ts';
+import { ResponseCache } from '../../../dashboard/server/shared-answers.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 
 let clock: VirtualClock;
@@ -14,7 +14,7 @@ let refused = '';
 beforeEach(() => {
   clock = new VirtualClock();
   [made, problem, refused] = [0, undefined, ''];
-  const answers = new SharedAnswers(clock);
+  const answers = new ResponseCache(clock);
   server = httpServer();
   server.get('/jobs', (_request, reply) =>
     answers.send(reply, async () => {

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import type { Job, Queue, Task } from '../../../api/kinds/resources.ts';
 import {
   byReason,
-  nodeFullness,
-  queueFullness,
+  nodeUtilization,
+  queueUtilization,
   requestsText,
   segmentsOf,
 } from '../../../dashboard/web/figures.ts';
@@ -46,16 +46,16 @@ test("a queue's usage bar is relative to its limit, or to its guarantee if it ha
       spec: { guaranteed: { cpu: '2' }, limit, weight: 1 },
       status: { used: { cpu: '1' } },
     }) as unknown as Queue;
-  expect(queueFullness(queue({ cpu: '4' }))).toEqual([
+  expect(queueUtilization(queue({ cpu: '4' }))).toEqual([
     { resource: 'cpu', part: 0.25, marks: [0.5], text: 'cpu: 1 used, 2 guaranteed, limit 4' },
   ]);
-  expect(queueFullness(queue({}))).toMatchObject([{ part: 0.5, marks: [1] }]);
+  expect(queueUtilization(queue({}))).toMatchObject([{ part: 0.5, marks: [1] }]);
 });
 
 test("a node's usage bar shows its tasks' requests, with bytes in readable units", () => {
   const containers = [{ name: 'main', resources: { requests: { cpu: '500m', memory: '1536Mi' } } }];
   const asking = task({}, { containers });
-  expect(nodeFullness({ allocatable: { cpu: '2', memory: '3Gi' } }, [asking])).toEqual([
+  expect(nodeUtilization({ allocatable: { cpu: '2', memory: '3Gi' } }, [asking])).toEqual([
     { resource: 'cpu', part: 0.25, text: '500m of 2' },
     { resource: 'memory', part: 0.5, text: '1.5 GiB of 3 GiB' },
   ]);
@@ -65,7 +65,7 @@ test("a node's usage bar shows its tasks' requests, with bytes in readable units
 test("a node's usage bar reports requested, predicted and actual usage", () => {
   const containers = [{ name: 'main', resources: { requests: { cpu: '1500m' } } }];
   const status = { allocatable: { cpu: '2' }, reclaimable: { cpu: '1200m' } };
-  expect(nodeFullness(status, [task({}, { containers })], { cpu: 277 }).map(({ text }) => text)).toEqual([
+  expect(nodeUtilization(status, [task({}, { containers })], { cpu: 277 }).map(({ text }) => text)).toEqual([
     '1500m of 2, of which 300m is expected to be used; 277m is in use',
     '0 of 1200m',
   ]);

@@ -13,7 +13,7 @@ import type { ContainerState } from '../../../nodeagent/runtime/runtime.ts';
 import type { ContainerLimits } from '../../../nodeagent/task/limits.ts';
 import { eventually } from '../../kit/eventually.ts';
 
-export interface Seen {
+export interface GuestObservations {
   version?: number;
   /** The CPU usage in cores, measured with a limit of 0.3. */
   cores?: number;
@@ -36,7 +36,7 @@ export interface Seen {
 }
 
 const scratch = process.argv[2] ?? '/tmp';
-const seen: Seen = {};
+const seen: GuestObservations = {};
 const runtime = new OciRuntime({
   rootDirectory: join(scratch, 'root'),
   runDirectory: '/run/gantry',

@@ -5,7 +5,7 @@ import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { needs, onRequest } from '../../kit/prerequisites.ts';
 import { bootGuest } from '../guest.ts';
-import type { Seen } from './cgroup-v2-guest.ts';
+import type { GuestObservations } from './cgroup-v2-guest.ts';
 
 /** What vitest writes with `--reporter json`. */
 interface Report {
@@ -17,7 +17,7 @@ interface Report {
  * The cgroup-related tests of the drivers and the agent: a test file, and a pattern that must match their
  * titles.
  */
-const promises = [
+const cgroupSuites = [
   ['drivers', "driver 'oci"],
   ['eviction', 'a node that runs out of'],
   ['resize', 'a running task'],
@@ -30,7 +30,7 @@ const promises = [
  * a subset that always runs.
  */
 describe('the tests of', needs(onRequest('GANTRY_CONTRACT_ON_V2')), () => {
-  it.each(promises)(
+  it.each(cgroupSuites)(
     '%s pass on cgroup v2',
     async (file, names) => {
       const scratch = mkdtempSync(join(tmpdir(), 'gantry-uml-'));
@@ -57,7 +57,7 @@ describe('the tests of', needs(onRequest('GANTRY_CONTRACT_ON_V2')), () => {
 
 describe('containers on cgroup v2', () => {
   const scratch = mkdtempSync(join(tmpdir(), 'gantry-uml-'));
-  let seen: Seen;
+  let seen: GuestObservations;
 
   beforeAll(async () => {
     await build({
@@ -70,7 +70,7 @@ describe('containers on cgroup v2', () => {
     });
     const guest = `${process.execPath} ${scratch}/guest.mjs ${scratch}`;
     await bootGuest(scratch, guest, { memory: '1024M', timeout: 280_000 });
-    seen = JSON.parse(readFileSync(join(scratch, 'seen.json'), 'utf8')) as Seen;
+    seen = JSON.parse(readFileSync(join(scratch, 'seen.json'), 'utf8')) as GuestObservations;
   });
   afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 

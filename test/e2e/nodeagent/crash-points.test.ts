@@ -16,16 +16,23 @@ import { connect, type HttpClient } from '../../../client/http-client.ts';
 import { writeJson } from '../../../cluster/host/json-file.ts';
 import { isAlive, signal } from '../../../cluster/host/process-identity.ts';
 import { clusterHome } from '../../../cluster/local/cluster-home.ts';
-import { partsOf } from '../../../cluster/local/parts.ts';
+import { componentsOf } from '../../../cluster/local/parts.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { LocalCluster } from '../local-cluster.ts';
 import { nodeTraces } from '../node-traces.ts';
-import { crashPoints as allPoints, type CrashPoint, isTelling, nameOf, phases } from './crash-points.ts';
+import {
+  crashPoints as allPoints,
+  type CrashPoint,
+  isRepresentative,
+  nameOf,
+  phases,
+} from './crash-points.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
 const bundle = join(root, `dist-crash-${process.pid}.tmp`);
 const cluster = new LocalCluster('crash');
-const crashPoints = process.env['GANTRY_CRASH_POINTS'] === 'all' ? allPoints : allPoints.filter(isTelling);
+const crashPoints =
+  process.env['GANTRY_CRASH_POINTS'] === 'all' ? allPoints : allPoints.filter(isRepresentative);
 const freeNodes = ['n1', 'n2', 'n3'];
 const waiting: ((node: string) => void)[] = [];
 /** The agent processes that this test started, by node. */
@@ -85,7 +92,7 @@ async function takeAgents(): Promise<void> {
 function startAgent(node: string, crashAt = ''): ChildProcess {
   const { name, environment } = cluster;
   const home = clusterHome(name, { home: '', gantryHome: environment['GANTRY_HOME'] ?? '', isRoot: true });
-  const parts = partsOf(home, cluster.record, { node: process.execPath, dist: bundle });
+  const parts = componentsOf(home, cluster.record, { node: process.execPath, dist: bundle });
   const part = parts.find((each) => each.name === `node-${node}`);
   if (!part?.logFile) throw new Error(`${node} has no agent`);
   const log = openSync(part.logFile, 'a');

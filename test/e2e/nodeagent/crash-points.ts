@@ -46,7 +46,7 @@ function through(phase: Phase, step: string, life?: string): CrashPoint[] {
 /**
  * The representative crash points. The others behave much like a neighbour, so the default run skips them.
  */
-const telling: ReadonlySet<string> = new Set([
+const representativePoints: ReadonlySet<string> = new Set([
   'before hook.network',
   'before hook.fence',
   'after records.save (starting)',
@@ -62,8 +62,8 @@ const telling: ReadonlySet<string> = new Set([
 ]);
 
 /** Returns whether the default run includes the point. Set GANTRY_CRASH_POINTS=all to run every point. */
-export function isTelling(point: CrashPoint): boolean {
-  return point.moment === 'during' || telling.has(nameOf(point));
+export function isRepresentative(point: CrashPoint): boolean {
+  return point.moment === 'during' || representativePoints.has(nameOf(point));
 }
 
 export const crashPoints: readonly CrashPoint[] = [

@@ -19,7 +19,7 @@ import { rotateLog } from '../../../nodeagent/logs/log-rotation.ts';
 import { makeNetworkNamespace } from '../../../nodeagent/network/network-namespace.ts';
 import { networkDirectory, unmountTaskNetworks } from '../../../nodeagent/network/task-networks.ts';
 import { CriRuntime } from '../../../nodeagent/runtime/cri/cri-runtime.ts';
-import { usualSecurity } from '../../../nodeagent/runtime/oci/config-json.ts';
+import { defaultSecurity } from '../../../nodeagent/runtime/oci/config-json.ts';
 import { OciRuntime } from '../../../nodeagent/runtime/oci/oci-runtime.ts';
 import { PrivateFileScan } from '../../../nodeagent/runtime/oci/private-file-scan.ts';
 import { identify, isRunning } from '../../../nodeagent/runtime/process-id.ts';
@@ -396,11 +396,11 @@ describe.each([
       'grep -E "^(CapEff|CapBnd|NoNewPrivs|Seccomp):" /proc/self/status; id -u; id -G',
       {
         user: { uid: 0, gid: 7 },
-        security: { ...usualSecurity, groups: [2000] },
+        security: { ...defaultSecurity, groups: [2000] },
       },
     );
     await exitOf(cid);
-    const bits = usualSecurity.capabilities.map(
+    const bits = defaultSecurity.capabilities.map(
       (name) => 1n << BigInt(capabilityNames.indexOf(name.slice(4))),
     );
     const mask = bits

@@ -12,7 +12,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { systemClock } from '../../../lib/clock.ts';
 import { buildBusyboxImage } from '../../../nodeagent/images/archives/busybox-image.ts';
 import { sha256 } from '../../../nodeagent/images/image-manifest.ts';
-import { type ImageAnswer, ImagePuller } from '../../../nodeagent/images/image-puller.ts';
+import { type EnsureImageResult, ImagePuller } from '../../../nodeagent/images/image-puller.ts';
 import { blobPath } from '../../../nodeagent/images/image-store.ts';
 import type { Credential } from '../../../nodeagent/images/registry/credentials.ts';
 import { registriesOf } from '../../../nodeagent/images/registry/registries.ts';
@@ -50,7 +50,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-function pull(image: string, logins: Credential[] = []): Promise<ImageAnswer> {
+function pull(image: string, logins: Credential[] = []): Promise<EnsureImageResult> {
   const request = { owner: image, image, logins: async () => logins, wake: () => {}, onEvent: () => {} };
   return eventually('the pull ends', async () => {
     const answer = await puller.ensure(request);

@@ -12,7 +12,7 @@ import { makeNetworkNamespace } from '../../../nodeagent/network/network-namespa
 import { networkDirectory, unmountTaskNetworks } from '../../../nodeagent/network/task-networks.ts';
 import { OciRuntime } from '../../../nodeagent/runtime/oci/oci-runtime.ts';
 import { makeSkeleton } from '../../../nodeagent/runtime/oci/root-filesystem.ts';
-import type { ContainerSpec, Refusal } from '../../../nodeagent/runtime/runtime.ts';
+import type { ContainerSpec, ContainerStartFailure } from '../../../nodeagent/runtime/runtime.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { tracesOf } from './machine-traces.ts';
 
@@ -60,7 +60,10 @@ describe.each(runcs)('containers of %s', (runc) => {
   });
 
   /** Runs the command in a container and returns its output, or the reason why it cannot start. */
-  async function says(args: string[], changes: Partial<ContainerSpec> = {}): Promise<string | Refusal> {
+  async function says(
+    args: string[],
+    changes: Partial<ContainerSpec> = {},
+  ): Promise<string | ContainerStartFailure> {
     const cid = `c-${count++}`;
     const logPath = join(rootDirectory, `${cid}.log`);
     const refusal = await runtime.create({

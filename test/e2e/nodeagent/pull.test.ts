@@ -12,7 +12,7 @@ import { exportImage } from '../../../nodeagent/images/archives/image-export.ts'
 import { loadImage } from '../../../nodeagent/images/archives/image-load.ts';
 import { collectImages } from '../../../nodeagent/images/image-collection.ts';
 import {
-  type ImageAnswer,
+  type EnsureImageResult,
   ImagePuller,
   type ImageRequest,
   type PullerOptions,
@@ -47,7 +47,7 @@ const pullerFor = (options: Partial<PullerOptions> = {}): ImagePuller =>
 const app = (tag: string): string => `${registry.host}/team/app:${tag}`;
 
 /** Polls the puller until the pull has succeeded or failed. */
-async function outcome(puller: ImagePuller, request: Partial<ImageRequest>): Promise<ImageAnswer> {
+async function outcome(puller: ImagePuller, request: Partial<ImageRequest>): Promise<EnsureImageResult> {
   const events: string[] = [];
   const asked: ImageRequest = {
     owner: 'task/main',

@@ -4,12 +4,12 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { balanced } from '../../../api/kinds/services/load-balancer.ts';
+import { withLoadBalancerAddresses } from '../../../api/kinds/services/load-balancer.ts';
 import type { Client } from '../../../client/client.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { runCommand, tryCommand } from '../../../nodeagent/command.ts';
-import { AnsweredAddresses } from '../../../nodeagent/network/l2-announcer/answered-addresses.ts';
+import { L2Announcer } from '../../../nodeagent/network/l2-announcer/answered-addresses.ts';
 import type { ServiceData } from '../../../nodeagent/network/service-data.ts';
 import { ServiceProxy } from '../../../nodeagent/network/service-proxy.ts';
 import { refuseServiceAddresses } from '../../../nodeagent/network/service-route.ts';
@@ -173,12 +173,16 @@ const rival = async (change: string): Promise<void> => {
 const answering = {
   ...data,
   services: () => [
-    balanced(balancer('contested', contested[0], {}), { addresses: contested, node: options.node }, 0),
+    withLoadBalancerAddresses(
+      balancer('contested', contested[0], {}),
+      { addresses: contested, node: options.node },
+      0,
+    ),
   ],
 };
 /** Starts the announcer once, and reports for each contested address whether this node took it. */
 async function answer({ isHeard }: { isHeard: boolean }): Promise<string> {
-  const answered = new AnsweredAddresses({ ...options, data: answering, clock: systemClock });
+  const answered = new L2Announcer({ ...options, data: answering, clock: systemClock });
   if (isHeard) answered.heard();
   await answered.start();
   const had = await ip('address', 'show');

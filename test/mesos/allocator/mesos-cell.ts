@@ -1,7 +1,7 @@
 import type { ResourceAmounts } from '../../../api/meta/quantity.ts';
 import { seededRandom } from '../../../lib/random.ts';
 import { Allocator, type AllocatorOptions } from '../../../mesos/allocator/allocator.ts';
-import type { OfferedRoom } from '../../../mesos/allocator/offered-room.ts';
+import type { OfferedResources } from '../../../mesos/allocator/offered-room.ts';
 
 const mebibyte = 1024 ** 2;
 
@@ -15,12 +15,12 @@ export function amountsOf(text: string): ResourceAmounts {
  * An allocator test fixture in the terms of Mesos's own tests: a test adds agents and frameworks, and checks
  * which framework is offered each agent.
  */
-export class MesosCell {
+export class AllocatorFixture {
   #nowMs = 0;
   readonly allocator: Allocator;
   readonly total: ResourceAmounts = { cpu: 0, memory: 0 };
   /** The outstanding offers. */
-  readonly offers = new Set<OfferedRoom>();
+  readonly offers = new Set<OfferedResources>();
 
   constructor(options: Partial<AllocatorOptions> = {}) {
     this.allocator = new Allocator({

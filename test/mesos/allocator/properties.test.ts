@@ -1,21 +1,21 @@
 import { describe, expect, it } from 'vitest';
 import { type Random, seededRandom } from '../../../lib/random.ts';
-import type { OfferedRoom } from '../../../mesos/allocator/offered-room.ts';
-import { amountsOf, MesosCell } from './mesos-cell.ts';
+import type { OfferedResources } from '../../../mesos/allocator/offered-room.ts';
+import { amountsOf, AllocatorFixture } from './mesos-cell.ts';
 
 const seeds = Array.from({ length: 10 }, (_, seed) => seed);
 const roles = ['*', 'research', 'research/crawl', 'web', 'web/shop', 'batch'];
 
 /** Performs random master operations on the allocator and tracks the outstanding offers. */
 class RandomMaster {
-  readonly cell: MesosCell;
+  readonly cell: AllocatorFixture;
   readonly random: Random;
   readonly free = new Map<string, number>();
-  readonly out = new Set<OfferedRoom>();
+  readonly out = new Set<OfferedResources>();
 
   constructor(seed: number) {
     this.random = seededRandom(seed);
-    this.cell = new MesosCell({ random: this.random, offerTimeoutMs: 5000 });
+    this.cell = new AllocatorFixture({ random: this.random, offerTimeoutMs: 5000 });
     this.cell.allocator.setQueues([
       { name: 'research', weight: 2, guaranteed: { cpu: 8000 }, limit: { cpu: 20_000 } },
       { name: 'web', weight: 1, guaranteed: {}, limit: {} },
@@ -61,7 +61,7 @@ class RandomMaster {
     this.cell.allocator.removeNode(node);
   }
 
-  #answer(offer: OfferedRoom): void {
+  #answer(offer: OfferedResources): void {
     this.out.delete(offer);
     this.cell.allocator.giveBack(offer, { refuseSeconds: this.below(3) });
   }
@@ -88,7 +88,7 @@ describe('the allocator under random conditions', () => {
 
   it.each(seeds)('does not let idle frameworks starve a busy one (seed %i)', (seed) => {
     const random = seededRandom(seed);
-    const cell = new MesosCell({ random, offerTimeoutMs: 3000 });
+    const cell = new AllocatorFixture({ random, offerTimeoutMs: 3000 });
     for (let at = 0; at < 5; at++) cell.addAgent(`n${at} 4/4096`);
     const idle = Array.from({ length: 10 }, (_, at) => `idle${at}`);
     for (const framework of idle) cell.addFramework(`${framework} ${roles[Math.floor(random.next() * 6)]}`);

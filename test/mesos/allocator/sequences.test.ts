@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { amountsOf, MesosCell } from './mesos-cell.ts';
+import { amountsOf, AllocatorFixture } from './mesos-cell.ts';
 
 const interval = 1000;
 
@@ -12,7 +12,7 @@ describe('the worked example of the DRF paper', () => {
   const tasks: Record<string, string> = { A: '1/4', B: '3/1' };
 
   it('gives A three tasks and B two, so that both have a dominant share of two thirds', () => {
-    const cell = new MesosCell();
+    const cell = new AllocatorFixture();
     cell.addFramework('A A');
     cell.addAgent(`node ${total}`);
     // Both shares are zero, and the paper starts with B. Give A an earlier offer, so that B wins the tie.
@@ -48,7 +48,7 @@ describe('the worked example of the DRF paper', () => {
 
 describe("the allocator, in the scenarios of Mesos's tests,", () => {
   it('offers each new agent to the role with the lowest share, then to its framework with the lowest share', () => {
-    const cell = new MesosCell();
+    const cell = new AllocatorFixture();
     const rows = [
       // Columns: new framework, new agent, expected offer, share of role1, share of role2.
       ['framework1 role1', 'agent1 2/1024', 'framework1 agent1', '1.00', '0.00'],
@@ -65,7 +65,7 @@ describe("the allocator, in the scenarios of Mesos's tests,", () => {
   });
 
   it('offers one agent to each framework when their numbers are equal', () => {
-    const cell = new MesosCell();
+    const cell = new AllocatorFixture();
     cell.addAgent('agent1 2/1024');
     cell.addAgent('agent2 2/1024');
     cell.addFramework('framework1 role1');
@@ -77,7 +77,7 @@ describe("the allocator, in the scenarios of Mesos's tests,", () => {
   });
 
   it('alternates between two frameworks that decline every offer', () => {
-    const cell = new MesosCell();
+    const cell = new AllocatorFixture();
     cell.addFramework('framework1 *');
     cell.addFramework('framework2 *');
     cell.addAgent('agent 2/1024');
@@ -91,7 +91,7 @@ describe("the allocator, in the scenarios of Mesos's tests,", () => {
   });
 
   it('does not repeat a declined offer until its filter of two intervals expires', () => {
-    const cell = new MesosCell();
+    const cell = new AllocatorFixture();
     cell.addFramework('framework role');
     cell.addAgent('agent 1/512');
     expect(cell.offer()).toBe('framework agent');
@@ -103,7 +103,7 @@ describe("the allocator, in the scenarios of Mesos's tests,", () => {
   });
 
   it('applies a decline filter for at least one allocation, however short its duration', () => {
-    const cell = new MesosCell();
+    const cell = new AllocatorFixture();
     cell.addFramework('framework1 role');
     cell.addAgent('agent1 1/512');
     cell.offer();
@@ -125,8 +125,8 @@ describe("the allocator, in the scenarios of Mesos's tests,", () => {
 });
 
 describe("a role's guaranteed quota, in the scenarios of Mesos's tests,", () => {
-  function cellWith(guaranteed: string, limit: string | undefined = undefined): MesosCell {
-    const cell = new MesosCell();
+  function cellWith(guaranteed: string, limit: string | undefined = undefined): AllocatorFixture {
+    const cell = new AllocatorFixture();
     const terms = { weight: 1, limit: limit === undefined ? {} : amountsOf(limit) };
     cell.allocator.setQueues([{ name: 'quota', ...terms, guaranteed: amountsOf(guaranteed) }]);
     cell.addFramework('framework1 quota');
@@ -182,7 +182,7 @@ describe("a role's guaranteed quota, in the scenarios of Mesos's tests,", () => 
   });
 
   it('is not needed to prevent starvation by a framework that declines without a filter', () => {
-    const cell = new MesosCell();
+    const cell = new AllocatorFixture();
     cell.addFramework('framework1 quota');
     cell.addAgent('agent1 1/512');
     cell.offer();

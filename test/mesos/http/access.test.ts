@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Client } from '../../../client/client.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { admission, parseCredentials, parseListenAddress } from '../../../mesos/http/access.ts';
+import { requestAuthenticator, parseCredentials, parseListenAddress } from '../../../mesos/http/access.ts';
 import { addressInfo, hostAndPort } from '../../../mesos/http/address.ts';
 import { serveMesos } from '../../../mesos/serve.ts';
 
 const basic = (text: string) => ({ authorization: `Basic ${Buffer.from(text).toString('base64')}` });
 
 describe('a master without credentials', () => {
-  const admit = admission(undefined);
+  const admit = requestAuthenticator(undefined);
 
   it.each(['127.0.0.1:5050', 'localhost:5050', '[::1]:5050', '127.0.0.2'])(
     'accepts the Host header %s',
@@ -70,7 +70,7 @@ describe('credentials', () => {
   );
 
   it('authenticate a principal', () => {
-    const admit = admission(given);
+    const admit = requestAuthenticator(given);
     expect(admit(basic('marathon:s3cret'))).toBe('marathon');
     expect(admit(basic('aurora:pass:word'))).toBe('aurora');
     for (const headers of [

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../../client/client.ts';
 import { RecordReader } from '../../../client/mesos/record-io.ts';
 import { decodeMessage, encodeMessage } from '../../../client/mesos/wire.ts';
-import type { AnswerStream, MesosRequest } from '../../../mesos/http/answer.ts';
+import type { ResponseStream, MesosRequest } from '../../../mesos/http/answer.ts';
 import { MesosCluster, type TestScheduler } from '../mesos-cluster.ts';
 
 const path = '/api/v1/scheduler';
@@ -69,7 +69,7 @@ describe('the scheduler API', () => {
     expect(answer).toMatchObject({ status: 200, headers: { 'content-type': type } });
     const events: unknown[] = [];
     const reader = new RecordReader();
-    (answer.body as AnswerStream).connect({
+    (answer.body as ResponseStream).connect({
       write: (chunk) => {
         for (const record of reader.read(chunk)) events.push(decodeMessage('scheduler.Event', type, record));
       },

@@ -1,8 +1,13 @@
 import { once } from 'node:events';
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { admission } from '../../../mesos/http/access.ts';
-import { type Connection, type MesosAnswer, type MesosRequest, Refusal } from '../../../mesos/http/answer.ts';
+import { requestAuthenticator } from '../../../mesos/http/access.ts';
+import {
+  type Connection,
+  type MesosResponse,
+  type MesosRequest,
+  MesosHttpError,
+} from '../../../mesos/http/answer.ts';
 import { listen, type MesosServer } from '../../../mesos/http/server.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { send, testAuthority } from '../../kit/test-authority.ts';
@@ -16,7 +21,7 @@ describe("the master's HTTP server", () => {
     server = await listen({
       host: '127.0.0.1',
       port: 0,
-      admit: admission(undefined),
+      admit: requestAuthenticator(undefined),
       answer: async (request) => {
         asked.push(request);
         if (request.path !== '/stream') return { status: 202 };
@@ -74,7 +79,7 @@ describe("the master's HTTP server", () => {
       host: '127.0.0.1',
       port: 0,
       tls: { cert: Buffer.from(serving.certPem), key: Buffer.from(serving.keyPem) },
-      admit: admission(new Map([['marathon', 's3cret']])),
+      admit: requestAuthenticator(new Map([['marathon', 's3cret']])),
       answer: async ({ principal }) => ({ status: 200, body: `hello ${principal}` }),
     });
     const options = { port: secure.port, ca: authority.certPem, path: '/' };
@@ -100,15 +105,15 @@ describe("the master's HTTP server", () => {
 describe('the wire format of a master', () => {
   let server: MesosServer;
   let received: MesosRequest | undefined;
-  let response: MesosAnswer = { status: 202 };
+  let response: MesosResponse = { status: 202 };
   let isLocal = true;
   beforeAll(async () => {
     server = await listen({
       host: '127.0.0.1',
       port: 0,
-      admit: admission(undefined),
+      admit: requestAuthenticator(undefined),
       admitConnection: async () => {
-        if (!isLocal) throw new Refusal(403, 'not local');
+        if (!isLocal) throw new MesosHttpError(403, 'not local');
       },
       answer: async (request) => {
         received = request;

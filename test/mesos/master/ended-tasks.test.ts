@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Task } from '../../../api/kinds/resources.ts';
-import { EndedTasks } from '../../../mesos/master/ended-tasks.ts';
+import { TerminatedTaskCleanup } from '../../../mesos/master/ended-tasks.ts';
 import { MesosCluster, type TestScheduler } from '../mesos-cluster.ts';
 
 describe('a task of a framework', () => {
@@ -27,7 +27,7 @@ describe('a task of a framework', () => {
   });
 
   it('is retained after it ends, until newer ended tasks exceed the retention limit', async () => {
-    const ended = new EndedTasks({ client: mesos.cluster.client, kept: 2 });
+    const ended = new TerminatedTaskCleanup({ client: mesos.cluster.client, kept: 2 });
     for (const id of ['a', 'b', 'c']) {
       await mesos.report(`fw-${id}`, { terminated: { exitCode: 0 } }, 'Succeeded');
       await scheduler.update();

@@ -29,7 +29,7 @@ describe('a scheduler with a custom executor', () => {
     });
 
   /** Writes an executor's status update to the task, as the node agent does. */
-  async function say(name: string, said: Partial<TaskStatus>, phase: string): Promise<void> {
+  async function reportExecutorStatus(name: string, said: Partial<TaskStatus>, phase: string): Promise<void> {
     const uuid = Buffer.alloc(16, name + said.state).toString('base64');
     const executorStatus = JSON.stringify({ source: 'SOURCE_EXECUTOR', uuid, ...said });
     const body = { status: { phase, executorStatus } };
@@ -58,14 +58,14 @@ describe('a scheduler with a custom executor', () => {
     };
     const { get_executors } = JSON.parse(String((await mesos.master.answer(asked)).body));
     expect(get_executors.executors).toMatchObject([{ executor_info: executor, agent_id: { value: 'n1' } }]);
-    await say('fw-a', { state: 'TASK_RUNNING', data: 'aGk=' }, 'Running');
+    await reportExecutorStatus('fw-a', { state: 'TASK_RUNNING', data: 'aGk=' }, 'Running');
     expect(await scheduler.update()).toMatchObject({
       task_id: { value: 'a' },
       executor_id: { value: 'runner' },
       state: 'TASK_RUNNING',
       data: 'aGk=',
     });
-    await say('fw-a', { state: 'TASK_FINISHED' }, 'Succeeded');
+    await reportExecutorStatus('fw-a', { state: 'TASK_FINISHED' }, 'Succeeded');
     expect(await scheduler.update()).toMatchObject({ task_id: { value: 'a' }, state: 'TASK_FINISHED' });
   });
 

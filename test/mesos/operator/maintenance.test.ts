@@ -35,13 +35,13 @@ async function call(type: string, part: object = {}): Promise<unknown> {
 }
 
 const plan = (given: object[]) => call('UPDATE_MAINTENANCE_SCHEDULE', { schedule: { windows: given } });
-const heard = (type: string) =>
+const waitForEvent = (type: string) =>
   mesos.cluster.until(() => scheduler.events.find((event) => event.type === type));
 
 it("offers include the machine's scheduled unavailability, even after a master failover", async () => {
   const before = await scheduler.offer();
   expect(await plan(windows)).toBe('202');
-  expect(await heard('RESCIND')).toMatchObject({ rescind: { offer_id: before.id } });
+  expect(await waitForEvent('RESCIND')).toMatchObject({ rescind: { offer_id: before.id } });
   expect(await scheduler.offer()).toMatchObject({ unavailability });
   await mesos.kill(mesos.master);
   await mesos.addMaster();
@@ -52,18 +52,18 @@ it("offers include the machine's scheduled unavailability, even after a master f
 it('a framework with tasks on the machine gets an inverse offer, the operator sees its response, and a schedule change rescinds it', async () => {
   await scheduler.launch(await scheduler.offer());
   await plan(windows);
-  const event = await heard('INVERSE_OFFERS');
+  const event = await waitForEvent('INVERSE_OFFERS');
   const [asked] = event.type === 'INVERSE_OFFERS' ? event.inverse_offers.inverse_offers : [];
   expect(asked).toMatchObject({ agent_id: { value: 'n1' }, unavailability });
   scheduler.events.length = 0;
   await scheduler.call('DECLINE_INVERSE_OFFERS', { inverse_offer_ids: [asked?.id] });
-  await heard('INVERSE_OFFERS');
+  await waitForEvent('INVERSE_OFFERS');
   const statuses = [{ status: 'DECLINE', framework_id: { value: scheduler.id } }];
   expect(await call('GET_MAINTENANCE_STATUS')).toMatchObject({
     status: { draining_machines: [{ id: machines[0], statuses }] },
   });
   await plan([]);
-  await heard('RESCIND_INVERSE_OFFER');
+  await waitForEvent('RESCIND_INVERSE_OFFER');
 });
 
 it("starting maintenance deletes a machine's framework tasks, and stopping it resumes offers", async () => {

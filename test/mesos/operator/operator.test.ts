@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Framework, Node, Queue, Task } from '../../../api/kinds/resources.ts';
 import { RecordReader } from '../../../client/mesos/record-io.ts';
 import { decodeMessage, encodeMessage } from '../../../client/mesos/wire.ts';
-import type { AnswerStream, MesosAnswer } from '../../../mesos/http/answer.ts';
+import type { ResponseStream, MesosResponse } from '../../../mesos/http/answer.ts';
 import { MesosCluster, type TestScheduler } from '../mesos-cluster.ts';
 
 let mesos: MesosCluster;
@@ -46,7 +46,7 @@ afterEach(() => mesos.stop());
 const protobuf = 'application/x-protobuf';
 const json = { 'content-type': 'application/json' };
 
-async function ask(method: string, path: string, body: object = {}, headers = json): Promise<MesosAnswer> {
+async function ask(method: string, path: string, body: object = {}, headers = json): Promise<MesosResponse> {
   const [pathname = '', query = ''] = path.split('?');
   return mesos.master.answer({
     method,
@@ -245,7 +245,7 @@ it('an operator API subscriber receives the cluster state and then its changes',
   const reader = new RecordReader();
   const closers: (() => void)[] = [];
   let isOver = false;
-  (body as AnswerStream).connect({
+  (body as ResponseStream).connect({
     write: (record) => void events.push(...reader.read(record).map((one) => JSON.parse(String(one)))),
     end: () => {
       isOver = true;
@@ -272,7 +272,7 @@ it('an operator API subscriber receives the cluster state and then its changes',
 });
 
 describe('a protobuf client of the operator API', () => {
-  const post = (body: Buffer): Promise<MesosAnswer> =>
+  const post = (body: Buffer): Promise<MesosResponse> =>
     mesos.master.answer({
       method: 'POST',
       path: '/api/v1',
@@ -308,7 +308,7 @@ describe('a protobuf client of the operator API', () => {
     const events: unknown[] = [];
     const reader = new RecordReader();
     const closers: (() => void)[] = [];
-    ((await send({ type: 'SUBSCRIBE' })).body as AnswerStream).connect({
+    ((await send({ type: 'SUBSCRIBE' })).body as ResponseStream).connect({
       write: (record) =>
         void events.push(...reader.read(record).map((one) => decodeMessage('master.Event', protobuf, one))),
       end: () => {},

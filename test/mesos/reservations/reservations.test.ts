@@ -6,11 +6,11 @@ import { decodeMessage, encodeMessage } from '../../../client/mesos/wire.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { reservationController } from '../../../controllers/reservation/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
+import { SchedulerCluster } from '../../scheduler/scheduler-cell.ts';
 import { MesosCluster, type TestScheduler, taskInfo } from '../mesos-cluster.ts';
 
 let mesos: MesosCluster;
-let scheduling: SchedulerCell;
+let scheduling: SchedulerCluster;
 let runtime: ControllerRuntime;
 let web: TestScheduler;
 
@@ -19,7 +19,7 @@ beforeEach(async () => {
   const { clock, random, client } = mesos.cluster;
   const body = { status: { volumeDirectory: '/volumes' } };
   await client.patch(Node, { name: 'n1' }, { type: 'merge', body }, { subresource: 'status' });
-  scheduling = new SchedulerCell(mesos.cluster);
+  scheduling = new SchedulerCluster(mesos.cluster);
   scheduling.startScheduler();
   runtime = new ControllerRuntime({ logger: silentLogger, client, clock, random, component: 'test' });
   void runtime.add(reservationController).start();
@@ -40,7 +40,7 @@ const scalar = (name: string, value: number, more: Partial<Resource> = {}): Reso
 });
 const forWeb = { role: 'web', reservation: {} };
 const data = { persistence: { id: 'data' }, volume: { container_path: 'data', mode: 'RW' as const } };
-const kept = [scalar('cpus', 1, forWeb), scalar('mem', 64, forWeb), scalar('disk', 100, forWeb)];
+const reservedResources = [scalar('cpus', 1, forWeb), scalar('mem', 64, forWeb), scalar('disk', 100, forWeb)];
 const volume = scalar('disk', 100, { ...forWeb, disk: data });
 const operation = {
   reserve: (resources: Resource[]): Operation => ({ type: 'RESERVE', reserve: { resources } }),
@@ -68,9 +68,9 @@ const withVolume = (scheduler: TestScheduler) =>
 
 describe('a framework that reserves resources', () => {
   it('is offered its reserved resources, and other roles are not', async () => {
-    await accept(web, await web.offer(), operation.reserve(kept));
+    await accept(web, await web.offer(), operation.reserve(reservedResources));
     const offer = await withReserved(web, 3);
-    expect(reservedIn(offer)).toEqual(kept);
+    expect(reservedIn(offer)).toEqual(reservedResources);
     expect(offer.resources).toContainEqual(expect.objectContaining({ name: 'cpus', scalar: { value: 3 } }));
     const other = await mesos.scheduler({ name: 'other', role: 'db' });
     await web.call('DECLINE', { offer_ids: [offer.id], filters: { refuse_seconds: 3600 } });
@@ -80,14 +80,14 @@ describe('a framework that reserves resources', () => {
   });
 
   it('runs tasks on its reservation when all unreserved CPU is in use', async () => {
-    await accept(web, await web.offer(), operation.reserve(kept));
+    await accept(web, await web.offer(), operation.reserve(reservedResources));
     const rest = await withReserved(web, 3);
     const filler = [scalar('cpus', 3), scalar('mem', 64)];
     await web.launch(rest, { task_id: { value: 'filler' }, resources: filler });
     const offer = await offerWith(web, ({ resources = [] }) =>
       resources.every(({ name, role }) => name !== 'cpus' || role === 'web'),
     );
-    await web.launch(offer, { task_id: { value: 'own' }, resources: kept.slice(0, 2) });
+    await web.launch(offer, { task_id: { value: 'own' }, resources: reservedResources.slice(0, 2) });
     const own = await mesos.cluster.until(async () => {
       const { items } = await mesos.cluster.client.list(Task);
       return items.find(({ metadata, spec }) => metadata.name === 'fw-own' && spec.nodeName === 'n1');
@@ -96,7 +96,7 @@ describe('a framework that reserves resources', () => {
   });
 
   it('can combine reserved and unreserved resources in one task', async () => {
-    await accept(web, await web.offer(), operation.reserve(kept));
+    await accept(web, await web.offer(), operation.reserve(reservedResources));
     const resources = [scalar('cpus', 1, forWeb), scalar('cpus', 1), scalar('mem', 64, forWeb)];
     await web.launch(await withReserved(web, 3), { resources });
     await mesos.cluster.until(async () => (await scheduling.boundTasks()).some(({ spec }) => spec.unit));
@@ -106,9 +106,9 @@ describe('a framework that reserves resources', () => {
   });
 
   it('can unreserve them', async () => {
-    await accept(web, await web.offer(), operation.reserve(kept));
-    await accept(web, await withReserved(web, 3), operation.unreserve(kept.slice(0, 1)));
-    await accept(web, await withReserved(web, 2), operation.unreserve(kept.slice(1)));
+    await accept(web, await web.offer(), operation.reserve(reservedResources));
+    await accept(web, await withReserved(web, 3), operation.unreserve(reservedResources.slice(0, 1)));
+    await accept(web, await withReserved(web, 2), operation.unreserve(reservedResources.slice(1)));
     const offer = await withReserved(web, 0);
     expect(offer.resources).toContainEqual(expect.objectContaining({ name: 'cpus', scalar: { value: 4 } }));
     expect((await mesos.cluster.client.list(Reservation)).items).toEqual([]);
@@ -116,9 +116,9 @@ describe('a framework that reserves resources', () => {
 
   it('can reserve, create a volume and launch a task in one ACCEPT call', async () => {
     const offer = await web.offer();
-    const info = taskInfo(offer, { resources: [...kept.slice(0, 2), volume] });
+    const info = taskInfo(offer, { resources: [...reservedResources.slice(0, 2), volume] });
     const launch: Operation = { type: 'LAUNCH', launch: { task_infos: [info] } };
-    await accept(web, offer, operation.reserve(kept), operation.create(volume), launch);
+    await accept(web, offer, operation.reserve(reservedResources), operation.create(volume), launch);
     const task = await mesos.cluster.until(async () => {
       const { items } = await mesos.cluster.client.list(Task);
       return items.find(({ metadata, spec }) => metadata.name === 'fw-t1' && spec.nodeName === 'n1');
@@ -127,20 +127,20 @@ describe('a framework that reserves resources', () => {
   });
 
   it('keeps its volumes until it destroys them', async () => {
-    await accept(web, await web.offer(), operation.reserve(kept), operation.create(volume));
+    await accept(web, await web.offer(), operation.reserve(reservedResources), operation.create(volume));
     const offer = await withVolume(web);
     expect(reservedIn(offer)).toContainEqual(volume);
     const claims = async () => (await mesos.cluster.client.list(PersistentVolumeClaim)).items;
     expect(await claims()).toMatchObject([{ spec: { resources: { requests: { storage: '100Mi' } } } }]);
     await accept(web, offer, operation.destroy(volume));
-    expect(reservedIn(await withReserved(web, 3))).toEqual(kept);
+    expect(reservedIn(await withReserved(web, 3))).toEqual(reservedResources);
     await mesos.cluster.until(async () =>
       (await claims()).every(({ metadata }) => metadata.deletionTimestamp),
     );
   });
 
   it('keeps its reservations and volumes after a master failover', async () => {
-    await accept(web, await web.offer(), operation.reserve(kept), operation.create(volume));
+    await accept(web, await web.offer(), operation.reserve(reservedResources), operation.create(volume));
     await withVolume(web);
     await mesos.kill(mesos.master);
     const next = await mesos.addMaster();
@@ -182,7 +182,10 @@ describe('an operator', () => {
       void work.then((given) => (answer = given));
       return mesos.cluster.until(() => answer);
     };
-    expect(await answered(ask('RESERVE_RESOURCES', { agent_id, resources: kept }))).toEqual([202, '']);
+    expect(await answered(ask('RESERVE_RESOURCES', { agent_id, resources: reservedResources }))).toEqual([
+      202,
+      '',
+    ]);
     expect(await answered(ask('CREATE_VOLUMES', { agent_id, volumes: [volume] }))).toEqual([202, '']);
     expect(reservedIn(await withVolume(web))).toContainEqual(volume);
     const { body } = await mesos.master.answer({
@@ -195,15 +198,17 @@ describe('an operator', () => {
       { reserved_resources: { web: { cpus: 1, mem: 64 } }, unreserved_resources: { cpus: 3 } },
     ]);
     expect(await answered(ask('DESTROY_VOLUMES', { agent_id, volumes: [volume] }))).toEqual([202, '']);
-    expect(await answered(ask('UNRESERVE_RESOURCES', { agent_id, resources: kept }))).toEqual([202, '']);
+    expect(await answered(ask('UNRESERVE_RESOURCES', { agent_id, resources: reservedResources }))).toEqual([
+      202,
+      '',
+    ]);
     expect((await mesos.cluster.client.list(Reservation)).items).toEqual([]);
   });
 
   it('gets a specific error for an invalid reservation', async () => {
-    expect(await ask('RESERVE_RESOURCES', { agent_id: { value: 'n9' }, resources: kept })).toEqual([
-      400,
-      'No agent found with specified ID "n9"',
-    ]);
+    expect(
+      await ask('RESERVE_RESOURCES', { agent_id: { value: 'n9' }, resources: reservedResources }),
+    ).toEqual([400, 'No agent found with specified ID "n9"']);
     expect(await ask('RESERVE_RESOURCES', { agent_id, resources: [scalar('cpus', 1)] })).toEqual([
       400,
       'Resource cpus:1 is not dynamically reserved',
@@ -232,12 +237,17 @@ describe('an operation with an id', () => {
   };
 
   it('has its OPERATION_FINISHED update resent until it is acknowledged, even after a scheduler failover', async () => {
-    await accept(web, await web.offer(), named('keep', operation.reserve(kept)));
+    await accept(web, await web.offer(), named('keep', operation.reserve(reservedResources)));
     const status = await next(web);
     const { uuid, ...rest } = status;
     const operation_id = { value: 'keep' };
     const agent_id = { value: 'n1' };
-    expect(rest).toEqual({ operation_id, agent_id, state: 'OPERATION_FINISHED', converted_resources: kept });
+    expect(rest).toEqual({
+      operation_id,
+      agent_id,
+      state: 'OPERATION_FINISHED',
+      converted_resources: reservedResources,
+    });
     await web.call('ACKNOWLEDGE_OPERATION_STATUS', { agent_id, operation_id, uuid: 'AAAA' });
     expect(await next(web)).toEqual(status);
     const second = await mesos.scheduler({ role: 'web', id: { value: web.id } });
@@ -254,13 +264,13 @@ describe('an operation with an id', () => {
     await accept(web, offer, named('much', operation.reserve([scalar('cpus', 100, forWeb)])));
     const wrong = { operation_id: { value: 'much' }, state: 'OPERATION_ERROR' };
     expect(await next(web)).toEqual({ ...wrong, message: expect.stringMatching(/^Invalid RESERVE/) });
-    await accept(web, offer, named('much', operation.reserve(kept)));
+    await accept(web, offer, named('much', operation.reserve(reservedResources)));
     expect(await next(web)).toEqual({ ...wrong, message: expect.stringMatching(/invalid offers/) });
   });
 
   it('gets OPERATION_FAILED if its reservation is never fulfilled', async () => {
     await runtime.stop({ graceMs: 0 });
-    await accept(web, await web.offer(), named('keep', operation.reserve(kept)));
+    await accept(web, await web.offer(), named('keep', operation.reserve(reservedResources)));
     expect(await next(web)).toMatchObject({ state: 'OPERATION_FAILED', uuid: {} });
   });
 });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
 import type { TaskInfo, TaskStatus } from '../../../client/mesos/messages.ts';
 import { groupDraft, taskDraft } from '../../../mesos/tasks/task-draft.ts';
-import { isToEnd, lastStatusesOf, statusesOf } from '../../../mesos/tasks/task-statuses.ts';
+import { needsTermination, lastStatusesOf, statusesOf } from '../../../mesos/tasks/task-statuses.ts';
 import { info, launch, stored } from './tasks.ts';
 
 const startTime = '2026-01-01T00:00:01Z';
@@ -226,7 +226,7 @@ describe('a group', () => {
     const one = { ...running, name: 'task-0' };
     const task = group(one, { ...ended(0), name: 'task-1' });
     expect(statusesOf(task).map(({ state }) => state)).toEqual(['TASK_RUNNING', 'TASK_FINISHED']);
-    expect(isToEnd(task)).toBe(false);
-    expect(isToEnd(group(one, { ...ended(1), name: 'task-1' }))).toBe(true);
+    expect(needsTermination(task)).toBe(false);
+    expect(needsTermination(group(one, { ...ended(1), name: 'task-1' }))).toBe(true);
   });
 });

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Container } from '../../../api/kinds/tasks/task-spec.ts';
-import { chooseCpus, ownCpuCount } from '../../../nodeagent/cpus-and-devices/choose-cpus.ts';
+import { chooseCpus, exclusiveCpuCount } from '../../../nodeagent/cpus-and-devices/choose-cpus.ts';
 import { formatCpuList, parseCpuList } from '../../../nodeagent/cpus-and-devices/cpu-list.ts';
 
 /** Maps a CPU to its physical core. Each core has two threads: 0 and 4, 1 and 5, and so on. */
@@ -49,7 +49,7 @@ describe('the exclusive CPUs of a container', () => {
     [0, [{ requests: { cpu: '1', memory: '1Gi' }, limits: { cpu: '2', memory: '1Gi' } }]],
   ])('number %i for the first container of %j', (count, all) => {
     const containers = all.map((resources, index): Container => ({ name: `c${index}`, resources }));
-    expect(ownCpuCount({ containers }, containers[0]!)).toBe(count);
+    expect(exclusiveCpuCount({ containers }, containers[0]!)).toBe(count);
   });
 });
 

@@ -3,7 +3,7 @@ import {
   type Candidate,
   decideEviction,
   type EvictionView,
-  noMemory,
+  initialEvictionState,
   rank,
 } from '../../../nodeagent/eviction/decide-eviction.ts';
 import { parseThresholds } from '../../../nodeagent/eviction/thresholds.ts';
@@ -85,7 +85,7 @@ describe('eviction order', () => {
 describe('an eviction', () => {
   it('by a hard threshold has no grace period, and names the resource that is low', () => {
     const tasks = [candidate('a', { memoryBytes: 64 * mebibyte, requestedMemoryBytes: 32 * mebibyte })];
-    const { evict, pressures } = decideEviction(view({ tasks }), noMemory);
+    const { evict, pressures } = decideEviction(view({ tasks }), initialEvictionState);
     expect(evict).toEqual({
       uid: 'a',
       graceSeconds: 0,
@@ -96,7 +96,7 @@ describe('an eviction', () => {
   });
 
   it('waits until the previously evicted task has terminated', () => {
-    expect(decideEviction(view({ leaving: 'at once' }), noMemory).evict).toBeUndefined();
+    expect(decideEviction(view({ leaving: 'at once' }), initialEvictionState).evict).toBeUndefined();
   });
 
   it('by a hard threshold cuts short the grace period of a terminating task that ranks first', () => {
@@ -104,15 +104,17 @@ describe('an eviction', () => {
       candidate('leaving', { isEnding: true, memoryBytes: 9 * mebibyte }),
       candidate('staying', { memoryBytes: 5 * mebibyte }),
     ];
-    const { evict } = decideEviction(view({ tasks, leaving: 'in time' }), noMemory);
+    const { evict } = decideEviction(view({ tasks, leaving: 'in time' }), initialEvictionState);
     expect(evict).toMatchObject({ uid: 'leaving', graceSeconds: 0 });
     const thresholds = parseThresholds({
       ...nothing,
       soft: 'memory.available<20%',
       softGrace: 'memory.available=0s',
     });
-    expect(decideEviction(view({ tasks, thresholds }), noMemory).evict?.uid).toBe('staying');
-    expect(decideEviction(view({ tasks, thresholds, leaving: 'in time' }), noMemory).evict).toBeUndefined();
+    expect(decideEviction(view({ tasks, thresholds }), initialEvictionState).evict?.uid).toBe('staying');
+    expect(
+      decideEviction(view({ tasks, thresholds, leaving: 'in time' }), initialEvictionState).evict,
+    ).toBeUndefined();
   });
 
   it('by a hard threshold precedes one by a soft threshold on another signal', () => {
@@ -123,7 +125,7 @@ describe('an eviction', () => {
       softGrace: 'memory.available=0s',
     });
     const observations = { ...free(50), 'pid.available': { available: 5, capacity: 100 } };
-    const { evict } = decideEviction(view({ thresholds, observations }), noMemory);
+    const { evict } = decideEviction(view({ thresholds, observations }), initialEvictionState);
     expect(evict?.message).toMatch(/low on pid\.available/);
   });
 
@@ -133,7 +135,7 @@ describe('an eviction', () => {
       soft: 'memory.available<20%',
       softGrace: 'memory.available=1m30s',
     });
-    const first = decideEviction(view({ thresholds }), noMemory);
+    const first = decideEviction(view({ thresholds }), initialEvictionState);
     expect(first.evict).toBeUndefined();
     expect(first.pressures.size).toBe(0);
     const later = decideEviction(view({ thresholds, nowMs: 91_000 }), first.memory);
@@ -149,8 +151,10 @@ describe('an eviction', () => {
       hard: 'memory.available<100Mi',
       minimumReclaim: 'memory.available=50Mi',
     });
-    expect(decideEviction(view({ thresholds, observations: free(120) }), noMemory).evict).toBeUndefined();
-    const { memory } = decideEviction(view({ thresholds }), noMemory);
+    expect(
+      decideEviction(view({ thresholds, observations: free(120) }), initialEvictionState).evict,
+    ).toBeUndefined();
+    const { memory } = decideEviction(view({ thresholds }), initialEvictionState);
     expect(decideEviction(view({ thresholds, observations: free(120) }), memory).evict).toBeDefined();
     expect(decideEviction(view({ thresholds, observations: free(150) }), memory).evict).toBeUndefined();
   });
@@ -159,9 +163,12 @@ describe('an eviction', () => {
     const thresholds = parseThresholds({ ...nothing, hard: 'nodefs.available<10%' });
     const observations = { 'nodefs.available': { available: 5, capacity: 100 } };
     const disk = { thresholds, observations };
-    expect(decideEviction(view(disk), noMemory)).toMatchObject({ reclaimDisk: true });
-    expect(decideEviction(view(disk), noMemory).evict).toBeUndefined();
-    const { reclaimDisk, evict } = decideEviction(view({ ...disk, isDiskReclaimed: true }), noMemory);
+    expect(decideEviction(view(disk), initialEvictionState)).toMatchObject({ reclaimDisk: true });
+    expect(decideEviction(view(disk), initialEvictionState).evict).toBeUndefined();
+    const { reclaimDisk, evict } = decideEviction(
+      view({ ...disk, isDiskReclaimed: true }),
+      initialEvictionState,
+    );
     expect(reclaimDisk).toBe(false);
     expect(evict?.message).toMatch(/low on nodefs\.available: .* less than 10%/);
   });
@@ -169,14 +176,14 @@ describe('an eviction', () => {
   it('for memory pressure does not wait for disk garbage collection', () => {
     const thresholds = parseThresholds({ ...nothing, hard: 'memory.available<100Mi,nodefs.available<10%' });
     const observations = { ...free(50), 'nodefs.available': { available: 5, capacity: 100 } };
-    const decision = decideEviction(view({ thresholds, observations }), noMemory);
+    const decision = decideEviction(view({ thresholds, observations }), initialEvictionState);
     expect(decision).toMatchObject({ reclaimDisk: true, evict: { uid: 'a' } });
   });
 });
 
 describe('a pressure condition', () => {
   it('stays set for the transition period after it was last observed', () => {
-    const { memory } = decideEviction(view(), noMemory);
+    const { memory } = decideEviction(view(), initialEvictionState);
     const past = { observations: free(900) };
     expect(decideEviction(view({ ...past, nowMs: 200_000 }), memory).pressures.size).toBe(1);
     expect(decideEviction(view({ ...past, nowMs: 302_000 }), memory).pressures.size).toBe(0);

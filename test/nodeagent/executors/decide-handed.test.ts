@@ -1,7 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
-import { decideHanded, patienceMs, type Situation } from '../../../nodeagent/executors/decide-handed.ts';
-import { type HandedTask, newHandedTask, say } from '../../../nodeagent/executors/handed-task.ts';
+import {
+  decideHanded,
+  executorArrivalTimeoutMs,
+  type ExecutorsState,
+} from '../../../nodeagent/executors/decide-handed.ts';
+import {
+  type HandedTask,
+  newHandedTask,
+  queueStatusUpdate,
+} from '../../../nodeagent/executors/handed-task.ts';
 import type { TaskRecord } from '../../../nodeagent/task/task-record.ts';
 import { record, task } from '../../kit/nodeagent-objects.ts';
 
@@ -19,7 +27,7 @@ function handed(name: string, executor: Partial<Task['spec']['executor']> = {}):
   return newHandedTask(task({ metadata: { name, uid: name }, spec }), 0);
 }
 
-function decide(tasks: HandedTask[], changes: Partial<Situation> = {}) {
+function decide(tasks: HandedTask[], changes: Partial<ExecutorsState> = {}) {
   return decideHanded({ handed: tasks, records: [executor], isListening: () => true, nowMs: 0, ...changes });
 }
 
@@ -91,7 +99,7 @@ describe('a task that runs in an executor', () => {
 
   it('is lost if no executor with that name appears in time', () => {
     expect(decide([handed('one')], { records: [] })).toEqual([{ do: 'wait' }]);
-    const lost = decide([handed('one')], { records: [], nowMs: patienceMs });
+    const lost = decide([handed('one')], { records: [], nowMs: executorArrivalTimeoutMs });
     expect(lost).toMatchObject([{ do: 'end', verdict: { state: 'TASK_LOST' } }]);
   });
 
@@ -146,7 +154,7 @@ describe('a task that runs in an executor', () => {
       { ...status, state: 'TASK_KILLED' as const, uuid: 'b' },
       { ...status, uuid: 'c' },
     ])
-      say(one, next);
+      queueStatusUpdate(one, next);
     expect(one.said.map(({ uuid }) => uuid)).toEqual(['a', 'b']);
     expect(decide([one])).toEqual([]);
   });

@@ -5,7 +5,7 @@ import { endText, isHeldBy } from '../../../client/transport/socket-owner.ts';
 import { callProblem } from '../../../nodeagent/executors/call-checks.ts';
 import { endpointFor } from '../../../nodeagent/executors/endpoint.ts';
 import { executorVariables } from '../../../nodeagent/executors/executor-environment.ts';
-import { withRoomFor } from '../../../nodeagent/executors/executor-room.ts';
+import { withTaskResources } from '../../../nodeagent/executors/executor-room.ts';
 import { handedStatus } from '../../../nodeagent/executors/handed-status.ts';
 import { newHandedTask } from '../../../nodeagent/executors/handed-task.ts';
 import { MessageBox } from '../../../nodeagent/executors/message-box.ts';
@@ -61,11 +61,11 @@ it("an executor's resources grow by those of its tasks, with limits only where i
       ],
     },
   });
-  expect(withRoomFor(executor, [guest, guest]).spec.containers[0]?.resources).toEqual({
+  expect(withTaskResources(executor, [guest, guest]).spec.containers[0]?.resources).toEqual({
     requests: { cpu: '2100m', memory: '160Mi' },
     limits: { memory: '160Mi', pids: '3072' },
   });
-  expect(withRoomFor(executor, [])).toBe(executor);
+  expect(withTaskResources(executor, [])).toBe(executor);
 });
 
 it('each executor on a machine gets its own loopback address', () => {

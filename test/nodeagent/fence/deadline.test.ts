@@ -7,7 +7,7 @@ import { describe, expect, test } from 'vitest';
 import type { Lease } from '../../../api/kinds/resources.ts';
 import {
   type Heartbeat,
-  hearingOf,
+  heartbeatStateOf,
   observeHeartbeat,
 } from '../../../controllers/node-lifecycle/heartbeats.ts';
 import {
@@ -90,7 +90,7 @@ function play(
     const lease = { spec: { renewTime: `${seen}`, leaseDurationSeconds: leaseSeconds } } as unknown as Lease;
     const nowMs = now * planeRate * 1000;
     heartbeat = observeHeartbeat('uid', lease, { before: heartbeat, nowMs });
-    if (hearingOf(heartbeat, nowMs) === 'silent')
+    if (heartbeatStateOf(heartbeat, nowMs) === 'silent')
       return { killedAt: killedAt ?? Number.POSITIVE_INFINITY, givenUpAt: now };
   }
 }

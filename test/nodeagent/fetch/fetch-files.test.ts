@@ -10,7 +10,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { VirtualClock } from '../../../lib/clock.ts';
 import { fetchFiles } from '../../../nodeagent/fetch/fetch-files.ts';
 import { cachedCopy } from '../../../nodeagent/fetch/file-cache.ts';
-import { fileWishes } from '../../../nodeagent/fetch/file-wish.ts';
+import { parseFetchRequests } from '../../../nodeagent/fetch/file-wish.ts';
 
 const files = new Map<string, Buffer>();
 const asked: string[] = [];
@@ -52,7 +52,10 @@ beforeEach(async () => {
 afterEach(() => rm(directory, { recursive: true }));
 
 function run(...words: string[]): Promise<void> {
-  return fetchFiles(fileWishes(words), { directory: sandbox, tell: (message) => void told.push(message) });
+  return fetchFiles(parseFetchRequests(words), {
+    directory: sandbox,
+    tell: (message) => void told.push(message),
+  });
 }
 
 /** Archive entries for an executable and a symbolic link to it. */
@@ -141,7 +144,7 @@ describe('files for a task', () => {
     mkdirSync(cache);
     const keep = { directory: cache, maxBytes: 6, clock };
     const fetchKept = (name: string) =>
-      fetchFiles(fileWishes(['--cache', '--extract', `http://${address}/${name}`]), {
+      fetchFiles(parseFetchRequests(['--cache', '--extract', `http://${address}/${name}`]), {
         directory: sandbox,
         cached: (from) => cachedCopy(from, 'x', keep),
         tell: () => {},
@@ -162,7 +165,7 @@ describe('files for a task', () => {
     [['--output=../a', '/etc/a'], 'must be a relative path inside the working directory'],
     [['--rename', '/a'], 'unknown option --rename'],
   ])('are rejected with a clear error: %j', (words, message) => {
-    expect(() => fileWishes(words)).toThrow(message);
+    expect(() => parseFetchRequests(words)).toThrow(message);
   });
 });
 

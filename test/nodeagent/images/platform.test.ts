@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { PlatformManifest } from '../../../nodeagent/images/image-manifest.ts';
-import { manifestsForHere, platformsHere } from '../../../nodeagent/images/platform.ts';
+import { compatibleManifests, supportedPlatforms } from '../../../nodeagent/images/platform.ts';
 
 const descriptor = { mediaType: 'm', digest: 'd', size: 1 };
 const entry = (text: string): PlatformManifest => {
@@ -13,8 +13,8 @@ const nameOf = ({ platform }: PlatformManifest): string =>
 
 const v2 = 'cx16 lahf_lm popcnt sse4_1 sse4_2 ssse3';
 const v3 = `${v2} avx avx2 bmi1 bmi2 f16c fma abm movbe xsave`;
-const machine = (name: string, flags = ''): ReturnType<typeof platformsHere> =>
-  platformsHere(name, () => `processor\t: 0\nflags\t\t: fpu ${flags}\n`);
+const machine = (name: string, flags = ''): ReturnType<typeof supportedPlatforms> =>
+  supportedPlatforms(name, () => `processor\t: 0\nflags\t\t: fpu ${flags}\n`);
 
 describe('with a multi-platform image', () => {
   const made = [
@@ -33,17 +33,17 @@ describe('with a multi-platform image', () => {
     ['an arm64', machine('arm64'), 'linux/arm64/v8'],
     ['an arm', machine('arm'), 'linux/arm/v7'],
   ])('%s picks the best variant that its CPU supports', (_case, here, best) => {
-    expect(nameOf(manifestsForHere(made.map(entry), here)[0]!)).toBe(best);
+    expect(nameOf(compatibleManifests(made.map(entry), here)[0]!)).toBe(best);
   });
 
   it('manifests without a platform rank last', () => {
-    const found = manifestsForHere(['', 'linux/amd64', 'linux/s390x'].map(entry), machine('amd64'));
+    const found = compatibleManifests(['', 'linux/amd64', 'linux/s390x'].map(entry), machine('amd64'));
     expect(found.map(nameOf)).toEqual(['linux/amd64', '']);
   });
 
   it('the error lists the available platforms if none matches', () => {
     const others = ['linux/s390x', 'windows/amd64', 'linux/amd64/v4', 'unknown/unknown'].map(entry);
-    expect(() => manifestsForHere(others, machine('amd64', v3))).toThrow(
+    expect(() => compatibleManifests(others, machine('amd64', v3))).toThrow(
       /not available for linux\/\S+, only for linux\/s390x, windows\/amd64, linux\/amd64\/v4$/,
     );
   });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { externalAddressesCondition } from '../../../api/kinds/services/external-addresses.ts';
-import { keptTargets, wrongWays } from '../../../nodeagent/network/kept-ways.ts';
-import { knownIds, serviceTable } from '../../../nodeagent/network/service-table.ts';
+import { serviceTargets, staleConntrackEntries } from '../../../nodeagent/network/kept-ways.ts';
+import { affinitySetIds, serviceTable } from '../../../nodeagent/network/service-table.ts';
 import { servicePortRules, type VirtualIpInput } from '../../../nodeagent/network/virtual-ips.ts';
 import { service, slice } from '../dns/names.ts';
 
@@ -45,13 +45,13 @@ test('a rule update preserves session affinity, except for removed endpoints', (
   };
   const first = tableWith(['10.0.0.1', '10.0.0.2']);
   expect(first).toContain('delete table ip gantry');
-  const known = knownIds(first)!;
+  const known = affinitySetIds(first)!;
   expect(known).toHaveLength(2);
   const next = tableWith(['10.0.0.2', '10.0.0.3'], known);
   expect(next).not.toContain('delete table');
   expect(next.match(/^delete set .*/gm)).toEqual([`delete set ip gantry clients_${known[0]}`]);
-  expect(knownIds(next)).toContain(known[1]);
-  expect(knownIds('')).toBeUndefined();
+  expect(affinitySetIds(next)).toContain(known[1]);
+  expect(affinitySetIds('')).toBeUndefined();
 });
 
 test('a service falls back to terminating endpoints, and rejects connections if it has none', () => {
@@ -76,7 +76,7 @@ test('finds UDP conntrack entries that point to something other than a current e
   const spec = { ...web, ports: [{ name: 'http', port: 53, protocol: 'UDP' }] };
   const ports = [{ name: 'http', port: 8080, protocol: 'UDP' as const }];
   const facts = { node: 'n1', nodeAddresses: ['10.0.0.1'], slicesOf: () => [{ ...slice(endpoints), ports }] };
-  const targets = keptTargets(servicePortRules({ ...facts, services: [service('web', spec)] }), 'UDP');
+  const targets = serviceTargets(servicePortRules({ ...facts, services: [service('web', spec)] }), 'UDP');
   const entry = (asked: string, answers: string, note = ''): string =>
     `udp 17 29 src=10.0.0.9 dst=${asked} sport=4711 dport=53 ${note}src=${answers} dst=10.0.0.9 sport=8080 dport=4711`;
   const listed = [
@@ -84,11 +84,11 @@ test('finds UDP conntrack entries that point to something other than a current e
     entry('10.96.0.7', '10.0.0.3', '[UNREPLIED] '),
     entry('10.96.0.8', '10.0.0.3'),
   ];
-  expect([...wrongWays(listed.join('\n'), targets)]).toEqual([
+  expect([...staleConntrackEntries(listed.join('\n'), targets)]).toEqual([
     '--orig-dst 10.96.0.7 --orig-port-dst 53 --reply-src 10.0.0.3 --reply-port-src 8080',
   ]);
   const others = servicePortRules({ ...facts, services: [service('web', web)] });
-  expect(keptTargets(others, 'UDP').size).toBe(0);
+  expect(serviceTargets(others, 'UDP').size).toBe(0);
 });
 
 test('the rules do not depend on the order of services and endpoints', () => {

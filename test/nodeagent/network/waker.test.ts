@@ -31,7 +31,7 @@ const rule = (targets: string[] = []): ServicePortRule => ({
 });
 
 /** Returns the waker port to which the service's rules currently send clients. */
-async function door(): Promise<number> {
+async function wakerPort(): Promise<number> {
   const [led] = await waker.lead([rule()]);
   return Number(led?.targets[0]?.split(' . ')[1]);
 }
@@ -64,7 +64,7 @@ function client(port: number): { socket: Socket; answer: Promise<string> } {
 
 test('a connection is held until a task is ready, and no data is lost', async () => {
   start();
-  const { socket, answer } = client(await door());
+  const { socket, answer } = client(await wakerPort());
   const said = Buffer.alloc(3 << 20, 'x');
   socket.end(said);
   await vi.waitFor(() => expect(asked).toEqual(['default/web']), patience);
@@ -74,7 +74,7 @@ test('a connection is held until a task is ready, and no data is lost', async ()
 
 test('the waker retries when a ready task is not listening yet', async () => {
   start();
-  const { socket, answer } = client(await door());
+  const { socket, answer } = client(await wakerPort());
   socket.end('hello');
   await waker.lead([rule([`${host} . 1`])]);
   await waker.lead([rule([await startTask()])]);
@@ -83,7 +83,7 @@ test('the waker retries when a ready task is not listening yet', async () => {
 
 test('a connection is reset if it waits too long or exceeds the connection limit', async () => {
   start({ holdMs: 300, maxHeld: 1 });
-  const port = await door();
+  const port = await wakerPort();
   const first = client(port);
   await vi.waitFor(() => expect(asked).not.toEqual([]), patience);
   const second = client(port);
@@ -105,7 +105,7 @@ test('rules stay unchanged for UDP, for services with endpoints and for those th
 test('a held connection is reset if network policies deny it access to the new task', async () => {
   const asked = vi.fn(() => false);
   start({ isAllowed: asked, unheardMs: 1 });
-  const { answer } = client(await door());
+  const { answer } = client(await wakerPort());
   const target = await startTask();
   await waker.lead([rule([target])]);
   await expect(answer).rejects.toMatchObject({ code: 'ECONNRESET' });
@@ -115,7 +115,7 @@ test('a held connection is reset if network policies deny it access to the new t
 test('a held connection succeeds if the policy rules learn of the new task shortly afterwards', async () => {
   const isAllowed = vi.fn(() => true).mockReturnValueOnce(false);
   start({ isAllowed });
-  const { socket, answer } = client(await door());
+  const { socket, answer } = client(await wakerPort());
   socket.end('hello');
   await waker.lead([rule([await startTask()])]);
   expect(await answer).toBe('heard 5');

@@ -1,15 +1,15 @@
 import { expect, test } from 'vitest';
 import {
-  type Guest,
-  returnCpu,
-  returnMemory,
+  type OvercommitTask,
+  evictionForCpu,
+  evictionForMemory,
   starvingSince,
 } from '../../../nodeagent/overcommit/decide-return.ts';
 
 const mebibyte = 1024 ** 2;
 const reserveBytes = 100 * mebibyte;
 
-const guest = (uid: string, changes: Partial<Guest> = {}): Guest => ({
+const guest = (uid: string, changes: Partial<OvercommitTask> = {}): OvercommitTask => ({
   uid,
   priority: 100_000,
   requestedMemoryBytes: 300 * mebibyte,
@@ -27,14 +27,14 @@ const view = (leftMebibytes: number, ownersMebibytes = 0, atMs = 1000) => ({
 });
 
 test('no task is evicted while enough memory is left, even if overcommitted tasks grow', () => {
-  expect(returnMemory(view(101), { guests: [guest('a')], reserveBytes })).toBeUndefined();
+  expect(evictionForMemory(view(101), { guests: [guest('a')], reserveBytes })).toBeUndefined();
   expect(
-    returnMemory(view(110, 500), { before: view(300, 500, 0), guests: [guest('a')], reserveBytes }),
+    evictionForMemory(view(110, 500), { before: view(300, 500, 0), guests: [guest('a')], reserveBytes }),
   ).toBeUndefined();
 });
 
 test('an overcommitted task is evicted before a growing owner exhausts the memory', () => {
-  const decided = returnMemory(view(300, 550), {
+  const decided = evictionForMemory(view(300, 550), {
     before: view(350, 500, 0),
     guests: [guest('a')],
     reserveBytes,
@@ -45,16 +45,16 @@ test('an overcommitted task is evicted before a growing owner exhausts the memor
 
 test("growth beyond the owners' requests does not cause an early eviction", () => {
   const before = view(350, 900, 0);
-  expect(returnMemory(view(300, 950), { before, guests: [guest('a')], reserveBytes })).toBeUndefined();
+  expect(evictionForMemory(view(300, 950), { before, guests: [guest('a')], reserveBytes })).toBeUndefined();
 });
 
 test('eviction has no grace period when almost no memory is left', () => {
-  expect(returnMemory(view(20), { guests: [guest('a')], reserveBytes })?.graceSeconds).toBe(0);
+  expect(evictionForMemory(view(20), { guests: [guest('a')], reserveBytes })?.graceSeconds).toBe(0);
 });
 
 test('evicts the lowest band first, then tasks above their request, then the least work that frees enough', () => {
-  const first = (...guests: Guest[]): string | undefined =>
-    returnMemory(view(0), { guests, reserveBytes })?.uid;
+  const first = (...guests: OvercommitTask[]): string | undefined =>
+    evictionForMemory(view(0), { guests, reserveBytes })?.uid;
   const old = guest('old', { workNanos: 9e9 });
   expect(first(guest('batch'), { ...old, priority: 0 })).toBe('old');
   expect(first(guest('young'), { ...old, requestedMemoryBytes: 1 })).toBe('old');
@@ -67,9 +67,9 @@ test('evicts the lowest band first, then tasks above their request, then the lea
 
 test('memory that terminating tasks will free counts, so that no extra task is evicted', () => {
   const leaving = guest('leaving', { isEnding: true });
-  expect(returnMemory(view(0), { guests: [leaving, guest('b')], reserveBytes })).toBeUndefined();
+  expect(evictionForMemory(view(0), { guests: [leaving, guest('b')], reserveBytes })).toBeUndefined();
   const little = { ...leaving, memoryBytes: mebibyte };
-  expect(returnMemory(view(0), { guests: [little, guest('b')], reserveBytes })?.uid).toBe('b');
+  expect(evictionForMemory(view(0), { guests: [little, guest('b')], reserveBytes })?.uid).toBe('b');
 });
 
 test('an overcommitted task is evicted for CPU only after minutes of starvation', () => {
@@ -78,9 +78,9 @@ test('an overcommitted task is evicted for CPU only after minutes of starvation'
   expect(starvingSince(cpu(0, 500), undefined)).toBeUndefined();
   const since = starvingSince(cpu(1000, 100), undefined);
   expect(starvingSince(cpu(9000, 100), since)).toBe(1000);
-  expect(returnCpu(cpu(200_000, 100), { since, guests })).toBeUndefined();
-  expect(returnCpu(cpu(301_000, 100), { since, guests })?.message).toContain(
+  expect(evictionForCpu(cpu(200_000, 100), { since, guests })).toBeUndefined();
+  expect(evictionForCpu(cpu(301_000, 100), { since, guests })?.message).toContain(
     'almost none was available for 5 minutes (100m now)',
   );
-  expect(returnCpu(cpu(301_000, 100), { since, guests: [] })).toBeUndefined();
+  expect(evictionForCpu(cpu(301_000, 100), { since, guests: [] })).toBeUndefined();
 });

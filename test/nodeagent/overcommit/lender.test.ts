@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { Lender } from '../../../nodeagent/overcommit/lender.ts';
+import { OvercommitManager } from '../../../nodeagent/overcommit/lender.ts';
 import type { TaskRecord } from '../../../nodeagent/task/task-record.ts';
 import { container, groupUsage, record, task } from '../../kit/nodeagent-objects.ts';
 
@@ -18,20 +18,20 @@ beforeEach(async () => {
 afterEach(() => rm(directory, { recursive: true }));
 
 /** A fake node with 4 cores and 1000 MiB. `used` sets each task's usage, in MiB and millicores. */
-class LendingNode {
+class OvercommittedNode {
   readonly clock = new VirtualClock();
   readonly records: TaskRecord[] = [];
   readonly used: Record<string, { memory: number; cpu: number }> = {};
   readonly ended: Record<string, string> = {};
   changes = 0;
-  lender!: Lender;
+  lender!: OvercommitManager;
 
   async open(): Promise<this> {
     const usageOf = (uid: string) => {
       const { memory = 0 } = this.used[uid] ?? {};
       return groupUsage({ workingSetBytes: memory * mebibyte, cpuNanos: 1 });
     };
-    this.lender = await Lender.open({
+    this.lender = await OvercommitManager.open({
       halfLifeMs: 300_000,
       endsPerDay: 0.01,
       allocatable: { cpuMilli: 4000, memoryBytes: 1000 * mebibyte },
@@ -83,7 +83,7 @@ class LendingNode {
 
 describe('the overcommit manager', () => {
   it('reports the resources that production tasks leave unused, and rarely changes the report', async () => {
-    const node = await new LendingNode().open();
+    const node = await new OvercommittedNode().open();
     node.run('web', 200_000);
     node.run('batch', 100_000);
     node.used['web'] = { memory: 200, cpu: 500 };
@@ -96,7 +96,7 @@ describe('the overcommit manager', () => {
   });
 
   it('keeps its forecasts across a restart, and starts over if the state file is truncated', async () => {
-    const node = await new LendingNode().open();
+    const node = await new OvercommittedNode().open();
     node.run('web', 200_000);
     await node.measureFor(60);
     await node.lender.stop();
@@ -107,18 +107,18 @@ describe('the overcommit manager', () => {
   });
 
   it.each([
-    ['the clock jumps a year ahead', async (node: LendingNode) => node.clock.jump(yearMs)],
-    ['the clock jumps a year back', async (node: LendingNode) => node.clock.jump(-yearMs)],
+    ['the clock jumps a year ahead', async (node: OvercommittedNode) => node.clock.jump(yearMs)],
+    ['the clock jumps a year back', async (node: OvercommittedNode) => node.clock.jump(-yearMs)],
     [
       'its agent was away for a year',
-      async (node: LendingNode) => {
+      async (node: OvercommittedNode) => {
         await node.lender.stop();
         await node.clock.advance(yearMs);
         await node.open();
       },
     ],
   ])('does not reclaim resources that an owner has just used when %s', async (_name, upset) => {
-    const node = await new LendingNode().open();
+    const node = await new OvercommittedNode().open();
     node.run('web', 200_000);
     node.used['web'] = { memory: 700, cpu: 2700 };
     await node.measureFor(10);
@@ -129,7 +129,7 @@ describe('the overcommit manager', () => {
   });
 
   it('offers no memory after an eviction until it has measured the owners again', async () => {
-    const node = await new LendingNode().open();
+    const node = await new OvercommittedNode().open();
     node.run('web', 200_000);
     node.used['web'] = { memory: 100, cpu: 500 };
     await node.measureFor(60);
@@ -144,7 +144,7 @@ describe('the overcommit manager', () => {
   });
 
   it('evicts only overcommitted tasks, one at a time, when an owner grows', async () => {
-    const node = await new LendingNode().open();
+    const node = await new OvercommittedNode().open();
     node.run('web', 200_000);
     node.run('own', 0);
     for (const uid of ['a', 'b']) {

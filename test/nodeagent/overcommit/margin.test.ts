@@ -1,5 +1,10 @@
 import { expect, test } from 'vitest';
-import { afterEnd, afterTime, type Margin, newMargin } from '../../../nodeagent/overcommit/margin.ts';
+import {
+  marginAfterEviction,
+  marginAfterTime,
+  type Margin,
+  newMargin,
+} from '../../../nodeagent/overcommit/margin.ts';
 
 const hourMs = 3600_000;
 const budget = 0.01;
@@ -8,27 +13,27 @@ const budget = 0.01;
  * Returns the safety margin after `days` with `guests` overcommitted tasks and one eviction every `endEvery`
  * hours.
  */
-function lived(days: number, guests: number, endEvery = Number.POSITIVE_INFINITY): Margin {
+function marginAfter(days: number, guests: number, endEvery = Number.POSITIVE_INFINITY): Margin {
   let margin = newMargin(0);
   for (let hour = 1; hour <= days * 24; hour++) {
-    margin = afterTime(margin, { atMs: hour * hourMs, guests, budget });
-    if (hour % endEvery === 0) margin = afterEnd(margin, budget);
+    margin = marginAfterTime(margin, { atMs: hour * hourMs, guests, budget });
+    if (hour % endEvery === 0) margin = marginAfterEviction(margin, budget);
   }
   return margin;
 }
 
 test('the margin grows with each eviction above the budget, until nothing is reclaimed', () => {
-  expect(lived(1, 10, 12).surging).toBeGreaterThan(newMargin(0).surging * 1.5);
-  expect(lived(30, 10, 24).surging).toBe(1);
+  expect(marginAfter(1, 10, 12).surging).toBeGreaterThan(newMargin(0).surging * 1.5);
+  expect(marginAfter(30, 10, 24).surging).toBe(1);
 });
 
 test('the margin shrinks slowly while evictions stay within the budget', () => {
-  const month = lived(30, 200, 24);
+  const month = marginAfter(30, 200, 24);
   expect(month.surging).toBeLessThan(newMargin(0).surging * 0.8);
-  expect(lived(365, 200).surging).toBe(0.1);
+  expect(marginAfter(365, 200).surging).toBe(0.1);
 });
 
 test('a clock that is set back changes nothing', () => {
-  const margin = lived(1, 10);
-  expect(afterTime(margin, { atMs: 0, guests: 10, budget }).surging).toBe(margin.surging);
+  const margin = marginAfter(1, 10);
+  expect(marginAfterTime(margin, { atMs: 0, guests: 10, budget }).surging).toBe(margin.surging);
 });

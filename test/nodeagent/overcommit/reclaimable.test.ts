@@ -1,9 +1,12 @@
 import { expect, test } from 'vitest';
-import { usualFading, usualCaution as usualForecast } from '../../../api/kinds/autoscaling/usage-forecast.ts';
+import {
+  defaultForecastDecay,
+  defaultForecastSafety as usualForecast,
+} from '../../../api/kinds/autoscaling/usage-forecast.ts';
 import {
   type Forecasts,
-  followed,
-  nothing,
+  updatedForecasts,
+  zeroAmounts,
   type Owner,
   reclaimable,
   told,
@@ -24,7 +27,10 @@ const owner = (uid: string, share?: number): Owner => ({
 function watched(owners: readonly Owner[], minutes: number, known: Forecasts = {}, from = 0): Forecasts {
   let forecasts = known;
   for (let at = 0; at <= minutes * 6; at++)
-    forecasts = followed(forecasts, owners, { atMs: (from + at / 6) * 60_000, fading: usualFading });
+    forecasts = updatedForecasts(forecasts, owners, {
+      atMs: (from + at / 6) * 60_000,
+      fading: defaultForecastDecay,
+    });
   return forecasts;
 }
 
@@ -50,19 +56,19 @@ test('the margin withholds the unused resources of the owners that leave the mos
 test('resources stop being reclaimable at the next sample after their owner uses them', () => {
   const calm = watched([owner('a', 0.25)], 60);
   const owners = [owner('a', 0.9)];
-  expect(reclaimable(watched(owners, 0, calm, 61), owners, usualCaution)).toEqual(nothing);
+  expect(reclaimable(watched(owners, 0, calm, 61), owners, usualCaution)).toEqual(zeroAmounts);
 });
 
 test('unmeasured and deleted tasks contribute nothing', () => {
   const known = watched([owner('a', 0.25)], 60);
-  expect(reclaimable(watched([owner('b')], 60), [owner('b')], usualCaution)).toEqual(nothing);
+  expect(reclaimable(watched([owner('b')], 60), [owner('b')], usualCaution)).toEqual(zeroAmounts);
   expect(Object.keys(watched([], 0, known))).toEqual([]);
 });
 
 test('the reported amount changes in steps, drops immediately, and does not flap', () => {
   const node = { cpuMilli: 10_000, memoryBytes: 100 * gibibyte };
   const at = (before: number, now: number): number =>
-    told({ ...nothing, cpuMilli: before }, { ...nothing, cpuMilli: now }, node).cpuMilli;
+    told({ ...zeroAmounts, cpuMilli: before }, { ...zeroAmounts, cpuMilli: now }, node).cpuMilli;
   expect([at(0, 999), at(0, 1000), at(0, 1734)]).toEqual([0, 1000, 1500]);
   expect([at(1000, 1900), at(1000, 800), at(1000, 749)]).toEqual([1000, 1000, 500]);
   expect(at(1000, 0)).toBe(0);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { takenRoom } from '../../../api/kinds/reservations/taken-room.ts';
+import { sumAllocatedResources } from '../../../api/kinds/reservations/taken-room.ts';
 import { unusedUnits } from '../../../nodeagent/overcommit/unit-room.ts';
 import { taskOf } from '../../scheduler/cell.ts';
 
@@ -15,10 +15,12 @@ test("a reservation unit's resources are reclaimable, minus the requests of the 
 test('a task in a reservation unit uses node capacity only for what exceeds the unit', () => {
   const unit = taskOf('unit', { reservation: 'night', requests: { cpu: '4' } });
   const guest = taskOf('guest', { unit: 'unit', requests: { cpu: '3' } });
-  expect(takenRoom([unit, guest])).toEqual({ cpu: 4000, pods: 2 });
-  expect(takenRoom([unit, guest, { ...guest, metadata: { ...guest.metadata, name: 'second' } }])).toEqual({
+  expect(sumAllocatedResources([unit, guest])).toEqual({ cpu: 4000, pods: 2 });
+  expect(
+    sumAllocatedResources([unit, guest, { ...guest, metadata: { ...guest.metadata, name: 'second' } }]),
+  ).toEqual({
     cpu: 6000,
     pods: 3,
   });
-  expect(takenRoom([guest])).toEqual({ cpu: 3000, pods: 1 });
+  expect(sumAllocatedResources([guest])).toEqual({ cpu: 3000, pods: 1 });
 });

@@ -7,7 +7,7 @@ import { ControllerRuntime } from '../../../client/runtime.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { decideSimulated } from '../../../nodeagent/simulated/decide.ts';
-import { simulatedLending } from '../../../nodeagent/simulated/lending.ts';
+import { simulatedOvercommit } from '../../../nodeagent/simulated/lending.ts';
 import {
   createSimulatedNodes,
   simulatedHeartbeats,
@@ -75,7 +75,7 @@ describe('simulated nodes in a cluster', () => {
     })
       .add(simulatedTasks)
       .add(simulatedHeartbeats)
-      .add(simulatedLending);
+      .add(simulatedOvercommit);
     const started = runtime.start();
     await cluster.until(() => runtime.hasSynced);
     await started;

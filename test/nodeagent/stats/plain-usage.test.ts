@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { afterEach, describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../../lib/clock.ts';
-import { PlainUsage } from '../../../nodeagent/stats/plain-usage.ts';
+import { ProcessUsage } from '../../../nodeagent/stats/plain-usage.ts';
 import { type ProcessRow, processTable, psRows } from '../../../nodeagent/stats/process-table.ts';
 import type { ContainerLife } from '../../../nodeagent/task/task-record.ts';
 import { patience } from '../../kit/eventually.ts';
@@ -26,7 +26,7 @@ describe('unconfined task processes', () => {
       { pid: 10, parent: 7, group: 10, cpuNanos: 1, memoryBytes: 6 },
       { pid: 9, parent: 1, group: 9, cpuNanos: 99, memoryBytes: 999 },
     ];
-    const usage = new PlainUsage({ parent: '/n1', records: () => [known], table: () => rows, clock });
+    const usage = new ProcessUsage({ parent: '/n1', records: () => [known], table: () => rows, clock });
     for (const path of ['/n1', `/n1/${testUid}`, `/n1/${testUid}/c1`])
       expect(usage.usage(path)).toMatchObject({ cpuNanos: 8, workingSetBytes: 150, pids: 4 });
     // The container exits and restarts.

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { isWorthTelling } from '../../../nodeagent/stats/usage-report.ts';
+import { shouldReportUsage } from '../../../nodeagent/stats/usage-report.ts';
 
 function usage(seconds: number, cpu: string, memory: string) {
   const amounts = { cpu, memory };
@@ -19,12 +19,12 @@ describe("a task's usage is reported", () => {
     ['after five minutes when it changed by a fifth', known, usage(300, '100m', '120Mi'), true],
     ['never for a few millis or a megabyte', usage(0, '1m', '1Mi'), usage(3600, '9m', '5Mi'), false],
   ])('%s', (_when, before, next, told) => {
-    expect(isWorthTelling(before, next)).toBe(told);
+    expect(shouldReportUsage(before, next)).toBe(told);
   });
 
   it('when it terminates, however recent the last report', () => {
-    expect(isWorthTelling(known, usage(10, '100m', '120Mi'), true)).toBe(true);
-    expect(isWorthTelling(known, usage(10, '100m', '101Mi'), true)).toBe(false);
+    expect(shouldReportUsage(known, usage(10, '100m', '120Mi'), true)).toBe(true);
+    expect(shouldReportUsage(known, usage(10, '100m', '101Mi'), true)).toBe(false);
   });
 
   it('when usage shifts between its containers', () => {
@@ -32,8 +32,8 @@ describe("a task's usage is reported", () => {
       amounts.map((cpu, at) => ({ ...usage(0, cpu, '9Mi'), name: `c${at}` }));
     const before = { ...known, containers: parts('80m', '20m') };
     const later = usage(300, '100m', '100Mi');
-    expect(isWorthTelling(before, { ...later, containers: parts('80m', '21m') })).toBe(false);
-    expect(isWorthTelling(before, { ...later, containers: parts('20m', '80m') })).toBe(true);
-    expect(isWorthTelling(before, { ...later, containers: parts('80m') })).toBe(true);
+    expect(shouldReportUsage(before, { ...later, containers: parts('80m', '21m') })).toBe(false);
+    expect(shouldReportUsage(before, { ...later, containers: parts('20m', '80m') })).toBe(true);
+    expect(shouldReportUsage(before, { ...later, containers: parts('80m') })).toBe(true);
   });
 });

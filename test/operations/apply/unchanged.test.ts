@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Job } from '../../../api/kinds/resources.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { applyTogether } from '../../../operations/apply/apply-objects.ts';
-import type { WantedObject } from '../../../operations/apply/manifest-objects.ts';
+import type { DesiredObject } from '../../../operations/apply/manifest-objects.ts';
 
 const key = { namespace: 'default', name: 'web' };
 let cluster: TestCluster;
@@ -16,7 +16,7 @@ async function applied(cpu: string): Promise<string | undefined> {
   const containers = [{ name: 'main', command: ['serve'], resources: { limits: { cpu } } }];
   const spec = { type: 'Service', template: { spec: { containers } } };
   const object = { apiVersion: Job.apiVersion, kind: Job.kind, metadata: key, spec };
-  const wanted = { resource: Job, object } as unknown as WantedObject;
+  const wanted = { resource: Job, object } as unknown as DesiredObject;
   return (await applyTogether(cluster.client, [wanted], { parameters: {}, pretend: false }))[0]?.verb;
 }
 

@@ -49,7 +49,7 @@ const resources: ApiResource[] = resourcesOf({
   ],
 });
 
-const told = (word: string): string[] =>
+const resolvedNames = (word: string): string[] =>
   resourcesNamed(word, resources).map(({ apiVersion, plural }) => `${apiVersion}/${plural}`);
 
 describe('resource names', () => {
@@ -68,7 +68,7 @@ describe('resource names', () => {
     ['jobs.other', []],
     ['jbos', []],
   ])("%s resolves to %j, preferring Gantry's own kinds", (word, wanted) => {
-    expect(told(word)).toEqual(wanted);
+    expect(resolvedNames(word)).toEqual(wanted);
   });
 
   it('an unknown resource name gets the closest match as a suggestion', () => {

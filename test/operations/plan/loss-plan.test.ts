@@ -3,11 +3,11 @@ import { PodDisruptionBudget, Task } from '../../../api/kinds/resources.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import { printLossPlan } from '../../../cli/plan/plan.ts';
 import { planLoss } from '../../../operations/plan/loss-plan.ts';
-import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
+import { SchedulerCluster } from '../../scheduler/scheduler-cell.ts';
 
-let cell: SchedulerCell;
+let cell: SchedulerCluster;
 beforeEach(async () => {
-  cell = await SchedulerCell.open();
+  cell = await SchedulerCluster.open();
 });
 afterEach(() => cell.close());
 

@@ -2,12 +2,12 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Job, Namespace, Queue, Task } from '../../../api/kinds/resources.ts';
 import { type CommandLine, commandLine } from '../../cli/command-line.ts';
-import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
+import { SchedulerCluster } from '../../scheduler/scheduler-cell.ts';
 
 let line: CommandLine;
 beforeEach(async () => {
   line = await commandLine();
-  const cell = new SchedulerCell(line.cluster);
+  const cell = new SchedulerCluster(line.cluster);
   const allocatable = { cpu: '4', memory: '8Gi', pods: '10', 'ephemeral-storage': '10Gi' };
   await cell.createNode('n1', { allocatable, labels: { disk: 'ssd' }, givesVolumes: true });
 });
@@ -58,7 +58,7 @@ test('in a namespace with a queue, a Pod is planned if the queue has capacity fo
 });
 
 test('a job of type PerNode is planned on every node that fits', async () => {
-  const cell = new SchedulerCell(line.cluster);
+  const cell = new SchedulerCluster(line.cluster);
   const allocatable = { cpu: '4', memory: '8Gi', pods: '10' };
   await cell.createNode('n2', { allocatable, labels: { disk: 'ssd' } });
   await cell.createNode('n3', { allocatable });
@@ -95,7 +95,7 @@ spec:
 
 test('a namespace, claim and priority class in the same manifest are treated as existing', async () => {
   const busy = { requests: { cpu: '4' }, priorityClassName: 'best-effort' };
-  const cell = new SchedulerCell(line.cluster);
+  const cell = new SchedulerCluster(line.cluster);
   await cell.createTask('busy', busy);
   await line.cluster.client.commit({
     mode: 'Incremental',

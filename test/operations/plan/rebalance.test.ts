@@ -10,14 +10,14 @@ import { rebalanceAndReport } from '../../../cli/plan/rebalance.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { jobController } from '../../../controllers/job/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
+import { SchedulerCluster } from '../../scheduler/scheduler-cell.ts';
 
 const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };
 
-let cell: SchedulerCell;
+let cell: SchedulerCluster;
 let runtime: ControllerRuntime;
 beforeEach(async () => {
-  cell = await SchedulerCell.open();
+  cell = await SchedulerCluster.open();
   const { clock, random } = cell.cluster;
   const client = cell.cluster.clientAs(controllers);
   runtime = new ControllerRuntime({ logger: silentLogger, client, clock, random, component: 'test' });

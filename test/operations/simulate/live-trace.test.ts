@@ -16,15 +16,15 @@ import { createSimulatedNodes, simulatedTasks } from '../../../nodeagent/simulat
 import type { LiveSummary } from '../../../operations/simulate/live-meter.ts';
 import { type LiveTraceOptions, runLiveTrace } from '../../../operations/simulate/live-trace.ts';
 import { loads } from '../../../scheduler/sim/elastic/loads.ts';
-import { SchedulerCell } from '../../scheduler/scheduler-cell.ts';
+import { SchedulerCluster } from '../../scheduler/scheduler-cell.ts';
 
-let cell: SchedulerCell;
+let cell: SchedulerCluster;
 let runtime: ControllerRuntime;
 let directory: string;
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'gantry-live-'));
-  cell = await SchedulerCell.open();
+  cell = await SchedulerCluster.open();
   const { client, clock, random } = cell.cluster;
   await createSimulatedNodes(client, 1);
   cell.startScheduler();

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Job, Task } from '../../../api/kinds/resources.ts';
-import type { LiveCell } from '../../../operations/live-cell.ts';
+import type { ClusterSnapshot } from '../../../operations/live-cell.ts';
 import { whyLeaving } from '../../../operations/why/leaving-why.ts';
 
 const startMs = Date.UTC(2030, 0, 1);
@@ -35,7 +35,7 @@ const leaving = taskOf('web-0-0', {
 const why = (standIns: Task[], seconds = 1): string | undefined =>
   whyLeaving(
     leaving,
-    { jobs: [job], tasks: [leaving, ...standIns] } as unknown as LiveCell,
+    { jobs: [job], tasks: [leaving, ...standIns] } as unknown as ClusterSnapshot,
     startMs + seconds * 1000,
   );
 
@@ -56,5 +56,5 @@ test('why reports that a task stays after an abandoned move, and nothing for a t
     'stays on n2: it was being moved, because node n2 is drained, but no replacement became ready in time',
   );
   const still = taskOf('web-0-0', { node: 'n2', status: {} });
-  expect(whyLeaving(still, { jobs: [], tasks: [] } as unknown as LiveCell, startMs)).toBeUndefined();
+  expect(whyLeaving(still, { jobs: [], tasks: [] } as unknown as ClusterSnapshot, startMs)).toBeUndefined();
 });

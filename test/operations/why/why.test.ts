@@ -22,7 +22,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.stop());
 
-async function told(kind: string, name: string): Promise<string> {
+async function whyOutput(kind: string, name: string): Promise<string> {
   const { clock } = cluster;
   const warnings: string[] = [];
   const onWarning = (message: string) => warnings.push(message);
@@ -37,7 +37,7 @@ test("for a task, why shows the scheduler's pending message", async () => {
   const task = await cluster.client.create(Task, { metadata: { namespace, name: 'web' }, spec });
   const pending = { message: '0/3 nodes are available', reason: 'Unschedulable', since: lastTransitionTime };
   await cluster.client.updateStatus(Task, { ...task, status: { ...task.status, pending } });
-  expect(await told(Task.kind, 'web')).toBe('task default/web is Pending: 0/3 nodes are available\n');
+  expect(await whyOutput(Task.kind, 'web')).toBe('task default/web is Pending: 0/3 nodes are available\n');
 });
 
 test("for a queued job, why shows the queue's admission message", async () => {
@@ -49,5 +49,5 @@ test("for a queued job, why shows the queue's admission message", async () => {
   const conditions = [{ type: 'Admitted', status: 'False', reason: 'Full', message, lastTransitionTime }];
   const body = { status: { conditions } };
   await cluster.client.patch(Job, job.metadata, { type: 'merge', body }, { subresource: 'status' });
-  expect(await told(Job.kind, 'training')).toBe(`job default/training is waiting: ${message}\n`);
+  expect(await whyOutput(Job.kind, 'training')).toBe(`job default/training is waiting: ${message}\n`);
 });

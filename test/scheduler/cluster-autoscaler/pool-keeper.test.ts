@@ -4,11 +4,11 @@
  */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Event, NodePool } from '../../../api/kinds/resources.ts';
-import { SchedulerCell } from '../scheduler-cell.ts';
+import { SchedulerCluster } from '../scheduler-cell.ts';
 
-let cell: SchedulerCell;
+let cell: SchedulerCluster;
 beforeEach(async () => {
-  cell = await SchedulerCell.open();
+  cell = await SchedulerCluster.open();
 });
 afterEach(() => cell.close());
 

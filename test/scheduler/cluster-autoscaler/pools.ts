@@ -1,21 +1,21 @@
 /** Test helpers for the cluster autoscaler: compact builders for pools, tasks and a simulated cluster. */
 import type { Task } from '../../../api/kinds/resources.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
-import { CellFork } from '../../../scheduler/cluster-autoscaler/cell-fork.ts';
+import { ClusterCopy } from '../../../scheduler/cluster-autoscaler/cell-fork.ts';
 import type { Pool, PoolDecision } from '../../../scheduler/cluster-autoscaler/pool.ts';
-import { type Outcome, PoolScaler } from '../../../scheduler/cluster-autoscaler/pool-scaler.ts';
+import { type ScalingOutcome, PoolScaler } from '../../../scheduler/cluster-autoscaler/pool-scaler.ts';
 import { schedulingTask } from '../../../scheduler/core/cell/scheduling-task.ts';
 import { Profile } from '../../../scheduler/core/profile.ts';
-import { type NodeWords, nodeOf, type TaskWords, taskOf } from '../cell.ts';
+import { type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from '../cell.ts';
 
-export interface PoolWords extends Partial<Omit<Pool, 'machine'>> {
+export interface TestPoolOptions extends Partial<Omit<Pool, 'machine'>> {
   cpu?: number;
   memory?: string;
   labels?: Record<string, string>;
   taints?: Pool['machine']['taints'];
 }
 
-export function poolOf(name: string, words: PoolWords = {}): Pool {
+export function poolOf(name: string, words: TestPoolOptions = {}): Pool {
   const { cpu = 4, memory = '8Gi', labels = {}, taints = [], ...own } = words;
   return {
     name,
@@ -44,20 +44,20 @@ export function poolOf(name: string, words: PoolWords = {}): Pool {
 }
 
 /** Builds a task that is a batch task unless `words` overrides it. */
-export function workOf(name: string, words: TaskWords = {}): Task {
+export function batchTaskOf(name: string, words: TestTaskOptions = {}): Task {
   return taskOf(name, { priority: 100_000, restartPolicy: 'Never', requests: { cpu: '1' }, ...words });
 }
 
-export function serviceOf(name: string, words: TaskWords = {}): Task {
-  return workOf(name, { priority: 200_000, restartPolicy: 'Always', ...words });
+export function serviceOf(name: string, words: TestTaskOptions = {}): Task {
+  return batchTaskOf(name, { priority: 200_000, restartPolicy: 'Always', ...words });
 }
 
 /**
  * A simulated cluster that runs the autoscaler and applies its decisions to the pools. Tests add and remove
  * the nodes.
  */
-export class PoolCell {
-  readonly fork = new CellFork();
+export class AutoscaledCluster {
+  readonly fork = new ClusterCopy();
   readonly scaler = new PoolScaler(this.fork, new Profile());
   readonly pools: Pool[];
   readonly waiting = new Map<string, Task>();
@@ -68,7 +68,7 @@ export class PoolCell {
     this.pools = pools;
   }
 
-  addNode(pool: string, name = `${pool}-${this.#count++}`, words: NodeWords = {}): string {
+  addNode(pool: string, name = `${pool}-${this.#count++}`, words: TestNodeOptions = {}): string {
     const own = this.pools.find((one) => one.name === pool)!;
     const { cpu = 0, memory = 0 } = own.machine.allocatable;
     const allocatable = { cpu: `${cpu}m`, memory: `${memory}`, pods: '110' };
@@ -96,7 +96,7 @@ export class PoolCell {
     for (const task of tasks) this.waiting.set(task.metadata.uid ?? '', task);
   }
 
-  look(afterMs = 0): Outcome {
+  look(afterMs = 0): ScalingOutcome {
     this.nowMs += afterMs;
     const waiting = [...this.waiting.values()].map((task) => schedulingTask(task));
     const outcome = this.scaler.look({ pools: this.pools, waiting, nowMs: this.nowMs });

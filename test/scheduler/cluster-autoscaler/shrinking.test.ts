@@ -3,12 +3,12 @@
  * shown that its tasks fit elsewhere.
  */
 import { describe, expect, it } from 'vitest';
-import { PoolCell, poolOf, serviceOf, workOf } from './pools.ts';
+import { AutoscaledCluster, poolOf, serviceOf, batchTaskOf } from './pools.ts';
 
 const minute = 60_000;
 
-function cellOf(count: number, words = {}): PoolCell {
-  const cell = new PoolCell(poolOf('big', words));
+function cellOf(count: number, words = {}): AutoscaledCluster {
+  const cell = new AutoscaledCluster(poolOf('big', words));
   for (let at = 0; at < count; at++) {
     cell.addNode('big');
     cell.nowMs += 1000;
@@ -16,7 +16,7 @@ function cellOf(count: number, words = {}): PoolCell {
   return cell;
 }
 
-const leaving = (cell: PoolCell, afterMs = 0) => cell.decide(afterMs)['big']?.leaving;
+const leaving = (cell: AutoscaledCluster, afterMs = 0) => cell.decide(afterMs)['big']?.leaving;
 
 describe('a pool scales down', () => {
   it('by machines that were idle long enough, the oldest first, down to its min', () => {
@@ -36,7 +36,7 @@ describe('a pool scales down', () => {
   });
 
   it('in the domain with the most machines if balancedBy is set', () => {
-    const cell = new PoolCell(poolOf('big', { balancedBy: 'zone', min: 2 }));
+    const cell = new AutoscaledCluster(poolOf('big', { balancedBy: 'zone', min: 2 }));
     for (const zone of ['a', 'b', 'b', 'b'])
       cell.addNode('big', undefined, { labels: { pool: 'big', zone } });
     leaving(cell);
@@ -46,9 +46,9 @@ describe('a pool scales down', () => {
   it('only after a machine has been unneeded for the whole idle period', () => {
     const cell = cellOf(1);
     leaving(cell);
-    cell.run(workOf('t'), 'big-0');
+    cell.run(batchTaskOf('t'), 'big-0');
     expect(leaving(cell, minute)).toEqual([]);
-    cell.fork.remove(workOf('t'));
+    cell.fork.remove(batchTaskOf('t'));
     expect(leaving(cell, 1)).toEqual([]);
     expect(leaving(cell, minute - 1)).toEqual([]);
     expect(leaving(cell, 1)).toEqual(['big-0']);
@@ -56,15 +56,15 @@ describe('a pool scales down', () => {
 
   it('immediately with an idleAfter of 0, but keeps machines that run tasks', () => {
     const cell = cellOf(3, { idleAfterMs: 0 });
-    cell.run(workOf('batch'), 'big-0');
-    cell.wait(workOf('waits', { requests: { cpu: '4' } }));
+    cell.run(batchTaskOf('batch'), 'big-0');
+    cell.wait(batchTaskOf('waits', { requests: { cpu: '4' } }));
     expect(leaving(cell)).toEqual(['big-2']);
   });
 
   it('but keeps a machine that a pending task is about to use', () => {
     const cell = cellOf(1);
     leaving(cell);
-    cell.wait(workOf('t'));
+    cell.wait(batchTaskOf('t'));
     expect(leaving(cell, minute)).toEqual([]);
   });
 
@@ -78,7 +78,7 @@ describe('a pool scales down', () => {
   });
 
   it.each([
-    ['work that would be lost', workOf('t')],
+    ['work that would be lost', batchTaskOf('t')],
     ['a member of a gang', serviceOf('t', { job: 'mpi', gang: { minMember: 1 } })],
     ['a unit of a reservation', serviceOf('t', { reservation: 'night' })],
     ['a task too large for the others', serviceOf('t', { requests: { cpu: '2' } })],
@@ -91,7 +91,7 @@ describe('a pool scales down', () => {
     ],
   ])('but keeps a machine that runs %s', (_what, task) => {
     const cell = cellOf(2);
-    cell.run(workOf('full', { requests: { cpu: '2500m' } }), 'big-1');
+    cell.run(batchTaskOf('full', { requests: { cpu: '2500m' } }), 'big-1');
     cell.run(task, 'big-0');
     leaving(cell);
     expect(leaving(cell, minute)).toEqual([]);
@@ -111,7 +111,7 @@ describe('a pool scales down', () => {
 
   it('but moves services next to batch tasks only from a nearly empty machine', () => {
     const cell = cellOf(3);
-    cell.run(workOf('t'), 'big-0');
+    cell.run(batchTaskOf('t'), 'big-0');
     cell.run(serviceOf('web', { requests: { cpu: '2' } }), 'big-1');
     leaving(cell);
     expect(leaving(cell, minute)).toEqual(['big-2']);
@@ -124,7 +124,7 @@ describe('a pool scales down', () => {
   it('but keeps a machine whose services fit only on one that is still being provisioned', () => {
     const cell = cellOf(1, { min: 1, max: 3 });
     cell.run(serviceOf('web', { requests: { cpu: '3' } }), 'big-0');
-    cell.wait(workOf('t', { requests: { cpu: '2' } }));
+    cell.wait(batchTaskOf('t', { requests: { cpu: '2' } }));
     expect(cell.decide()).toEqual({ big: { wanted: 2, leaving: [] } });
     cell.waiting.clear();
     expect(cell.decide(10_000)).toEqual({ big: { wanted: 2, leaving: [] } });
@@ -155,7 +155,7 @@ describe('a pool scales down', () => {
     const required = { nodeSelectorTerms: [{ matchFields }] };
     const affinity = { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: required } };
     cell.run(serviceOf('agent', { affinity }), 'big-0');
-    cell.run(workOf('scraps', { priority: 0 }), 'big-1');
+    cell.run(batchTaskOf('scraps', { priority: 0 }), 'big-1');
     leaving(cell);
     expect(leaving(cell, minute)).toEqual(['big-0', 'big-1']);
   });

@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { PoolCell, poolOf, serviceOf, workOf } from './pools.ts';
+import { AutoscaledCluster, poolOf, serviceOf, batchTaskOf } from './pools.ts';
 
 const lookMs = 10_000;
 
@@ -12,7 +12,7 @@ const lookMs = 10_000;
  * A simulated cluster that also acts as the controller and the scheduler: it adds and removes machines and
  * binds tasks.
  */
-class LivingCell extends PoolCell {
+class SimulatedCluster extends AutoscaledCluster {
   readonly running = new Map<string, string>();
 
   turn(): { fetched: number; returned: number } {
@@ -42,11 +42,11 @@ class LivingCell extends PoolCell {
   end(name: string): void {
     this.running.delete(name);
     this.waiting.delete(`uid-of-${name}`);
-    this.fork.remove(workOf(name));
+    this.fork.remove(batchTaskOf(name));
   }
 
-  readonly tasks = new Map<string, ReturnType<typeof workOf>>();
-  add(task: ReturnType<typeof workOf>): void {
+  readonly tasks = new Map<string, ReturnType<typeof batchTaskOf>>();
+  add(task: ReturnType<typeof batchTaskOf>): void {
     this.tasks.set(task.metadata.name, task);
     this.wait(task);
   }
@@ -76,11 +76,11 @@ const event = fc.record({
 it('a cluster with constant load settles, and does not provision again what it released', () => {
   fc.assert(
     fc.property(fc.array(event, { minLength: 1, maxLength: 15 }), (events) => {
-      const cell = new LivingCell(poolOf('big', { idleAfterMs: 30_000 }));
+      const cell = new SimulatedCluster(poolOf('big', { idleAfterMs: 30_000 }));
       let count = 0;
       for (const { adds, ends, quiet } of events) {
         for (const { cpu, isService } of adds) {
-          const make = isService ? serviceOf : workOf;
+          const make = isService ? serviceOf : batchTaskOf;
           cell.add(make(`t${count++}`, { requests: { cpu: `${cpu}` } }));
         }
         for (const name of [...cell.running.keys()].slice(0, ends)) cell.end(name);

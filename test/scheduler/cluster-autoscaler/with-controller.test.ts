@@ -5,16 +5,16 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { templateNode } from '../../../api/kinds/autoscaling/pool-template.ts';
 import type { PersistentVolume, Task } from '../../../api/kinds/resources.ts';
-import { CellFork } from '../../../scheduler/cluster-autoscaler/cell-fork.ts';
+import { ClusterCopy } from '../../../scheduler/cluster-autoscaler/cell-fork.ts';
 import { type PoolDecision, poolOf } from '../../../scheduler/cluster-autoscaler/pool.ts';
 import { PoolScaler } from '../../../scheduler/cluster-autoscaler/pool-scaler.ts';
 import { schedulingTask } from '../../../scheduler/core/cell/scheduling-task.ts';
 import { Profile } from '../../../scheduler/core/profile.ts';
 import { newPool, PoolWorld, taskOn } from '../../controllers/node-pool/world.ts';
-import { serviceOf, workOf } from './pools.ts';
+import { serviceOf, batchTaskOf } from './pools.ts';
 
 let world: PoolWorld;
-let fork: CellFork;
+let fork: ClusterCopy;
 let scaler: PoolScaler;
 let told: PoolDecision | undefined;
 let waiting: Task[];
@@ -22,7 +22,7 @@ let machinesCome: boolean;
 
 beforeEach(() => {
   world = new PoolWorld(newPool({ max: 6, idleAfter: '1m' }));
-  fork = new CellFork();
+  fork = new ClusterCopy();
   scaler = new PoolScaler(fork, new Profile());
   told = undefined;
   waiting = [];
@@ -66,7 +66,7 @@ function run(task: Task, node: string): void {
 }
 
 it('machines are provisioned for pending tasks, kept while needed, and then released', () => {
-  const tasks = ['a', 'b', 'c'].map((name) => workOf(name, { requests: { cpu: '4' } }));
+  const tasks = ['a', 'b', 'c'].map((name) => batchTaskOf(name, { requests: { cpu: '4' } }));
   waiting = tasks;
   turns(3);
   expect([...world.nodes]).toHaveLength(3);
@@ -85,7 +85,7 @@ it('machines are provisioned for pending tasks, kept while needed, and then rele
 });
 
 it('an unreachable node is not replaced prematurely, and is released once it is lost', () => {
-  const task = workOf('a', { requests: { cpu: '4' } });
+  const task = batchTaskOf('a', { requests: { cpu: '4' } });
   waiting = [task];
   turns(3);
   const [name = ''] = world.nodes.keys();
@@ -105,7 +105,7 @@ it('an unreachable node is not replaced prematurely, and is released once it is 
 
 it('machines that never join are released, and no surplus is provisioned', () => {
   machinesCome = false;
-  waiting = [workOf('a', { requests: { cpu: '4' } })];
+  waiting = [batchTaskOf('a', { requests: { cpu: '4' } })];
   turns(180);
   expect(world.rented.size).toBeLessThanOrEqual(1);
   expect(world.calls.filter((call) => call.startsWith('provision')).length).toBeLessThan(8);
@@ -125,7 +125,7 @@ describe('a machine that holds a volume', () => {
 
   /** Start with two machines that run one task each. The older machine holds the volume. */
   beforeEach(() => {
-    tasks = ['a', 'b'].map((one) => workOf(one, { requests: { cpu: '4' } }));
+    tasks = ['a', 'b'].map((one) => batchTaskOf(one, { requests: { cpu: '4' } }));
     waiting = tasks;
     turns(3);
     [name = '', other = ''] = world.nodes.keys();

@@ -38,7 +38,7 @@ export interface FenzoCase {
 
 let offerCount = 0;
 
-export interface HostWords {
+export interface HostOptions {
   cpu: number;
   memory: number;
   ports?: [number, number][];
@@ -48,7 +48,7 @@ export interface HostWords {
 
 export function offer(
   node: string,
-  { cpu, memory, ports = [[1, 10]], labels = {}, more = {} }: HostWords,
+  { cpu, memory, ports = [[1, 10]], labels = {}, more = {} }: HostOptions,
 ): Offer {
   return {
     id: `offer-${++offerCount}`,
@@ -59,7 +59,7 @@ export function offer(
   };
 }
 
-export const hosts = (count: number, words: HostWords, prefix = 'host'): Offer[] =>
+export const hosts = (count: number, words: HostOptions, prefix = 'host'): Offer[] =>
   Array.from({ length: count }, (_, at) => offer(`${prefix}${at}`, words));
 
 let taskCount = 0;
@@ -73,7 +73,7 @@ export const tasks = (count: number, ...words: Parameters<typeof task>): TaskReq
 
 const small = { cpu: 4, memory: 100 };
 const machine = { cpu: 4, memory: 4000 };
-const inZone = (zone: string): HostWords => ({ ...machine, labels: { zone } });
+const inZone = (zone: string): HostOptions => ({ ...machine, labels: { zone } });
 const threeZones = (): Offer[] => ['A', 'B', 'C'].map((zone) => offer(`host${zone}`, inZone(zone)));
 const held = { holdOffersSeconds: 3600 };
 
@@ -277,7 +277,7 @@ export const constrained: FenzoCase[] = [
   },
 ];
 
-const type = (name: string): HostWords => ({ cpu: 4, memory: 40_000, labels: { type: name } });
+const type = (name: string): HostOptions => ({ cpu: 4, memory: 40_000, labels: { type: name } });
 const group = { name: '4-core', labels: { type: '4-core' }, minIdle: 5, maxIdle: 10, cooldownSeconds: 2 };
 const other = { ...group, name: '8-core', labels: { type: '8-core' } };
 const one = { cpu: 1, memory: '1000M' };

@@ -27,9 +27,9 @@ import { type PluginEntry, Profile } from '../../../scheduler/core/profile.ts';
 import { scheduleTask } from '../../../scheduler/core/schedule.ts';
 import { Decider } from '../../../scheduler/decider.ts';
 import { SchedulingQueue } from '../../../scheduler/queue.ts';
-import { nameOf, nodeOf, type PeerCell, type PeerTask, taskOf } from './peer-objects.ts';
+import { nameOf, nodeOf, type PeerCluster, type PeerTask, taskOf } from './peer-objects.ts';
 import { type PeerQueue, sharesOf } from './peer-queues.ts';
-import { coreOf, played, type Step } from './peer-steps.ts';
+import { coreOf, replaySteps, type Step } from './peer-steps.ts';
 
 export interface PeerFile {
   peer: string;
@@ -48,7 +48,7 @@ export interface PeerTable {
   cases: PeerCase[];
 }
 
-export interface PeerCase extends PeerCell {
+export interface PeerCase extends PeerCluster {
   name: string;
   /** The queues that share capacity, for cases that have no nodes. */
   queues?: PeerQueue[];
@@ -87,7 +87,7 @@ export type Outcome =
 export function outcomeOf(table: PeerTable, one: PeerCase): Outcome {
   const { queues, expect } = one;
   if (queues) return { shares: sharesOf(queues) };
-  if ('steps' in expect) return { steps: played(one, expect.steps) };
+  if ('steps' in expect) return { steps: replaySteps(one, expect.steps) };
   if ('placements' in expect) return placementsOf(table, one);
   return 'feasible' in expect || 'scores' in expect ? decisionOf(table, one) : preemptionOf(one);
 }
@@ -165,7 +165,7 @@ function decisionOf(table: PeerTable, { task = {}, expect, ...cell }: PeerCase):
   if (!('reasons' in expect) || decision.node !== undefined) return { feasible: passing.sort() };
   return {
     feasible: passing.sort(),
-    reasons: decision.explanation.rejected.map(({ reason }) => inTheirWords(reason)).sort(),
+    reasons: decision.explanation.rejected.map(({ reason }) => upstreamReason(reason)).sort(),
   };
 }
 
@@ -208,6 +208,6 @@ function scoresOf({ plugin: name }: PeerTable, profile: Profile, snapshot: Snaps
   return scores;
 }
 
-function inTheirWords(reason: string): string {
+function upstreamReason(reason: string): string {
   return reason === 'insufficient pods' ? 'Too many pods' : reason.replace('insufficient', 'Insufficient');
 }

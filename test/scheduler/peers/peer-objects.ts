@@ -8,7 +8,7 @@ import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import type { ResourceList } from '../../../api/meta/quantity.ts';
 
 /** The cluster state before any task is scheduled. */
-export interface PeerCell {
+export interface PeerCluster {
   nodes?: PeerNode[];
   running?: PeerTask[];
   /** Disruption budgets, priority classes, volumes and claims, as API objects. */
@@ -40,7 +40,7 @@ export interface PeerTask {
   spec?: Partial<Task['spec']>;
 }
 
-export function objectsOf({ nodes = [], running = [], objects = [] }: PeerCell): KubeObject[] {
+export function objectsOf({ nodes = [], running = [], objects = [] }: PeerCluster): KubeObject[] {
   const tasks = running.map((other, index) => taskOf(other, `running-${index}`));
   return [...objects, ...nodes.map(nodeOf), ...tasks];
 }

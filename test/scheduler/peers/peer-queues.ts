@@ -3,7 +3,7 @@
  * gives them.
  */
 import type { QueueTerms } from '../../../controllers/queue/ledger.ts';
-import { type Applicant, shareOut } from '../../../controllers/queue/share-out.ts';
+import { type Applicant, allocateShares } from '../../../controllers/queue/share-out.ts';
 
 export interface PeerQueue {
   name: string;
@@ -40,7 +40,7 @@ export function sharesOf(queues: readonly PeerQueue[]): Record<string, number> {
     }),
   );
   for (let isSettled = false; !isSettled; ) {
-    const { tasks, reserved } = shareOut({ queues: terms, jobs });
+    const { tasks, reserved } = allocateShares({ queues: terms, jobs });
     const next = jobs.map((job) => {
       const now = tasks.get(job.uid)!;
       return { ...job, tasks: now, held: now, reserved: reserved.get(job.uid)! };

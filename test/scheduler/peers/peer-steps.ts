@@ -7,7 +7,7 @@ import {
   nameOf,
   nodeOf,
   objectsOf,
-  type PeerCell,
+  type PeerCluster,
   type PeerNode,
   type PeerTask,
   taskOf,
@@ -34,13 +34,13 @@ export type Step =
   | { displaced: Record<string, string[]> };
 
 /** Creates a scheduler core that has observed all objects of the case. */
-export function coreOf(cell: PeerCell, monotonicMs = () => 0): SchedulerCore {
+export function coreOf(cell: PeerCluster, monotonicMs = () => 0): SchedulerCore {
   const core = new SchedulerCore({ clock: { monotonicMs } });
   for (const object of objectsOf(cell)) core.set(object);
   return core;
 }
 
-export function played(cell: PeerCell, steps: readonly Step[]): Step[] {
+export function replaySteps(cell: PeerCluster, steps: readonly Step[]): Step[] {
   let nowMs = 0;
   const core = coreOf(cell, () => nowMs);
   return steps.map((step) => {

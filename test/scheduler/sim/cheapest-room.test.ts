@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { MachineKind } from '../../../scheduler/cluster-autoscaler/machine-cover.ts';
-import { CheapestRoom } from '../../../scheduler/sim/elastic/cheapest-room.ts';
+import { CheapestCapacity } from '../../../scheduler/sim/elastic/cheapest-room.ts';
 
 const amounts = (least: number, most: number) =>
   fc.record({
@@ -15,13 +15,13 @@ const kind = fc.record({
   atMost: fc.integer({ min: 1, max: 4 }),
 });
 
-function byTrying([first, ...others]: readonly MachineKind[], cpu: number, memory: number): number {
+function bruteForceCost([first, ...others]: readonly MachineKind[], cpu: number, memory: number): number {
   if (!first) return cpu <= 0 && memory <= 0 ? 0 : Number.POSITIVE_INFINITY;
   const { room, cost, atMost } = first;
   const costs = Array.from(
     { length: atMost + 1 },
     (_, count) =>
-      count * cost + byTrying(others, cpu - count * room['cpu']!, memory - count * room['memory']!),
+      count * cost + bruteForceCost(others, cpu - count * room['cpu']!, memory - count * room['memory']!),
   );
   return Math.min(...costs);
 }
@@ -30,10 +30,12 @@ it('the search finds the same cost as brute force, regardless of earlier queries
   const asked = fc.array(amounts(0, 100), { minLength: 1, maxLength: 20 });
   fc.assert(
     fc.property(fc.array(kind, { minLength: 1, maxLength: 4 }), asked, (kinds, needs) => {
-      const room = new CheapestRoom(kinds);
+      const room = new CheapestCapacity(kinds);
       const all = kinds.reduce((sum, { cost, atMost }) => sum + cost * atMost, 0);
       for (const needed of needs)
-        expect(room.costFor(needed)).toBeCloseTo(Math.min(all, byTrying(kinds, needed.cpu, needed.memory)));
+        expect(room.costFor(needed)).toBeCloseTo(
+          Math.min(all, bruteForceCost(kinds, needed.cpu, needed.memory)),
+        );
     }),
     { seed: 1, numRuns: 200 },
   );

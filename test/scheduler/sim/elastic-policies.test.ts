@@ -4,13 +4,13 @@ import { nodeFacts } from '../../../scheduler/core/cell/node-facts.ts';
 import { leastMachineSeconds } from '../../../scheduler/sim/elastic/foresight.ts';
 import { knownEndsMachineSeconds } from '../../../scheduler/sim/elastic/known-ends.ts';
 import { loads } from '../../../scheduler/sim/elastic/loads.ts';
-import { poolsOf, usualPool } from '../../../scheduler/sim/elastic/machine-kinds.ts';
+import { poolsOf, defaultPoolSettings } from '../../../scheduler/sim/elastic/machine-kinds.ts';
 import { type LoadStudy, studyPolicies } from '../../../scheduler/sim/elastic/policy-study.ts';
 import { parseTrace } from '../../../scheduler/sim/trace.ts';
 import { nodeOf } from '../cell.ts';
 
 const node = nodeOf('machine', { allocatable: { cpu: '16', memory: '64Gi', pods: '110' } });
-const pools = [{ ...usualPool, name: 'machines', node, cost: 1, max: 100 }];
+const pools = [{ ...defaultPoolSettings, name: 'machines', node, cost: 1, max: 100 }];
 
 function study(seed: number): LoadStudy {
   const trace = loads.mixed({ hours: 1, cores: 50, seed });
@@ -61,7 +61,7 @@ describe('a study of policies', () => {
     expect(row).toMatchObject({ ended: 0, moved: 0 });
     expect(row?.lostCpuHours).toBeGreaterThan(0);
     expect(row?.waitingSeconds.p95).toBeGreaterThan(120);
-    expect(row?.waitingSeconds.p95).toBeLessThan(usualPool.arrivesWithinMs / 1000);
+    expect(row?.waitingSeconds.p95).toBeLessThan(defaultPoolSettings.arrivesWithinMs / 1000);
   });
 
   it('computes the lower bound from the scarcest resource, in whole machines of one type', () => {
@@ -75,7 +75,7 @@ describe('a study of policies', () => {
 
   it('computes the lower bound over several machine types, within the maximum of each', () => {
     const small = nodeOf('small', { allocatable: { cpu: '4', memory: '64Gi', pods: '110' } });
-    const kinds = [...pools, { ...usualPool, name: 'small', node: small, cost: 0.3, max: 2 }];
+    const kinds = [...pools, { ...defaultPoolSettings, name: 'small', node: small, cost: 0.3, max: 2 }];
     const hoursFor = (cores: number): number =>
       leastMachineSeconds(
         parseTrace(`arrival,cpu,memory,count\n0,1,1Gi,${cores}`, 'trace.csv'),

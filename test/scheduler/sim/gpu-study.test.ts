@@ -4,7 +4,7 @@ import { seededRandom } from '../../../lib/random.ts';
 import { DecisionHash } from '../../../scheduler/core/cell/decision-hash.ts';
 import { parseCsv } from '../../../scheduler/sim/csv.ts';
 import { Fragmentation } from '../../../scheduler/sim/fragmentation.ts';
-import { GpuCell, type GpuNode, type GpuShape, isShared } from '../../../scheduler/sim/gpu-cell.ts';
+import { GpuCluster, type GpuNode, type GpuShape, isShared } from '../../../scheduler/sim/gpu-cell.ts';
 import { makePolicy, type PolicyName, policyNames } from '../../../scheduler/sim/gpu-policies.ts';
 import { inflate, renamed, runGpuStudy } from '../../../scheduler/sim/gpu-study.ts';
 import { openbNodes, openbTasks } from '../../../scheduler/sim/openb.ts';
@@ -42,7 +42,7 @@ const anyScenario = fc.record({
 /** Returns the decision hash from scoring every node for every task, without caching. */
 function decisionsByFullScan(nodes: GpuNode[], arrivals: GpuShape[], name: PolicyName): string {
   const hash = new DecisionHash();
-  const cell = new GpuCell(nodes);
+  const cell = new GpuCluster(nodes);
   const policy = makePolicy(name, arrivals, seededRandom(1));
   for (const [index, one] of arrivals.entries()) {
     let best: { at: number; score: number } | undefined;
@@ -59,7 +59,7 @@ function decisionsByFullScan(nodes: GpuNode[], arrivals: GpuShape[], name: Polic
 
 describe('a simulated GPU cluster', () => {
   it('shares GPUs between fractional requests, but not with whole-GPU requests', () => {
-    const cell = new GpuCell([node('a', 2)]);
+    const cell = new GpuCluster([node('a', 2)]);
     cell.place(0, shape(1, 300), 0);
     expect(cell.fits(0, shape(2, 1000))).toBe(false);
     expect(cell.fits(0, shape(1, 1000))).toBe(true);
@@ -70,7 +70,7 @@ describe('a simulated GPU cluster', () => {
   });
 
   it('runs a task only on the GPU models that it names', () => {
-    const cell = new GpuCell([node('a', 1, { model: 'G2' }), node('b', 1)]);
+    const cell = new GpuCluster([node('a', 1, { model: 'G2' }), node('b', 1)]);
     expect([0, 1].map((at) => cell.fits(at, shape(1, 500, { models: ['T4', 'P100'] })))).toEqual([
       false,
       true,
@@ -80,7 +80,7 @@ describe('a simulated GPU cluster', () => {
 
 describe('expected fragmentation', () => {
   it('is the GPU capacity that the typical task cannot use', () => {
-    const cell = new GpuCell([node('a', 2)]);
+    const cell = new GpuCluster([node('a', 2)]);
     const fragmentation = new Fragmentation([shape(1, 600)]);
     expect(fragmentation.of(cell, 0)).toBe(0);
     cell.place(0, shape(1, 500), 0);
@@ -90,7 +90,7 @@ describe('expected fragmentation', () => {
   });
 
   it('is computed for a hypothetical placement without changing the cluster', () => {
-    const cell = new GpuCell([node('a', 2)]);
+    const cell = new GpuCluster([node('a', 2)]);
     const fragmentation = new Fragmentation([shape(1, 600)]);
     expect(fragmentation.afterPlacing(cell, 0, { shape: shape(1, 500), device: 1 })).toBe(500);
     expect([...cell.deviceFree.slice(0, 2)]).toEqual([1000, 1000]);
@@ -128,7 +128,7 @@ describe('the study', () => {
 
 describe('renamed nodes', () => {
   const trace = Array.from({ length: 12 }, (_, at) => node(`n${at}`, at % 9));
-  const gpusByName = (nodes: readonly GpuNode[]): number[] => [...new GpuCell(nodes).gpuCount];
+  const gpusByName = (nodes: readonly GpuNode[]): number[] => [...new GpuCluster(nodes).gpuCount];
 
   it('are the same machines', () => {
     const sorted = (nodes: readonly GpuNode[]): number[] => gpusByName(nodes).sort((a, b) => a - b);
@@ -160,7 +160,7 @@ describe('the published results', () => {
     (name) => {
       const nodes = openbNodes(readOpenb('openb_node_list_gpu_node.csv'), 'nodes');
       const workload = openbTasks(readOpenb('openb_pod_list_default.csv'), 'default');
-      const { capacity } = new GpuCell(nodes);
+      const { capacity } = new GpuCluster(nodes);
       const runs = [42, 43, 44].map((seed) => {
         const random = seededRandom(seed);
         const arrivals = inflate(workload, { capacity, ratio: 1.3, random });

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { samplesAsCsv, samplesAsSvg } from '../../../scheduler/sim/chart.ts';
-import { compactCell } from '../../../scheduler/sim/compaction.ts';
+import { compactCluster } from '../../../scheduler/sim/compaction.ts';
 import { type SimResult, simulate } from '../../../scheduler/sim/simulation.ts';
-import { parseNodes, parseTrace, refuseUnknownAmounts } from '../../../scheduler/sim/trace.ts';
+import { parseNodes, parseTrace, rejectUnknownResources } from '../../../scheduler/sim/trace.ts';
 import { nodeOf, taskOf } from '../cell.ts';
 
 const nodes = (count: number, cpu = 4) =>
@@ -26,10 +26,10 @@ describe('a simulation', () => {
 
   it('rejects a misspelled column, but not a resource that the cluster lacks', () => {
     const asking = (column: string) => parseTrace(`arrival,cpu,${column}\n0,1,1`, 'trace.csv');
-    expect(() => refuseUnknownAmounts(nodes(1), asking('memory_mib'))).toThrow(
+    expect(() => rejectUnknownResources(nodes(1), asking('memory_mib'))).toThrow(
       '"memory_mib", which no node has',
     );
-    expect(() => refuseUnknownAmounts(nodes(1), asking('nvidia.com/gpu'))).not.toThrow();
+    expect(() => rejectUnknownResources(nodes(1), asking('nvidia.com/gpu'))).not.toThrow();
   });
 
   it('never places an unschedulable task, and still places the others', () => {
@@ -131,7 +131,7 @@ describe('a simulation', () => {
 describe('cluster compaction', () => {
   it('finds the smallest number of nodes that holds the tasks', () => {
     const tasks = trace('0,,1,1Gi,8').map(({ task }) => task);
-    expect(compactCell(nodes(6), tasks, { trials: 5, seed: 1 })).toEqual({
+    expect(compactCluster(nodes(6), tasks, { trials: 5, seed: 1 })).toEqual({
       nodes: 6,
       needed: 2,
       trials: [2, 2, 2, 2, 2],
@@ -140,7 +140,7 @@ describe('cluster compaction', () => {
 
   it('needs all nodes when the tasks do not even fit into them', () => {
     const tasks = trace('0,,4,1Gi,8').map(({ task }) => task);
-    expect(compactCell(nodes(6), tasks, { trials: 3, seed: 1 }).needed).toBe(6);
+    expect(compactCluster(nodes(6), tasks, { trials: 3, seed: 1 }).needed).toBe(6);
   });
 });
 

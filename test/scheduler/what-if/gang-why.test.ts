@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { schedulingTask } from '../../../scheduler/core/cell/scheduling-task.ts';
 import { Profile } from '../../../scheduler/core/profile.ts';
 import { scheduleTask } from '../../../scheduler/core/schedule.ts';
-import { ForkedCell } from '../../../scheduler/what-if/forked-cell.ts';
+import { WhatIfCluster } from '../../../scheduler/what-if/forked-cell.ts';
 import { whyGangPending } from '../../../scheduler/what-if/gang-why.ts';
 import { nodeOf, taskOf } from '../cell.ts';
 
@@ -38,10 +38,10 @@ describe('why a gang is pending', () => {
 it("a bound task is ranked as if it were unbound, and the top node is the scheduler's choice", () => {
   const bound = taskOf('a', { nodeName: 'n2', requests: { cpu: '2' } });
   const nodes = [node('n1'), node('n2'), nodeOf('n3', { cordoned: true })];
-  const cell = new ForkedCell(nodes, [bound]);
+  const cell = new WhatIfCluster(nodes, [bound]);
   const ranked = cell.rank(bound);
   expect(ranked.map((one) => one.node)).toEqual(['n1', 'n2']);
-  const empty = new ForkedCell(nodes, []).snapshot;
+  const empty = new WhatIfCluster(nodes, []).snapshot;
   const asked = schedulingTask(taskOf('a', { requests: { cpu: '2' } }));
   expect(ranked[0]).toMatchObject({ node: scheduleTask(new Profile(), empty, asked).node });
   expect(ranked[0]?.scores.map(({ plugin }) => plugin)).toContain('BestFit');

@@ -1,19 +1,19 @@
 /** Tests the start time estimate that `gantry why` shows for a pending task. */
 import { describe, expect, it } from 'vitest';
 import type { Job } from '../../../api/kinds/resources.ts';
-import { ForkedCell } from '../../../scheduler/what-if/forked-cell.ts';
+import { WhatIfCluster } from '../../../scheduler/what-if/forked-cell.ts';
 import {
-  gangOutlookOf,
-  longestToComeMs,
-  outlookOf,
-  outlookText,
+  estimateGangStart,
+  longestCompetingDeadlineMs,
+  estimateStart,
+  formatStartEstimate,
 } from '../../../scheduler/what-if/outlook.ts';
-import { nodeOf, type TaskWords, taskOf } from '../cell.ts';
+import { nodeOf, type TestTaskOptions, taskOf } from '../cell.ts';
 
 const nowMs = Date.parse('2030-01-01T01:00:00Z');
 const times = { nowMs, movesAfterMs: 60_000 };
 
-function running(name: string, words: TaskWords, startTime: string, finishTime?: string) {
+function running(name: string, words: TestTaskOptions, startTime: string, finishTime?: string) {
   const task = taskOf(name, words);
   const phase = finishTime === undefined ? ('Running' as const) : ('Succeeded' as const);
   return { ...task, status: { phase, startTime, ...(finishTime === undefined ? {} : { finishTime }) } };
@@ -22,12 +22,12 @@ function running(name: string, words: TaskWords, startTime: string, finishTime?:
 const asked = taskOf('large', { requests: { memory: '6Gi' }, created: '2030-01-01T00:00:00Z' });
 
 function textIn(nodes: number, tasks: ReturnType<typeof running>[]): string | undefined {
-  const cell = new ForkedCell(
+  const cell = new WhatIfCluster(
     Array.from({ length: nodes }, (_, at) => nodeOf(`n${at + 1}`)),
     tasks,
   );
-  const outlook = outlookOf(cell, asked, times);
-  return outlook && outlookText(outlook);
+  const outlook = estimateStart(cell, asked, times);
+  return outlook && formatStartEstimate(outlook);
 }
 
 it("the estimate lies between the blocking job's past run times and its deadline", () => {
@@ -58,7 +58,7 @@ describe('a gang starts', () => {
     taskOf(`r-${at}`, { job: 'r', gang: { minMember: 3 }, requests: { memory: '6Gi' } }),
   );
   const cellOf = (...deadlines: number[]) =>
-    new ForkedCell(
+    new WhatIfCluster(
       ['n1', 'n2', 'n3'].map((name) => nodeOf(name)),
       deadlines.map((activeDeadlineSeconds, at) => {
         const words = {
@@ -70,9 +70,9 @@ describe('a gang starts', () => {
         return running(`j${at}-0`, words, '2030-01-01T00:50:00Z');
       }),
     );
-  const textOf = (cell: ForkedCell): string | undefined => {
-    const outlook = gangOutlookOf(cell, ranks, times);
-    return outlook && outlookText(outlook);
+  const textOf = (cell: WhatIfCluster): string | undefined => {
+    const outlook = estimateGangStart(cell, ranks, times);
+    return outlook && formatStartEstimate(outlook);
   };
 
   it('when the last blocking task has finished', () => {
@@ -82,13 +82,13 @@ describe('a gang starts', () => {
   it('at an unknown time if a blocking task has no deadline', () => {
     const endless = running('web-0', { job: 'web', nodeName: 'n3', requests: { memory: '4Gi' } }, '');
     const cell = cellOf(4200, 1200);
-    expect(textOf(new ForkedCell(cell.nodes, [...cell.tasks, endless]))).toBeUndefined();
+    expect(textOf(new WhatIfCluster(cell.nodes, [...cell.tasks, endless]))).toBeUndefined();
   });
 });
 
 describe('before capacity is held for a task', () => {
   const a = { job: 'a', requests: { memory: '4Gi' }, activeDeadlineSeconds: 900 };
-  const cell = new ForkedCell(
+  const cell = new WhatIfCluster(
     [nodeOf('n1')],
     [running('a-0', { ...a, nodeName: 'n1' }, '2030-01-01T00:46:00Z')],
   );
@@ -98,10 +98,16 @@ describe('before capacity is held for a task', () => {
       spec: { type: 'Batch', completions, template: { spec: { activeDeadlineSeconds: 900 } } },
       status: { succeeded: 1, replicas: 1 },
     }) as Job;
-  const textOf = (created: string, toCome: Parameters<typeof longestToComeMs>[1]): string | undefined => {
+  const textOf = (
+    created: string,
+    toCome: Parameters<typeof longestCompetingDeadlineMs>[1],
+  ): string | undefined => {
     const task = taskOf('large', { requests: { memory: '6Gi' }, created });
-    const outlook = outlookOf(cell, task, { ...times, toComeLastsMs: longestToComeMs(task, toCome) });
-    return outlook && outlookText(outlook);
+    const outlook = estimateStart(cell, task, {
+      ...times,
+      toComeLastsMs: longestCompetingDeadlineMs(task, toCome),
+    });
+    return outlook && formatStartEstimate(outlook);
   };
 
   it('its estimate includes the tasks that may still be placed ahead of it', () => {

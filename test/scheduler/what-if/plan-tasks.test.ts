@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Profile, spreadingPlugins } from '../../../scheduler/core/profile.ts';
 import { UserPlugins } from '../../../scheduler/user-plugins/load-plugins.ts';
-import { ForkedCell } from '../../../scheduler/what-if/forked-cell.ts';
+import { WhatIfCluster } from '../../../scheduler/what-if/forked-cell.ts';
 import { planTasks } from '../../../scheduler/what-if/plan-tasks.ts';
 import { whyPending } from '../../../scheduler/what-if/why.ts';
 import { nodeOf, taskOf } from '../cell.ts';
@@ -59,7 +59,7 @@ describe('a plan', () => {
       'to-n2': 'n2',
       'to-n3': undefined,
     });
-    const why = whyPending(new ForkedCell(cell.nodes, [], cell), tasks[2]!);
+    const why = whyPending(new WhatIfCluster(cell.nodes, [], cell), tasks[2]!);
     expect(why.fits || why.explanation.message).toContain('2 not it');
   });
 

@@ -1,7 +1,7 @@
 /** Tests the explanation of what node pools can do for an unschedulable task. */
 import { describe, expect, it } from 'vitest';
 import type { NodePool } from '../../../api/kinds/resources.ts';
-import { ForkedCell } from '../../../scheduler/what-if/forked-cell.ts';
+import { WhatIfCluster } from '../../../scheduler/what-if/forked-cell.ts';
 import { whyNoMachine } from '../../../scheduler/what-if/pool-why.ts';
 import { nodeOf, taskOf } from '../cell.ts';
 
@@ -18,7 +18,7 @@ function poolOf(name: string, cpu: string, status: Partial<NodePool['status']> =
 }
 
 function why(cpu: string, pools: NodePool[], priority = 100_000): string | undefined {
-  const cell = new ForkedCell([nodeOf('n1')], []);
+  const cell = new WhatIfCluster([nodeOf('n1')], []);
   return whyNoMachine(cell, taskOf('t', { requests: { cpu }, priority }), { pools, nowMs });
 }
 

@@ -2,43 +2,43 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Node, Task } from '../../../api/kinds/resources.ts';
 import type { Counterfactual } from '../../../scheduler/what-if/counterfactual.ts';
-import { ForkedCell } from '../../../scheduler/what-if/forked-cell.ts';
+import { WhatIfCluster } from '../../../scheduler/what-if/forked-cell.ts';
 import { whyNoUnit } from '../../../scheduler/what-if/reservation-ideas.ts';
 import { whyPending } from '../../../scheduler/what-if/why.ts';
-import { type NodeWords, nodeOf, type TaskWords, taskOf } from '../cell.ts';
+import { type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from '../cell.ts';
 
-interface CellWords {
-  nodes: Record<string, NodeWords>;
-  running?: Record<string, TaskWords>;
+interface ClusterOptions {
+  nodes: Record<string, TestNodeOptions>;
+  running?: Record<string, TestTaskOptions>;
 }
 
-function objectsOf({ nodes, running = {} }: CellWords): { nodes: Node[]; tasks: Task[] } {
+function objectsOf({ nodes, running = {} }: ClusterOptions): { nodes: Node[]; tasks: Task[] } {
   return {
     nodes: Object.entries(nodes).map(([name, words]) => nodeOf(name, words)),
     tasks: Object.entries(running).map(([name, words]) => taskOf(name, words)),
   };
 }
 
-function ask(words: CellWords, asked: TaskWords): Counterfactual[] {
+function ask(words: ClusterOptions, asked: TestTaskOptions): Counterfactual[] {
   const { nodes, tasks } = objectsOf(words);
-  const answer = whyPending(new ForkedCell(nodes, tasks), taskOf('asked', asked));
+  const answer = whyPending(new WhatIfCluster(nodes, tasks), taskOf('asked', asked));
   return answer.fits ? [] : answer.counterfactuals;
 }
 
 const texts = (found: readonly Counterfactual[]): string[] =>
   found.map(({ text, node }) => `${text}: ${node}`);
 
-const small: NodeWords = { allocatable: { cpu: '2', memory: '4Gi', pods: '10' } };
-const large: NodeWords = { allocatable: { cpu: '8', memory: '4Gi', pods: '10' } };
+const small: TestNodeOptions = { allocatable: { cpu: '2', memory: '4Gi', pods: '10' } };
+const large: TestNodeOptions = { allocatable: { cpu: '8', memory: '4Gi', pods: '10' } };
 
 describe('why', () => {
   it('reports the node for a task that fits', () => {
-    const cell = new ForkedCell([nodeOf('n1', small)], []);
+    const cell = new WhatIfCluster([nodeOf('n1', small)], []);
     expect(whyPending(cell, taskOf('asked', { requests: { cpu: '1' } }))).toEqual({ fits: true, node: 'n1' });
   });
 
   it('suggests the exact largest request that would fit', () => {
-    const words: CellWords = {
+    const words: ClusterOptions = {
       nodes: { n1: small, n2: large },
       running: { a: { nodeName: 'n2', job: 'web', requests: { cpu: '6500m' } } },
     };
@@ -50,7 +50,7 @@ describe('why', () => {
   });
 
   it('reports the amount of reclaimed resources, or suggests accepting them', () => {
-    const lending = (reclaimable: Record<string, string>): CellWords => ({
+    const lending = (reclaimable: Record<string, string>): ClusterOptions => ({
       nodes: { n1: { ...small, reclaimable } },
       running: { a: { nodeName: 'n1', priority: 200_000, requests: { cpu: '2', memory: '4Gi' } } },
     });
@@ -77,7 +77,7 @@ describe('why', () => {
   it('suggests removing blocking spread constraints, affinity and anti-affinity', () => {
     const labelSelector = { matchLabels: { app: 'web' } };
     const nodes = { n1: { labels: { zone: 'a' } }, n2: { labels: { zone: 'b' } } };
-    const words: CellWords = { nodes, running: { w: { nodeName: 'n1', labels: { app: 'web' } } } };
+    const words: ClusterOptions = { nodes, running: { w: { nodeName: 'n1', labels: { app: 'web' } } } };
     const terms = [{ topologyKey: 'zone', labelSelector }];
     const required = { requiredDuringSchedulingIgnoredDuringExecution: terms };
     const affinity = { podAffinity: required, podAntiAffinity: required };
@@ -96,7 +96,7 @@ describe('why', () => {
         nodeTaintsPolicy: 'Ignore' as const,
       },
     ];
-    const full: CellWords = {
+    const full: ClusterOptions = {
       nodes,
       running: { ...words.running, v: { nodeName: 'n2', labels: { app: 'web' } } },
     };
@@ -107,7 +107,7 @@ describe('why', () => {
 
   it('suggests the largest GPU fraction that a single GPU has free', () => {
     const milli = (amount: number) => ({ 'gantry.dev/gpu-milli': `${amount}` });
-    const words: CellWords = {
+    const words: ClusterOptions = {
       nodes: { n1: { devices: ['gpu0', 'gpu1'] } },
       running: {
         a: { nodeName: 'n1', requests: milli(600), devices: { gpu0: 600 } },
@@ -133,7 +133,10 @@ describe('why', () => {
 
   it('suggests a fix for a host port in use', () => {
     const ports = [{ containerPort: 80 }];
-    const words: CellWords = { nodes: { n1: {} }, running: { a: { nodeName: 'n1', job: 'web', ports } } };
+    const words: ClusterOptions = {
+      nodes: { n1: {} },
+      running: { a: { nodeName: 'n1', job: 'web', ports } },
+    };
     expect(texts(ask(words, { ports }))).toContain('if it did not need host port TCP/80: n1');
     expect(texts(ask(words, { ports }))).toContain('when job default/web finishes (1 task): n1');
   });
@@ -154,7 +157,7 @@ describe('why', () => {
   });
 });
 
-const anyNode: fc.Arbitrary<NodeWords> = fc.record({
+const anyNode: fc.Arbitrary<TestNodeOptions> = fc.record({
   allocatable: fc.record({
     cpu: fc.constantFrom('1', '2', '4'),
     memory: fc.constantFrom('1Gi', '3Gi'),
@@ -165,7 +168,7 @@ const anyNode: fc.Arbitrary<NodeWords> = fc.record({
   cordoned: fc.boolean(),
   ready: fc.constantFrom(true, true, false),
 });
-const anyTask: fc.Arbitrary<TaskWords> = fc.record({
+const anyTask: fc.Arbitrary<TestTaskOptions> = fc.record({
   requests: fc.record({ cpu: fc.constantFrom('500m', '2', '9'), memory: fc.constantFrom('512Mi', '2Gi') }),
   nodeSelector: fc.constantFrom<Record<string, string>>({}, { zone: 'a' }, { zone: 'c' }),
   ports: fc.constantFrom<{ containerPort: number }[]>([], [{ containerPort: 80 }]),
@@ -185,13 +188,13 @@ function applied(
   { nodes, tasks }: { nodes: Node[]; tasks: Task[] },
   asked: Task,
   { assumptions }: Counterfactual,
-): { cell: ForkedCell; task: Task } {
+): { cell: WhatIfCluster; task: Task } {
   const changed = new Map(nodes.map((node) => [node.metadata.name, node]));
   for (const node of assumptions.flatMap((one) => one.nodes ?? [])) changed.set(node.metadata.name, node);
   const ended = new Set(assumptions.flatMap((one) => one.ended ?? []).map(({ metadata }) => metadata.uid));
   const left = tasks.filter(({ metadata }) => !ended.has(metadata.uid));
   return {
-    cell: new ForkedCell([...changed.values()], left),
+    cell: new WhatIfCluster([...changed.values()], left),
     task: assumptions.reduce((task, one) => one.task?.(task) ?? task, asked),
   };
 }
@@ -207,7 +210,7 @@ describe('every counterfactual', () => {
             .map(({ task, on, job }, at) => taskOf(`t${at}`, { ...task, job, nodeName: `n${on}` })),
         };
         const asked = taskOf('asked', words);
-        const cell = new ForkedCell(objects.nodes, objects.tasks);
+        const cell = new WhatIfCluster(objects.nodes, objects.tasks);
         const answer = whyPending(cell, asked);
         expect(whyPending(cell, asked)).toMatchObject(
           answer.fits ? answer : { fits: false, explanation: answer.explanation },
@@ -224,7 +227,7 @@ describe('every counterfactual', () => {
 });
 
 describe('a task that is blocked by a reservation', () => {
-  const words: CellWords = {
+  const words: ClusterOptions = {
     nodes: { n1: small },
     running: { 'night-unit-0': { nodeName: 'n1', reservation: 'night', requests: { cpu: '2' } } },
   };
@@ -270,7 +273,7 @@ it.each<[string, Record<string, string>, string | undefined]>([
       guest: { nodeName: 'n1', unit: 'night-unit-0', labels: labelsOf('night'), requests: { cpu: '1' } },
     },
   });
-  expect(whyNoUnit(new ForkedCell(nodes, tasks), taskOf('asked', { requests, labels: labelsOf(name) }))).toBe(
-    said,
-  );
+  expect(
+    whyNoUnit(new WhatIfCluster(nodes, tasks), taskOf('asked', { requests, labels: labelsOf(name) })),
+  ).toBe(said);
 });

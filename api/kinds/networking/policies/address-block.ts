@@ -15,7 +15,7 @@ export function isWithin(part: AddressRange, whole: AddressRange): boolean {
 export function blockRanges({ cidr, except = [] }: { cidr: string; except?: string[] }): AddressRange[] {
   const whole = networkOf(cidr);
   if (!whole) return [];
-  const holes = merged(except.flatMap((part) => networkOf(part) ?? []));
+  const holes = mergeRanges(except.flatMap((part) => networkOf(part) ?? []));
   const end = whole.base + whole.size;
   const ends = [...holes.map(({ base }) => base), end];
   const starts = [whole.base, ...holes.map(({ base, size }) => base + size)];
@@ -26,7 +26,7 @@ export function blockRanges({ cidr, except = [] }: { cidr: string; except?: stri
 }
 
 /** Merges ranges that overlap or are adjacent. */
-export function merged(ranges: readonly AddressRange[]): AddressRange[] {
+export function mergeRanges(ranges: readonly AddressRange[]): AddressRange[] {
   const found: AddressRange[] = [];
   for (const { base, size } of [...ranges].sort((left, right) => (left.base < right.base ? -1 : 1))) {
     const last = found.at(-1);

@@ -11,7 +11,7 @@ import type { NetworkPolicy, Protocol } from './network-policy.ts';
 import { elementsOf, ownAddresses } from './peer-groups.ts';
 
 /** One end of a connection: a task, or an address outside the cluster if `task` is unset. */
-export interface Party {
+export interface ConnectionEndpoint {
   address: string;
   task?: Task;
   /** The labels of the task's namespace. */
@@ -33,17 +33,17 @@ export interface ConnectionVerdict {
 }
 
 export interface Connection {
-  from: Party;
-  to: Party;
+  from: ConnectionEndpoint;
+  to: ConnectionEndpoint;
   protocol: Protocol;
   port: number;
 }
 
-export function judgeConnection(
+export function evaluateConnection(
   { from, to, protocol, port }: Connection,
   policies: readonly NetworkPolicy[],
 ): ConnectionVerdict {
-  const judge = (direction: Direction, own: Party, other: Party): SideVerdict => {
+  const judge = (direction: Direction, own: ConnectionEndpoint, other: ConnectionEndpoint): SideVerdict => {
     const { task } = own;
     if (!task) return { direction, allowed: true, why: 'Outside' };
     if (ownAddresses(task).length === 0) return { direction, allowed: true, why: 'SharedNetwork' };

@@ -9,7 +9,7 @@ import type { Protocol } from './network-policy.ts';
 import type { PeerGroup } from './peer-groups.ts';
 
 /** A connection attempt, from the point of view of the isolated task. */
-export interface Attempt {
+export interface ConnectionAttempt {
   /** The address of the peer. */
   address: string;
   protocol: Protocol;
@@ -20,7 +20,7 @@ export interface Attempt {
 }
 
 /** Returns the first rule that allows the connection, if any. */
-export function allowedBy({ allowances }: Isolation, attempt: Attempt): Allowance | undefined {
+export function allowedBy({ allowances }: Isolation, attempt: ConnectionAttempt): Allowance | undefined {
   return allowances.find(
     ({ peers, ports }) =>
       (peers?.some((peer) => isPeer(peer, attempt)) ?? true) &&
@@ -32,7 +32,7 @@ export function allowedBy({ allowances }: Isolation, attempt: Attempt): Allowanc
   );
 }
 
-function isPeer(peer: Peer, { address, protocol, port, isIn }: Attempt): boolean {
+function isPeer(peer: Peer, { address, protocol, port, isIn }: ConnectionAttempt): boolean {
   if ('block' in peer) return blockRanges(peer.block).some((range) => isInRange(range, address));
   const { group } = peer;
   if (!group.port) return isIn(group, address);

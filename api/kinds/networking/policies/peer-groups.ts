@@ -44,12 +44,12 @@ export function peerGroup(
   port?: NamedPort,
 ): PeerGroup {
   const place = namespaceSelector ? { namespaceSelector } : { namespace };
-  const said = [
+  const identity = [
     namespaceSelector ? formatLabelSelector(namespaceSelector) : { namespace },
     formatLabelSelector(podSelector),
     ...(port ? [port.name, port.protocol] : []),
   ];
-  const id = createHash('sha256').update(JSON.stringify(said)).digest('hex').slice(0, 16);
+  const id = createHash('sha256').update(JSON.stringify(identity)).digest('hex').slice(0, 16);
   return { id, ...place, podSelector, ...(port ? { port } : {}) };
 }
 

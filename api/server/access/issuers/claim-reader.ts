@@ -79,15 +79,17 @@ export function claimReader(
 
   return (claims) => {
     for (const { message, holds } of claimRules)
-      if (resultOf(message, () => holds(claims)) !== true) throw refused(message);
+      if (resultOf(message, () => holds(claims)) !== true) throw tokenRejected(message);
     if (claimMappings.username.claim === 'email' && claims['email_verified'] === false)
-      throw refused('the email address is not verified');
+      throw tokenRejected('the email address is not verified');
     const name = resultOf('cannot evaluate the username mapping', () => username(claims));
     if (typeof name !== 'string' || !nameShape.test(name))
-      throw refused('the claims contain no valid user name');
-    if (name.startsWith(reserved)) throw refused(`user names must not start with "${reserved}"`);
+      throw tokenRejected('the claims contain no valid user name');
+    if (name.startsWith(reserved)) throw tokenRejected(`user names must not start with "${reserved}"`);
     const id = resultOf('cannot evaluate the uid mapping', () => uid(claims));
-    const told = extra.map(({ key, read }) => [key, textsOf(resultOf(key, () => read(claims)))] as const);
+    const extraEntries = extra.map(
+      ({ key, read }) => [key, textsOf(resultOf(key, () => read(claims)))] as const,
+    );
     const user: User = {
       name,
       groups: [
@@ -97,12 +99,12 @@ export function claimReader(
         groupNames.authenticated,
       ],
       ...(typeof id === 'string' ? { uid: id } : {}),
-      ...(told.length > 0 ? { extra: Object.fromEntries(told) } : {}),
+      ...(extraEntries.length > 0 ? { extra: Object.fromEntries(extraEntries) } : {}),
     };
     const { name: ownName, ...rest } = user;
     const variables = { user: celValue({}, { username: ownName, ...rest }) };
     for (const { message, program } of userRules)
-      if (resultOf(message, () => program?.run(variables)) !== true) throw refused(message);
+      if (resultOf(message, () => program?.run(variables)) !== true) throw tokenRejected(message);
     return user;
   };
 }
@@ -121,7 +123,7 @@ function resultOf(what: string, read: () => unknown): unknown {
   try {
     return read();
   } catch (error) {
-    throw refused(`${what}: ${(error as Error).message.split('\n')[0]}`);
+    throw tokenRejected(`${what}: ${(error as Error).message.split('\n')[0]}`);
   }
 }
 
@@ -136,6 +138,6 @@ function textsOf(value: unknown): string[] {
 
 const isText = (value: unknown): value is string => typeof value === 'string' && value !== '';
 
-export function refused(why: string): ApiError {
+export function tokenRejected(why: string): ApiError {
   return new ApiError('Unauthorized', `Unauthorized: the token was rejected: ${why}`);
 }

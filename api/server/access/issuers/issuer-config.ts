@@ -149,7 +149,7 @@ export async function readIssuers(content: string, file: string): Promise<Issuer
     ...schema.validate(value as AnyObject),
   ];
   const issuers = (value as { jwt?: IssuerConfig[] }).jwt ?? [];
-  if (causes.length === 0) causes.push(...issuers.flatMap(issuerCauses), ...repeated(issuers));
+  if (causes.length === 0) causes.push(...issuers.flatMap(issuerCauses), ...duplicateIssuerCauses(issuers));
   if (causes.length > 0) throw invalid(file, causes);
   return issuers;
 }
@@ -165,25 +165,25 @@ function issuerCauses(
 ): Cause[] {
   const path = `jwt[${at}]`;
   const causes: Cause[] = [];
-  const say = (field: string, message: string): void =>
+  const addCause = (field: string, message: string): void =>
     void causes.push({ field: `${path}.${field}`, message });
   for (const field of ['url', 'discoveryURL'] as const)
     if (issuer[field] !== undefined && !isHttpsUrl(issuer[field]))
-      say(`issuer.${field}`, 'must be an https URL');
+      addCause(`issuer.${field}`, 'must be an https URL');
   for (const field of ['username', 'groups', 'uid'] as const) {
     const { claim, prefix, expression } = claimMappings[field] ?? { expression: '-' };
     if ((claim === undefined) === (expression === undefined))
-      say(`claimMappings.${field}`, 'must have either a claim or an expression');
+      addCause(`claimMappings.${field}`, 'must have either a claim or an expression');
     else if (claim !== undefined && prefix === undefined && field !== 'uid')
-      say(`claimMappings.${field}.prefix`, 'is required when claim is set; use "" for no prefix');
+      addCause(`claimMappings.${field}.prefix`, 'is required when claim is set; use "" for no prefix');
   }
   for (const [index, { claim, expression }] of claimValidationRules.entries())
     if ((claim === undefined) === (expression === undefined))
-      say(`claimValidationRules[${index}]`, 'must have either a claim or an expression');
+      addCause(`claimValidationRules[${index}]`, 'must have either a claim or an expression');
   return causes;
 }
 
-function repeated(issuers: readonly IssuerConfig[]): Cause[] {
+function duplicateIssuerCauses(issuers: readonly IssuerConfig[]): Cause[] {
   const urls = issuers.map(({ issuer }) => issuer.url);
   return urls.flatMap((url, at) =>
     urls.indexOf(url) === at

@@ -27,7 +27,7 @@ const timeoutMs = 5000;
  * The backoff after a failed fetch. During it, requests do not contact the issuer and so do not wait for
  * another timeout.
  */
-const quietMs = 10_000;
+const backoffMs = 10_000;
 /** How often the keys are refreshed, so that keys that the issuer has withdrawn stop being accepted. */
 const renewMs = 3_600_000;
 
@@ -40,7 +40,7 @@ export class IssuerKeys {
   readonly #logger: Logger;
   readonly #fetch: ProviderFetch;
   #found: Promise<RemoteKeys> | undefined;
-  #quietUntilMs = Number.NEGATIVE_INFINITY;
+  #backoffUntilMs = Number.NEGATIVE_INFINITY;
   #renewedMs = 0;
 
   constructor(issuer: IssuerConfig['issuer'], { clock, logger }: { clock: Clock; logger: Logger }) {
@@ -55,23 +55,23 @@ export class IssuerKeys {
    * ServiceUnavailable if the keys must be fetched and the issuer is unreachable.
    */
   async key(header: JWTHeaderParameters, token: FlattenedJWSInput): Promise<Key> {
-    const isQuiet = this.#clock.monotonicMs() < this.#quietUntilMs;
+    const isBackingOff = this.#clock.monotonicMs() < this.#backoffUntilMs;
     try {
-      if (isQuiet && !this.#found)
+      if (isBackingOff && !this.#found)
         throw new ApiError(
           'ServiceUnavailable',
           'a recent request to the issuer failed; try again in a few seconds',
         );
       const remote = await (this.#found ??= this.#find());
       const known = remote.jwks();
-      if (isQuiet && known) return await createLocalJWKSet(known)(header, token);
+      if (isBackingOff && known) return await createLocalJWKSet(known)(header, token);
       const key = await remote(header, token);
       this.#renewSometimes(remote);
       return key;
     } catch (error) {
       if (error instanceof errors.JWKSNoMatchingKey || error instanceof errors.JWKSMultipleMatchingKeys)
         throw error;
-      if (!isQuiet) this.#note(error);
+      if (!isBackingOff) this.#recordFailure(error);
       const why = `cannot fetch the signing keys of issuer ${this.#issuer.url}: ${messageOf(error)}`;
       throw new ApiError('ServiceUnavailable', why, {}, error);
     }
@@ -79,9 +79,9 @@ export class IssuerKeys {
 
   async #find(): Promise<RemoteKeys> {
     const { url, discoveryURL = `${url.replace(/\/$/, '')}/.well-known/openid-configuration` } = this.#issuer;
-    const answer = await this.#fetch(discoveryURL);
-    if (!answer.ok) throw new Error(`${discoveryURL} responded with HTTP status ${answer.status}`);
-    const { issuer, jwks_uri: keys = '' } = (await answer.json()) as { issuer?: string; jwks_uri?: string };
+    const response = await this.#fetch(discoveryURL);
+    if (!response.ok) throw new Error(`${discoveryURL} responded with HTTP status ${response.status}`);
+    const { issuer, jwks_uri: keys = '' } = (await response.json()) as { issuer?: string; jwks_uri?: string };
     if (issuer !== url)
       throw new Error(`the discovery document at ${discoveryURL} is for a different issuer: ${issuer}`);
     if (!isHttpsUrl(keys))
@@ -98,15 +98,15 @@ export class IssuerKeys {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#renewedMs < renewMs) return;
     this.#renewedMs = nowMs;
-    remote.reload().catch((error: unknown) => this.#note(error));
+    remote.reload().catch((error: unknown) => this.#recordFailure(error));
   }
 
-  #note(error: unknown): void {
+  #recordFailure(error: unknown): void {
     const isFound = this.#found?.then((remote) => remote.jwks() !== undefined).catch(() => false);
     void isFound?.then((isKnown) => {
       if (!isKnown) this.#found = undefined;
     });
-    this.#quietUntilMs = this.#clock.monotonicMs() + quietMs;
+    this.#backoffUntilMs = this.#clock.monotonicMs() + backoffMs;
     this.#logger.warn(
       { err: error, issuer: this.#issuer.url },
       'cannot fetch the signing keys of an OIDC issuer',

@@ -6,7 +6,7 @@ import { ApiError, hasReason } from '../../../meta/api-error.ts';
 import type { User } from '../../user.ts';
 import type { Authenticator } from '../authenticate.ts';
 import { tokenAudience } from '../service-account-tokens.ts';
-import { type ClaimReader, claimReader, refused } from './claim-reader.ts';
+import { type ClaimReader, claimReader, tokenRejected } from './claim-reader.ts';
 import { type IssuerConfig, invalid } from './issuer-config.ts';
 import { IssuerKeys } from './issuer-keys.ts';
 
@@ -116,8 +116,8 @@ export class TokenIssuers {
       if (error instanceof ApiError) throw error;
       // Claims are validated after the signature, so the token is genuine and it is safe to report why it was
       // rejected.
-      if (error instanceof errors.JWTExpired) throw refused('it has expired');
-      if (error instanceof errors.JWTClaimValidationFailed) throw refused(error.message);
+      if (error instanceof errors.JWTExpired) throw tokenRejected('it has expired');
+      if (error instanceof errors.JWTClaimValidationFailed) throw tokenRejected(error.message);
       throw new ApiError('Unauthorized', 'Unauthorized', {}, error);
     }
   }
@@ -127,7 +127,7 @@ export class TokenIssuers {
  * Returns an authenticator that also accepts the token in `authorization`, if that is a valid token from a
  * configured issuer. All other credentials are passed to `authenticator`.
  */
-export async function withIssued(
+export async function withIssuerToken(
   authenticator: Authenticator,
   issuers: TokenIssuers,
   authorization: string | undefined,

@@ -39,7 +39,7 @@ function containerIn(query: URLSearchParams): object {
  * Wraps the handler of a connection subresource so that it runs only after admission allows the CONNECT
  * request.
  */
-export function connecting(handle: VerbFunction): VerbFunction {
+export function withConnectAdmission(handle: VerbFunction): VerbFunction {
   return async (call) => {
     const { path, query, served } = call;
     const { suffix, read } = connections[path.subresource ?? '']!;
@@ -54,7 +54,7 @@ export function connecting(handle: VerbFunction): VerbFunction {
  * Wraps a subresource handler so that it runs only after admission allows the posted body. `part` is the kind
  * of that body, such as Eviction.
  */
-export function posting(
+export function withPostAdmission(
   part: GroupVersionKind,
   handle: VerbFunction,
   bodyOf: (call: Call) => unknown,

@@ -22,7 +22,7 @@ import { admissionRequest } from './admission-request.ts';
 import { variablesOf } from './cel-variables.ts';
 import { type CelVariables, Evaluation } from './evaluation.ts';
 import { paramsOf } from './policy-params.ts';
-import { type Condition, compiled, isAsked, type Matcher, wantedForm } from './request-match.ts';
+import { type Condition, compiled, matchesRequest, type Matcher, matchingForm } from './request-match.ts';
 import type { Objects, Subject } from './subject.ts';
 
 type PolicySpec = ValidatingAdmissionPolicy['spec'];
@@ -64,7 +64,9 @@ export function policiesFor(cache: WatchCache, subject: Subject): BoundPolicy[] 
   return bindings.flatMap((binding) => {
     const policy = policies.get(binding.spec.policyName)?.fact(compilePolicy);
     const concerns =
-      policy && isAsked(policy.matcher, subject) && isAsked(matcherOf(binding.spec.matchResources), subject);
+      policy &&
+      matchesRequest(policy.matcher, subject) &&
+      matchesRequest(matcherOf(binding.spec.matchResources), subject);
     return concerns ? [{ policy, binding }] : [];
   });
 }
@@ -138,11 +140,11 @@ export async function checkPolicies(
 ): Promise<void> {
   const denials: Failure[] = [];
   for (const each of bound) {
-    const form = wantedForm(each.policy.matcher, subject, objects);
-    if (!form || !wantedForm(matcherOf(each.binding.spec.matchResources), subject, objects)) continue;
+    const form = matchingForm(each.policy.matcher, subject, objects);
+    if (!form || !matchingForm(matcherOf(each.binding.spec.matchResources), subject, objects)) continue;
     const request = admissionRequest(subject, form, (await form.convert?.(objects)) ?? objects);
     for (const failure of await failuresOf(each, subject, variablesOf(subject, request)))
-      if (tell(each, subject, failure))
+      if (applyValidationActions(each, subject, failure))
         denials.push({ ...failure, message: `${titleOf(each)} denied request: ${failure.message}` });
   }
   if (denials[0]) throw denied(subject, denials[0]);
@@ -158,7 +160,7 @@ const auditKey = 'validation.policy.admission.k8s.io/validation_failure';
  * Applies the binding's Warn and Audit actions to a failed validation. Returns whether the binding also
  * denies the request.
  */
-function tell(bound: BoundPolicy, { call }: Subject, { message, index }: Failure): boolean {
+function applyValidationActions(bound: BoundPolicy, { call }: Subject, { message, index }: Failure): boolean {
   const { validationActions = [] } = bound.binding.spec;
   if (validationActions.includes('Warn'))
     call.warnings.push(`Validation failed for ${titleOf(bound)}: ${message}`);
@@ -211,8 +213,11 @@ function brokenRules(policy: Policy, { call }: Subject, evaluation: Evaluation):
     const outcome = attempt(rule);
     if ('error' in outcome) return isStrict ? [{ message: outcome.error, reason: 'Invalid', index }] : [];
     if (outcome.value === true) return [];
-    const said = rule.messageProgram && attempt({ expression: '', program: rule.messageProgram });
-    const text = said && 'value' in said && typeof said.value === 'string' ? said.value.trim() : '';
+    const messageOutcome = rule.messageProgram && attempt({ expression: '', program: rule.messageProgram });
+    const text =
+      messageOutcome && 'value' in messageOutcome && typeof messageOutcome.value === 'string'
+        ? messageOutcome.value.trim()
+        : '';
     return [
       {
         message: text || rule.message || `failed expression: ${rule.expression}`,

@@ -5,7 +5,7 @@
 
 import { messageOf } from '../../../../lib/errors.ts';
 import type { MatchCondition, RequestRule } from '../../../kinds/admission/request-rules.ts';
-import { type CelProgram, type CelTerms, compileCel } from '../../../kinds/custom/cel-program.ts';
+import { type CelProgram, type CelCompileOptions, compileCel } from '../../../kinds/custom/cel-program.ts';
 import { names } from '../../../kinds/names.ts';
 import {
   type LabelSelector,
@@ -30,7 +30,7 @@ export interface Matcher {
  * Returns the representation (API version or view, such as Pod for a task) in which the webhook or policy
  * receives the request, or undefined if it does not match.
  */
-export function wantedForm(matcher: Matcher, subject: Subject, objects: Objects): Form | undefined {
+export function matchingForm(matcher: Matcher, subject: Subject, objects: Objects): Form | undefined {
   const form = formFor(matcher, subject);
   if (!form || !matchesNamespace(matcher.namespaceSelector, subject, objects)) return undefined;
   return matchesObject(matcher.objectSelector, form, objects) ? form : undefined;
@@ -40,7 +40,7 @@ export function wantedForm(matcher: Matcher, subject: Subject, objects: Objects)
  * Returns whether the matcher's resource rules match the request. Label selectors and match conditions are
  * not evaluated.
  */
-export function isAsked(matcher: Matcher, subject: Subject): boolean {
+export function matchesRequest(matcher: Matcher, subject: Subject): boolean {
   return formFor(matcher, subject) !== undefined;
 }
 
@@ -127,7 +127,7 @@ export interface Condition extends MatchCondition {
  * Compiles an expression that was valid when it was stored. If it no longer compiles, returns a program that
  * throws the compile error when it is run.
  */
-export function compiled(expression: string, terms: CelTerms): CelProgram {
+export function compiled(expression: string, terms: CelCompileOptions): CelProgram {
   try {
     return compileCel(expression, terms);
   } catch (error) {

@@ -9,11 +9,11 @@ import type { Call } from '../../call.ts';
 import { writeParameters } from '../../http/parameters.ts';
 import { componentNames, nodeNameOf } from '../../user.ts';
 import { type BoundPolicy, checkPolicies, policiesFor } from './policies.ts';
-import { isAsked } from './request-match.ts';
+import { matchesRequest } from './request-match.ts';
 import { formsOf, type GroupVersionKind, namespaceOf, type Objects, type Subject } from './subject.ts';
-import { changeByHooks, checkByHooks, type Hook, hooksIn } from './webhooks.ts';
+import { runMutatingWebhooks, runValidatingWebhooks, type Hook, hooksIn } from './webhooks.ts';
 
-interface Concerned {
+interface MatchedAdmitters {
   changing: readonly Hook[];
   policies: readonly BoundPolicy[];
   checking: readonly Hook[];
@@ -21,16 +21,16 @@ interface Concerned {
 
 export class Review {
   readonly #subject: Subject;
-  readonly #concerned: Concerned;
+  readonly #concerned: MatchedAdmitters;
 
-  constructor(subject: Subject, concerned: Concerned) {
+  constructor(subject: Subject, concerned: MatchedAdmitters) {
     this.#subject = subject;
     this.#concerned = concerned;
   }
 
   /** Runs the mutating webhooks and returns the resulting object, which has not been validated yet. */
   async change(object: AnyObject, old?: AnyObject): Promise<AnyObject> {
-    return (await changeByHooks(this.#concerned.changing, this.#subject, { object, old })) ?? object;
+    return (await runMutatingWebhooks(this.#concerned.changing, this.#subject, { object, old })) ?? object;
   }
 
   /** Runs the policies and validating webhooks. Throws an ApiError if any of them denies the request. */
@@ -43,13 +43,13 @@ export class Review {
    * request whose body is not stored.
    */
   async checkFixed(objects: Objects): Promise<void> {
-    await changeByHooks(this.#concerned.changing, this.#subject, objects);
+    await runMutatingWebhooks(this.#concerned.changing, this.#subject, objects);
     await this.#check(objects);
   }
 
   async #check(objects: Objects): Promise<void> {
     await checkPolicies(this.#concerned.policies, this.#subject, objects);
-    await checkByHooks(this.#concerned.checking, this.#subject, objects);
+    await runValidatingWebhooks(this.#concerned.checking, this.#subject, objects);
   }
 }
 
@@ -94,10 +94,10 @@ export function reviewOf(
     namespace: namespaceOf(call, name),
     options: kind === undefined ? null : { kind, apiVersion: 'meta.k8s.io/v1', ...dry },
   };
-  const concerned: Concerned = {
-    changing: changing.filter(({ webhook }) => isAsked(webhook, subject)),
+  const concerned: MatchedAdmitters = {
+    changing: changing.filter(({ webhook }) => matchesRequest(webhook, subject)),
     policies: policiesFor(cache, subject),
-    checking: checking.filter(({ webhook }) => isAsked(webhook, subject)),
+    checking: checking.filter(({ webhook }) => matchesRequest(webhook, subject)),
   };
   return Object.values(concerned).some((each) => each.length > 0)
     ? new Review(subject, concerned)

@@ -70,7 +70,7 @@ export function formsOf(call: Call, part: GroupVersionKind | undefined): Subject
     const other = served.kind;
     const { group, version, plural } = other;
     const resource = { group, version, resource: plural };
-    if (part) return { resource, kind: partKind(part, kind, other), ...asItIs };
+    if (part) return { resource, kind: partKind(part, kind, other), ...identityForm };
     if (call.path.subresource === 'scale') return { resource, kind: scaleKind, ...scaleForm(kind) };
     const form = kind.conversion ? convertedForm(call, other) : viewForm(call, served);
     return { resource, kind: { group, version, kind: other.kind }, ...form };
@@ -78,7 +78,7 @@ export function formsOf(call: Call, part: GroupVersionKind | undefined): Subject
   return [formOf(call.served), ...others.map(formOf)];
 }
 
-const asItIs: Pick<Form, 'show' | 'take'> = { show: (object) => object, take: (changed) => changed };
+const identityForm: Pick<Form, 'show' | 'take'> = { show: (object) => object, take: (changed) => changed };
 
 /**
  * Returns the kind of a subresource's body under another version or view. For example, `TaskExecOptions`
@@ -108,14 +108,14 @@ function convertedForm(
       object: object && (await convert(object, other)),
       old: old && (await convert(old, other)),
     }),
-    show: asItIs.show,
+    show: identityForm.show,
     take: (changed) => convert(changed, served.kind),
   };
 }
 
 function viewForm({ served: { kind: own }, verb }: Call, served: ServedKind): Pick<Form, 'show' | 'take'> {
   const other = served.kind;
-  if (own === other) return asItIs;
+  if (own === other) return identityForm;
   const stored = (object: AnyObject, before?: AnyObject): AnyObject =>
     own.view ? own.view.store(object, before) : object;
   return {

@@ -10,7 +10,7 @@ import { ApiError, type Status } from '../../../meta/api-error.ts';
 import { decodeJson } from '../../http/decode-body.ts';
 import { type Operation, requireOperations } from '../../patch/json-patch.ts';
 
-export interface WebhookAnswer {
+export interface WebhookResponse {
   warnings: string[];
   annotations: Record<string, string>;
   patch: Operation[] | undefined;
@@ -26,7 +26,7 @@ export function reviewVersionOf({ admissionReviewVersions = [] }: Webhook): stri
   return `${groupName}/${version}`;
 }
 
-interface Asked {
+interface WebhookCall {
   webhook: Webhook;
   uid: string;
   mayChange: boolean;
@@ -36,7 +36,10 @@ interface Asked {
  * Validates a webhook's AdmissionReview response. Throws CallFailure if it is malformed, and Denial if the
  * webhook denied the request.
  */
-export function readAnswer(review: unknown, { webhook, uid, mayChange }: Asked): WebhookAnswer {
+export function readWebhookResponse(
+  review: unknown,
+  { webhook, uid, mayChange }: WebhookCall,
+): WebhookResponse {
   const apiVersion = reviewVersionOf(webhook);
   const { response, ...type } = isJsonObject(review) ? review : {};
   if (type['kind'] !== 'AdmissionReview' || type['apiVersion'] !== apiVersion)

@@ -20,9 +20,9 @@ import { applyOperations } from '../../patch/json-patch.ts';
 import { copyOf } from '../../schema/json-schema.ts';
 import { type AdmissionRequest, admissionRequest } from './admission-request.ts';
 import { variablesOf } from './cel-variables.ts';
-import { type Condition, compiled, conditionsHold, wantedForm } from './request-match.ts';
+import { type Condition, compiled, conditionsHold, matchingForm } from './request-match.ts';
 import type { Form, Objects, Subject } from './subject.ts';
-import { CallFailure, readAnswer, reviewVersionOf, type WebhookAnswer } from './webhook-answer.ts';
+import { CallFailure, readWebhookResponse, reviewVersionOf, type WebhookResponse } from './webhook-answer.ts';
 
 export interface Hook {
   configuration: string;
@@ -51,19 +51,19 @@ function hooksOf(object: AnyObject): Hook[] {
  * Runs the mutating webhooks and returns the mutated object. Throws an ApiError if a webhook denies the
  * request, or if its call fails and its failurePolicy is Fail.
  */
-export async function changeByHooks(
+export async function runMutatingWebhooks(
   hooks: readonly Hook[],
   subject: Subject,
   objects: Objects,
 ): Promise<AnyObject | undefined> {
   let { object } = objects;
   let again = new Set<Hook>();
-  const asked = new Set<Hook>();
+  const reinvocable = new Set<Hook>();
   for (const round of [0, 1]) {
     const now = round === 0 ? hooks : hooks.filter((hook) => again.has(hook));
     again = new Set();
     for (const [index, hook] of now.entries()) {
-      const changed = await changeByHook(hook, subject, { ...objects, object });
+      const changed = await runMutatingWebhook(hook, subject, { ...objects, object });
       if (!changed) continue;
       const isChanged = changed !== 'unchanged';
       const note = JSON.stringify({
@@ -75,9 +75,9 @@ export async function changeByHooks(
         note;
       if (isChanged) {
         object = changed;
-        again = new Set(asked);
+        again = new Set(reinvocable);
       }
-      if (hook.webhook.reinvocationPolicy === 'IfNeeded') asked.add(hook);
+      if (hook.webhook.reinvocationPolicy === 'IfNeeded') reinvocable.add(hook);
     }
   }
   return object;
@@ -87,7 +87,7 @@ export async function changeByHooks(
  * Runs one mutating webhook. Returns undefined if the webhook does not match the request, or if the call
  * failed and its failurePolicy is Ignore.
  */
-async function changeByHook(
+async function runMutatingWebhook(
   hook: Hook,
   subject: Subject,
   objects: Objects,
@@ -120,7 +120,7 @@ function internal(message: string): ApiError {
  * Runs the validating webhooks in parallel. Throws an ApiError if a webhook denies the request, or if its
  * call fails and its failurePolicy is Fail.
  */
-export async function checkByHooks(
+export async function runValidatingWebhooks(
   hooks: readonly Hook[],
   subject: Subject,
   objects: Objects,
@@ -133,7 +133,7 @@ export async function checkByHooks(
 }
 
 interface Called {
-  answer: WebhookAnswer;
+  answer: WebhookResponse;
   form: Form;
   request: AdmissionRequest;
 }
@@ -145,12 +145,16 @@ async function callHook(
 ): Promise<Called | undefined> {
   const { webhook, configuration } = hook;
   const { call } = subject;
-  const form = wantedForm(webhook, subject, objects);
+  const form = matchingForm(webhook, subject, objects);
   if (!form) return undefined;
   const request = admissionRequest(subject, form, (await form.convert?.(objects)) ?? objects);
-  if (!isMeant(hook, subject, request)) return undefined;
+  if (!matchesConditions(hook, subject, request)) return undefined;
   try {
-    const answer = readAnswer(await ask(webhook, subject, request), { webhook, uid: request.uid, mayChange });
+    const answer = readWebhookResponse(await ask(webhook, subject, request), {
+      webhook,
+      uid: request.uid,
+      mayChange,
+    });
     call.warnings.push(...answer.warnings);
     Object.assign(call.audit.annotations, answer.annotations);
     return { answer, form, request };
@@ -185,7 +189,11 @@ async function ask(webhook: Webhook, { call }: Subject, request: AdmissionReques
  * Returns whether the webhook's match conditions hold. Throws ApiError Forbidden if they cannot be evaluated
  * and the failurePolicy is Fail.
  */
-function isMeant({ conditions, webhook }: Hook, subject: Subject, request: AdmissionRequest): boolean {
+function matchesConditions(
+  { conditions, webhook }: Hook,
+  subject: Subject,
+  request: AdmissionRequest,
+): boolean {
   const { call } = subject;
   if (conditions.length === 0) return true;
   try {

@@ -42,13 +42,13 @@ export const labelSelector: Target = {
   ],
   check(input) {
     const requirements = parseLabelSelector(input);
-    const written = requirements.map(textOf).join(',');
+    const written = requirements.map(formatRequirement).join(',');
     requireSame(`${JSON.stringify(written)} read again`, parseLabelSelector(written), requirements);
     for (const labels of labelSets) matchesLabels(requirements, labels);
   },
 };
 
-function textOf({ key, operator, values = [] }: Requirement): string {
+function formatRequirement({ key, operator, values = [] }: Requirement): string {
   switch (operator) {
     case 'Exists':
       return key;

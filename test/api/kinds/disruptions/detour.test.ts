@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { awayFrom, withoutDetour } from '../../../../api/kinds/disruptions/detour.ts';
+import { withNodeExclusion, withoutNodeExclusion } from '../../../../api/kinds/disruptions/detour.ts';
 import { matchesNodeTerms } from '../../../../api/kinds/nodes/node-match.ts';
 
-type Spec = Parameters<typeof awayFrom>[1];
+type Spec = Parameters<typeof withNodeExclusion>[1];
 
 const required = (nodeSelectorTerms: object[]): Spec =>
   ({
@@ -24,16 +24,16 @@ const specs: [string, Spec][] = [
 ];
 
 it.each(specs)('excludes a node for a task with %s, and can undo the exclusion', (_what, spec) => {
-  const detour = awayFrom('n2', spec);
+  const detour = withNodeExclusion('n2', spec);
   const terms = detour.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
   expect(matchesNodeTerms(terms?.nodeSelectorTerms ?? [], 'n2', { zone: 'a' })).toBe(false);
   expect(matchesNodeTerms(terms?.nodeSelectorTerms ?? [], 'n3', { zone: 'a' })).toBe(true);
-  expect(withoutDetour('n2', detour)).toEqual(spec);
-  expect(withoutDetour(undefined, spec)).toBe(spec);
+  expect(withoutNodeExclusion('n2', detour)).toEqual(spec);
+  expect(withoutNodeExclusion(undefined, spec)).toBe(spec);
 });
 
 it('excluding a node does not make an unschedulable task schedulable', () => {
-  const { affinity } = awayFrom('n2', required([{}]));
+  const { affinity } = withNodeExclusion('n2', required([{}]));
   const terms = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
   expect(matchesNodeTerms(terms?.nodeSelectorTerms ?? [], 'n3', {})).toBe(false);
 });

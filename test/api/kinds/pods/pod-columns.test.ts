@@ -13,7 +13,7 @@ const ended = (name: string, reason: string, exitCode: number) => ({
   state: { terminated: { reason, exitCode } },
 });
 
-function wordFor(isInitialized: boolean, [reason, exitCode]: [string, number]): unknown {
+function statusColumnFor(isInitialized: boolean, [reason, exitCode]: [string, number]): unknown {
   const pod = {
     metadata: { name: 'sidecar' },
     spec: {
@@ -32,7 +32,7 @@ function wordFor(isInitialized: boolean, [reason, exitCode]: [string, number]): 
 }
 
 test('a killed sidecar affects the Status column only if the pod was never initialized', () => {
-  expect(wordFor(true, ['Completed', 0])).toBe('Completed');
-  expect(wordFor(true, ['OOMKilled', 137])).toBe('OOMKilled');
-  expect(wordFor(false, ['Completed', 0])).toBe('Init:Error');
+  expect(statusColumnFor(true, ['Completed', 0])).toBe('Completed');
+  expect(statusColumnFor(true, ['OOMKilled', 137])).toBe('OOMKilled');
+  expect(statusColumnFor(false, ['Completed', 0])).toBe('Init:Error');
 });

@@ -1,18 +1,18 @@
 import { describe, expect, test } from 'vitest';
-import { windowCauses, windowOf } from '../../../../api/kinds/reservations/reservation-window.ts';
+import { windowCauses, currentOrNextWindow } from '../../../../api/kinds/reservations/reservation-window.ts';
 
 const at = (time: string): number => Date.parse(time);
 const daily = { from: '02:00', until: '04:00' };
 
 describe('the window of a reservation', () => {
   test('is unbounded if no time is specified', () => {
-    expect(windowOf({}, 0)).toEqual({ fromMs: -Infinity, untilMs: Infinity });
+    expect(currentOrNextWindow({}, 0)).toEqual({ fromMs: -Infinity, untilMs: Infinity });
   });
 
   test('no longer exists after its end time', () => {
     const spec = { from: '2027-01-01T02:00:00Z', until: '2027-01-01T04:00:00Z' };
-    expect(windowOf(spec, at('2027-01-01T03:59:59Z'))?.untilMs).toBe(at(spec.until));
-    expect(windowOf(spec, at('2027-01-01T04:00:00Z'))).toBeUndefined();
+    expect(currentOrNextWindow(spec, at('2027-01-01T03:59:59Z'))?.untilMs).toBe(at(spec.until));
+    expect(currentOrNextWindow(spec, at('2027-01-01T04:00:00Z'))).toBeUndefined();
   });
 
   test.each([
@@ -22,17 +22,17 @@ describe('the window of a reservation', () => {
     ['2027-01-01T04:00:00Z', '2027-01-02T02:00:00Z'],
   ])('that repeats daily: at %s the current or next window starts at %s', (now, from) => {
     const fromMs = at(from);
-    expect(windowOf(daily, at(now))).toEqual({ fromMs, untilMs: fromMs + 2 * 3_600_000 });
+    expect(currentOrNextWindow(daily, at(now))).toEqual({ fromMs, untilMs: fromMs + 2 * 3_600_000 });
   });
 
   test('may span midnight', () => {
     const night = { from: '22:00', until: '02:00' };
-    expect(windowOf(night, at('2027-01-02T01:00:00Z'))?.fromMs).toBe(at('2027-01-01T22:00:00Z'));
+    expect(currentOrNextWindow(night, at('2027-01-02T01:00:00Z'))?.fromMs).toBe(at('2027-01-01T22:00:00Z'));
   });
 
   test('that repeats daily uses its time zone', () => {
     const there = { ...daily, timeZone: 'Europe/Berlin' };
-    expect(windowOf(there, at('2027-07-01T00:30:00Z'))?.fromMs).toBe(at('2027-07-01T00:00:00Z'));
+    expect(currentOrNextWindow(there, at('2027-07-01T00:30:00Z'))?.fromMs).toBe(at('2027-07-01T00:00:00Z'));
   });
 
   test.each([

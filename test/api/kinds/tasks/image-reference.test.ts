@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { normalReference, parseReference, pinned } from '../../../../api/kinds/tasks/image-reference.ts';
+import { normalReference, parseReference, pinToDigest } from '../../../../api/kinds/tasks/image-reference.ts';
 
 const digest = `sha256:${'a'.repeat(64)}`;
 
@@ -64,6 +64,6 @@ describe('an image name', () => {
 
   it('is pinned to a digest without its tag', () => {
     for (const text of ['127.0.0.1:5000/a:1', `127.0.0.1:5000/a:1@sha256:${'b'.repeat(64)}`])
-      expect(pinned(parseReference(text)!, digest)).toBe(`127.0.0.1:5000/a@${digest}`);
+      expect(pinToDigest(parseReference(text)!, digest)).toBe(`127.0.0.1:5000/a@${digest}`);
   });
 });

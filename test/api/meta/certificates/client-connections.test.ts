@@ -9,14 +9,14 @@ import {
   issueCertificate,
   type KeyPair,
 } from '../../../../api/server/access/pki.ts';
-import { createRequest, serverAuthority } from '../../../../client/access/requested-certificate.ts';
+import { createRequest, serverCaSpec } from '../../../../client/access/requested-certificate.ts';
 import { crossSign, parseRequest, sign } from '../../../../controllers/certificate-signer/authority.ts';
 
 const authorityOf = ({ certPem, keyPem }: KeyPair) => ({ certificate: certPem, key: keyPem });
 
 it('closes connections authenticated by the removed CA, and keeps those of a CA that it cross-signed', async () => {
   const [old, next] = [await createCertificateAuthority(), await createCertificateAuthority('next')];
-  const { keyPem, requestPem } = await createRequest(serverAuthority('s1'));
+  const { keyPem, requestPem } = await createRequest(serverCaSpec('s1'));
   const wish = { usages: ['cert sign'], seconds: 0, nowMs: Date.now() };
   const issued = await sign(await parseRequest(btoa(requestPem)), authorityOf(next), wish);
   const intermediate = {

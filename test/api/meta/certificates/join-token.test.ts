@@ -4,7 +4,7 @@ import {
   createBootstrapToken,
   joinTokenOf,
   readJoinToken,
-  vouchedFor,
+  certificatesPinnedBy,
 } from '../../../../api/meta/certificates/join-token.ts';
 import { createCertificateAuthority } from '../../../../api/server/access/pki.ts';
 
@@ -27,9 +27,9 @@ describe('a join token', () => {
 
   it("selects only its own cluster's CA certificate from a bundle", () => {
     const token = readJoinToken(text);
-    expect(vouchedFor(token, `${other}\n${own}`)?.trim()).toBe(own.trim());
-    expect(vouchedFor(token, other)).toBeUndefined();
-    expect(vouchedFor(token, 'nothing')).toBeUndefined();
+    expect(certificatesPinnedBy(token, `${other}\n${own}`)?.trim()).toBe(own.trim());
+    expect(certificatesPinnedBy(token, other)).toBeUndefined();
+    expect(certificatesPinnedBy(token, 'nothing')).toBeUndefined();
   });
 
   it.each([

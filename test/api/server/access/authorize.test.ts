@@ -4,7 +4,7 @@ import { builtinKinds } from '../../../../api/kinds/registry.ts';
 import { affinityTo, hasDataAnnotation } from '../../../../api/kinds/storage/volume-names.ts';
 import type { AnyObject } from '../../../../api/meta/object-meta.ts';
 import { authorize, requireAuthorized, type Verb } from '../../../../api/server/access/authorize.ts';
-import { nodeRefusal } from '../../../../api/server/access/node-restriction.ts';
+import { nodeDenialReason } from '../../../../api/server/access/node-restriction.ts';
 import { anonymousUser, type User } from '../../../../api/server/user.ts';
 import { reasonOf } from '../../../reason-of.ts';
 
@@ -19,7 +19,7 @@ const apiServer = named('system:gantry-apiserver', 'system:gantry');
 const nodeA = named('system:node:a', 'system:nodes');
 const stranger = named('mallory');
 /** Grants for a cluster without role bindings. */
-const nothing = { of: () => [] };
+const noGrants = { of: () => [] };
 const everybodyButAdmin = { controllers, scheduler, apiServer, nodeA, stranger, anonymousUser };
 
 const verbs: readonly Verb[] = [
@@ -132,7 +132,7 @@ describe('the built-in authorization rules', () => {
           namespace: 'default',
           name: 'web',
         },
-        nothing,
+        noGrants,
       ),
     );
     expect(error.message).toBe(
@@ -143,7 +143,7 @@ describe('the built-in authorization rules', () => {
 
   test('reject a request without credentials as Unauthorized', () => {
     const error = reasonOf(() =>
-      requireAuthorized({ user: anonymousUser, verb: 'list', group: '', resource: 'nodes' }, nothing),
+      requireAuthorized({ user: anonymousUser, verb: 'list', group: '', resource: 'nodes' }, noGrants),
     );
     expect(error.reason).toBe('Unauthorized');
   });
@@ -228,7 +228,7 @@ function allowedToNodeA(kind: AnyKind, verb: Verb, object: AnyObject, subresourc
     ...(verb === 'create' ? {} : { name }),
   });
   const writes = verb === 'create' || verb === 'update' || verb === 'patch';
-  const refusal = nodeRefusal(nodeA, kind, {
+  const refusal = nodeDenialReason(nodeA, kind, {
     verb,
     ...(subresource === undefined ? {} : { subresource }),
     ...(writes ? { object } : {}),
@@ -338,18 +338,18 @@ describe('a stolen node credential', () => {
       true,
     ],
   ])('is allowed or denied as expected when it tries to %s', (_name, kind, object, old, allowed) => {
-    expect(nodeRefusal(nodeA, kind, { verb: 'patch', object, old }) === undefined).toBe(allowed);
+    expect(nodeDenialReason(nodeA, kind, { verb: 'patch', object, old }) === undefined).toBe(allowed);
   });
 
   test('cannot register a node with a role label', () => {
     const object = withLabels({ 'node-role.kubernetes.io/control-plane': '' });
-    expect(nodeRefusal(nodeA, nodeKind, { verb: 'create', object })).toContain('node-role');
+    expect(nodeDenialReason(nodeA, nodeKind, { verb: 'create', object })).toContain('node-role');
     expect(
-      nodeRefusal(nodeA, nodeKind, { verb: 'create', object: withLabels({ pool: 'x' }) }),
+      nodeDenialReason(nodeA, nodeKind, { verb: 'create', object: withLabels({ pool: 'x' }) }),
     ).toBeUndefined();
   });
 
   test('is subject to restrictions that do not apply to other users', () => {
-    expect(nodeRefusal(admin, nodeKind, { verb: 'delete', old: own })).toBeUndefined();
+    expect(nodeDenialReason(admin, nodeKind, { verb: 'delete', old: own })).toBeUndefined();
   });
 });

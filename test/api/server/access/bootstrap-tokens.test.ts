@@ -6,7 +6,7 @@ import { TestServer } from '../test-server.ts';
 
 const secrets = '/api/v1/namespaces/kube-system/secrets';
 const reviews = '/apis/authentication.k8s.io/v1/selfsubjectreviews';
-const word = '0123456789abcdef';
+const tokenSecret = '0123456789abcdef';
 const clock = new VirtualClock(Date.parse('2030-01-01T00:00:00Z'));
 let server: TestServer;
 let count = 0;
@@ -33,7 +33,12 @@ async function as(token: string | undefined, method: string, url: string, body?:
 
 async function store(data: Record<string, string | undefined>, more: object = {}): Promise<string> {
   const id = `id${String(count++).padStart(4, '0')}`;
-  const all = { 'token-id': id, 'token-secret': word, 'usage-bootstrap-authentication': 'true', ...data };
+  const all = {
+    'token-id': id,
+    'token-secret': tokenSecret,
+    'usage-bootstrap-authentication': 'true',
+    ...data,
+  };
   const { status } = await server.post(secrets, {
     metadata: { name: `bootstrap-token-${id}` },
     type: 'bootstrap.kubernetes.io/token',
@@ -41,7 +46,7 @@ async function store(data: Record<string, string | undefined>, more: object = {}
     ...more,
   });
   expect(status).toBe(201);
-  return `${id}.${word}`;
+  return `${id}.${tokenSecret}`;
 }
 
 it('a bootstrap token authenticates as its own user, with the groups in its Secret', async () => {

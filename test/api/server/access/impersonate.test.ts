@@ -6,27 +6,25 @@ import { reasonOf } from '../../../reason-of.ts';
 
 const admin: User = { name: 'root', groups: ['system:masters'] };
 const helper: User = { name: 'helper', groups: ['system:authenticated'] };
-const nothing = { of: () => [] };
+const noGrants = { of: () => [] };
 
 test('a request without impersonation headers keeps its user', () => {
-  expect(actingUser(helper, { accept: '*/*' }, nothing)).toBe(helper);
+  expect(actingUser(helper, { accept: '*/*' }, noGrants)).toBe(helper);
 });
 
 test('an administrator can impersonate any user, with the given groups and the implicit ones', () => {
   const headers = { 'impersonate-user': 'ann', 'impersonate-group': 'dev, ops' };
-  expect(actingUser(admin, headers, nothing)).toEqual({
+  expect(actingUser(admin, headers, noGrants)).toEqual({
     name: 'ann',
     groups: ['dev', 'ops', 'system:authenticated'],
   });
-  expect(actingUser(admin, { 'impersonate-user': 'system:serviceaccount:a:robot' }, nothing).groups).toEqual([
-    'system:serviceaccounts',
-    'system:serviceaccounts:a',
-    'system:authenticated',
-  ]);
+  expect(actingUser(admin, { 'impersonate-user': 'system:serviceaccount:a:robot' }, noGrants).groups).toEqual(
+    ['system:serviceaccounts', 'system:serviceaccounts:a', 'system:authenticated'],
+  );
 });
 
 test('an impersonated anonymous user is not in system:authenticated', () => {
-  const anonymous = actingUser(admin, { 'impersonate-user': 'system:anonymous' }, nothing);
+  const anonymous = actingUser(admin, { 'impersonate-user': 'system:anonymous' }, noGrants);
   expect(anonymous).toEqual({ name: 'system:anonymous', groups: ['system:unauthenticated'] });
 });
 
@@ -49,7 +47,7 @@ test('impersonating a uid or extra values requires permission for each value', (
     'impersonate-uid': '7',
     'impersonate-extra-acme.org%2fscopes': 'view, edit',
   };
-  expect(actingUser(admin, headers, nothing)).toMatchObject({
+  expect(actingUser(admin, headers, noGrants)).toMatchObject({
     uid: '7',
     extra: { 'acme.org/scopes': ['view', 'edit'] },
   });
@@ -70,8 +68,8 @@ test('impersonating a uid or extra values requires permission for each value', (
 
 test('unknown or incomplete impersonation headers are rejected', () => {
   const shoes = { 'impersonate-user': 'ann', 'impersonate-shoes': 'x' };
-  expect(reasonOf(() => actingUser(admin, shoes, nothing)).reason).toBe('Forbidden');
-  expect(reasonOf(() => actingUser(admin, { 'impersonate-group': 'dev' }, nothing)).reason).toBe(
+  expect(reasonOf(() => actingUser(admin, shoes, noGrants)).reason).toBe('Forbidden');
+  expect(reasonOf(() => actingUser(admin, { 'impersonate-group': 'dev' }, noGrants)).reason).toBe(
     'BadRequest',
   );
 });

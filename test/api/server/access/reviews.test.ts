@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { createAuthenticator } from '../../../../api/server/access/authenticate.ts';
-import { answerReview, reviewKindOf } from '../../../../api/server/access/reviews.ts';
+import { evaluateReview, reviewKindOf } from '../../../../api/server/access/reviews.ts';
 import type { User } from '../../../../api/server/user.ts';
 import { reasonOf } from '../../../reason-of.ts';
 
@@ -13,8 +13,8 @@ const admin: User = { name: 'gantry-admin', groups: ['system:masters', 'system:a
 const scheduler: User = { name: 'system:gantry-scheduler', groups: ['system:authenticated'] };
 
 const can = (user: User, spec: object) =>
-  (answerReview(access, { spec }, { user, authenticator, grants }) as { status: { allowed: boolean } }).status
-    .allowed;
+  (evaluateReview(access, { spec }, { user, authenticator, grants }) as { status: { allowed: boolean } })
+    .status.allowed;
 
 describe('self reviews', () => {
   test('report the decision of the built-in authorization rules', () => {
@@ -41,7 +41,7 @@ describe('self reviews', () => {
 
   test('list the rules of a user', () => {
     expect(
-      answerReview(rules, { spec: { namespace: 'default' } }, { user: admin, authenticator, grants }),
+      evaluateReview(rules, { spec: { namespace: 'default' } }, { user: admin, authenticator, grants }),
     ).toMatchObject({
       kind: 'SelfSubjectRulesReview',
       status: { resourceRules: [{ verbs: ['*'], apiGroups: ['*'], resources: ['*'] }], incomplete: false },
@@ -49,7 +49,7 @@ describe('self reviews', () => {
   });
 
   test('report the identity of the caller', () => {
-    expect(answerReview(whoAmI, {}, { user: scheduler, authenticator, grants })).toMatchObject({
+    expect(evaluateReview(whoAmI, {}, { user: scheduler, authenticator, grants })).toMatchObject({
       apiVersion: 'authentication.k8s.io/v1',
       kind: 'SelfSubjectReview',
       status: { userInfo: { username: 'system:gantry-scheduler', groups: ['system:authenticated'] } },
@@ -58,9 +58,9 @@ describe('self reviews', () => {
 
   test('reject an empty or malformed request', () => {
     expect(
-      reasonOf(() => answerReview(access, { spec: {} }, { user: admin, authenticator, grants })).reason,
+      reasonOf(() => evaluateReview(access, { spec: {} }, { user: admin, authenticator, grants })).reason,
     ).toBe('BadRequest');
-    expect(reasonOf(() => answerReview(access, [], { user: admin, authenticator, grants })).reason).toBe(
+    expect(reasonOf(() => evaluateReview(access, [], { user: admin, authenticator, grants })).reason).toBe(
       'BadRequest',
     );
   });
@@ -74,7 +74,7 @@ test('a LocalSubjectAccessReview is namespaced and cannot ask about another name
   const ask = (namespace: string) => {
     const resourceAttributes = { namespace, verb: 'get', resource: 'pods' };
     const spec = { user: 'eve', groups: ['system:masters'], resourceAttributes };
-    return answerReview(review, { spec }, { user: scheduler, authenticator, grants, namespace: 'a' });
+    return evaluateReview(review, { spec }, { user: scheduler, authenticator, grants, namespace: 'a' });
   };
   expect(ask('a')).toMatchObject({ kind: 'LocalSubjectAccessReview', status: { allowed: true } });
   expect(reasonOf(() => ask('b')).reason).toBe('BadRequest');

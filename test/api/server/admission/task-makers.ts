@@ -1,6 +1,6 @@
 /** Builders for every kind that creates tasks, and a test namespace with a user who may write those kinds. */
 import type { User } from '../../../../api/server/user.ts';
-import type { Answer, TestServer } from '../test-server.ts';
+import type { TestResponse, TestServer } from '../test-server.ts';
 
 export const editor: User = { name: 'editor', groups: ['system:authenticated'] };
 export const controllers: User = { name: 'system:gantry-controllers', groups: ['system:authenticated'] };
@@ -96,7 +96,7 @@ export class Team {
     maker: Pick<TaskMaker, 'path' | 'spec'>,
     taskSpec: object,
     user = editor,
-  ): Promise<Answer & { url: string }> {
+  ): Promise<TestResponse & { url: string }> {
     const spec = maker.spec({ containers: [{ name: 'main', image: 'busybox' }], ...taskSpec });
     const path = pathOf(maker, this.name);
     const answer = await this.#server.post(path, { metadata: { generateName: 'made-' }, spec }, { user });

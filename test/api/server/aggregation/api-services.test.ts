@@ -6,7 +6,7 @@ import type { TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createCertificateAuthority, issueCertificate } from '../../../../api/server/access/pki.ts';
 import { eventually } from '../../../kit/eventually.ts';
-import { says, startHookServer } from '../admission/reviews/hook-server.ts';
+import { respondsWith, startHookServer } from '../admission/reviews/hook-server.ts';
 import { type ReachableTask, startReachableTask } from '../reachable-task.ts';
 import { configMapDraft, configMaps, type TestServer } from '../test-server.ts';
 
@@ -229,7 +229,7 @@ it('a webhook may be behind a service as well', async () => {
     hosts: ['front.default.svc'],
   });
   const hooks = await startHookServer(
-    { 'a/b': says({ allowed: false }) },
+    { 'a/b': respondsWith({ allowed: false }) },
     { authority, serving, admin: serving },
   );
   const reachable = await startReachableTask({ https: Number(new URL(hooks.url).port) });

@@ -8,7 +8,7 @@ import type { Clock } from '../../../../lib/clock.ts';
 import { systemClock } from '../../../../lib/clock.ts';
 import { cronTabDefinition, define } from '../reconcilers/crontab.ts';
 import {
-  type Answer,
+  type TestResponse,
   configMapDraft,
   configMaps,
   jobs,
@@ -42,7 +42,7 @@ function apply(
   manager: string,
   body: unknown,
   { at = url, query = '', ...options }: RequestOptions & { at?: string; query?: string } = {},
-): Promise<Answer> {
+): Promise<TestResponse> {
   return server.raw('PATCH', `${at}?fieldManager=${manager}${query}`, body, {
     headers: applyType,
     ...options,
@@ -61,10 +61,10 @@ const template = (...containers: object[]) => ({ template: { spec: { containers 
 const main = { name: 'main', image: 'busybox' };
 const web = (spec: object = {}) => job({ type: 'Service', replicas: 2, ...template(main), ...spec });
 
-const entries = ({ body }: Answer): ManagedFieldsEntry[] => body.metadata.managedFields ?? [];
-const entryOf = (answer: Answer, manager: string) =>
+const entries = ({ body }: TestResponse): ManagedFieldsEntry[] => body.metadata.managedFields ?? [];
+const entryOf = (answer: TestResponse, manager: string) =>
   entries(answer).find((entry) => entry.manager === manager);
-const managersOf = (answer: Answer) =>
+const managersOf = (answer: TestResponse) =>
   entries(answer).map(({ manager, operation }) => `${manager} ${operation}`);
 
 describe('server-side apply', () => {

@@ -1,7 +1,7 @@
 /** Server-side apply with the oldest and the newest supported kubectl that are installed. */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { KubectlServer, promisedKubectls, supportedKubectl } from '../../../kit/kubectl.ts';
+import { KubectlServer, supportedKubectlBinaries, supportedKubectl } from '../../../kit/kubectl.ts';
 import { needs } from '../../../kit/prerequisites.ts';
 
 let server: KubectlServer;
@@ -10,7 +10,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-const promised = promisedKubectls();
+const promised = supportedKubectlBinaries();
 const ends = promised.length > 0 ? [...new Set([promised.at(0)!, promised.at(-1)!])] : ['kubectl'];
 
 const job = (name: string, spec: object = {}) => ({

@@ -6,9 +6,9 @@ import type { KeyPair } from '../../../../api/server/access/pki.ts';
 import type { ListenOptions } from '../../../../api/server/http/listener.ts';
 import { adminAgent, send, testAuthority } from '../../../kit/test-authority.ts';
 import { TestServer } from '../test-server.ts';
-import { jobs, type Sent } from './rows/row.ts';
+import { jobs, type TestRequest } from './rows/row.ts';
 
-export interface Answered {
+export interface WireResponse {
   status: number;
   reason: string | undefined;
   message: string;
@@ -50,7 +50,7 @@ export class WireServer {
     await this.inside.close();
   }
 
-  async send({ method = 'POST', path = jobs, body, headers, anonymous }: Sent): Promise<Answered> {
+  async send({ method = 'POST', path = jobs, body, headers, anonymous }: TestRequest): Promise<WireResponse> {
     const length = body === undefined ? {} : { 'content-length': Buffer.byteLength(body) };
     const options = {
       port: this.port,

@@ -3,11 +3,11 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { openEntries } from '../../../../api/server/backup/open-entries.ts';
+import { decryptEntries } from '../../../../api/server/backup/open-entries.ts';
 import { printKeys, writeKeyFile } from '../../../../api/server/encryption/key-file.ts';
 import { KeyRing } from '../../../../api/server/encryption/key-ring.ts';
-import { SealedStore } from '../../../../api/server/encryption/sealed-store.ts';
-import { newSecretKey, sealValue } from '../../../../api/server/encryption/sealed-value.ts';
+import { EncryptedStore } from '../../../../api/server/encryption/sealed-store.ts';
+import { newSecretKey, encryptValue } from '../../../../api/server/encryption/sealed-value.ts';
 import { readVersion } from '../../../../api/server/writes/versions.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import type { Store } from '../../../../api/store/store.ts';
@@ -313,21 +313,23 @@ it('an old key that a user imports for a backup is not pruned', async () => {
 it('a restore skips Secret history that it cannot decrypt, but fails on a current Secret', async () => {
   const sealed = (key: string) => ({
     key,
-    value: sealValue(newSecretKey('2030-01-07T12:00:00Z'), key, Buffer.from('{}')),
+    value: encryptValue(newSecretKey('2030-01-07T12:00:00Z'), key, Buffer.from('{}')),
   });
   const config = { key: '/registry/core/configmaps/default/x', value: Buffer.from('{}') };
   const head = { cluster: 'c', time: '2030-01-07T12:00:00Z', revision: 7 };
   const open = (...entries: { key: string; value: Buffer }[]) =>
-    openEntries({ store, secretKeys: undefined }, { ...head, entries } as never, { withoutSecrets: false });
+    decryptEntries({ store, secretKeys: undefined }, { ...head, entries } as never, {
+      withoutSecrets: false,
+    });
   const past = sealed('/versions/core/secrets/default/db/1');
   expect((await open(config, past)).entries).toEqual([config]);
   await expect(open(config, past, sealed(`${place}db`))).rejects.toThrow('(default/db)');
 });
 
 it('an exception in a watch handler after a key lookup is reported to that watcher', async () => {
-  const sealed = new SealedStore(store, { keys: new KeyRing(), logger: silentLogger });
+  const sealed = new EncryptedStore(store, { keys: new KeyRing(), logger: silentLogger });
   const key = `${place}db`;
-  const value = sealValue(newSecretKey('2030-01-07T12:00:00Z'), key, Buffer.from('{}'));
+  const value = encryptValue(newSecretKey('2030-01-07T12:00:00Z'), key, Buffer.from('{}'));
   const failed = new Promise<Error>((resolve) => {
     const onEvents = (): never => {
       throw new Error('broken');

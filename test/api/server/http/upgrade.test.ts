@@ -18,7 +18,7 @@ import { createAgentClient } from '../../../../api/server/agents/agent-client.ts
 import type { StreamLimits } from '../../../../api/server/http/upgrade.ts';
 import { sleep, systemClock } from '../../../../lib/clock.ts';
 import { eventually } from '../../../kit/eventually.ts';
-import { type Answer, TestServer, taskDraft, tasks } from '../test-server.ts';
+import { type TestResponse, TestServer, taskDraft, tasks } from '../test-server.ts';
 
 const protocol = 'v5.channel.k8s.io';
 const audit: AuditRecord[] = [];
@@ -132,7 +132,7 @@ async function open(path: string, asking?: Asking): Promise<WebSocket> {
   return socket;
 }
 
-async function refused(path: string, asking?: Asking): Promise<Answer> {
+async function refused(path: string, asking?: Asking): Promise<TestResponse> {
   const socket = ask(path, asking);
   const [, response] = await once(socket, 'unexpected-response');
   let text = '';

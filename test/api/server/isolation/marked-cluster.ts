@@ -21,7 +21,7 @@ import { silentLogger } from '../../../../lib/logger.ts';
 import { copyName } from '../../../../nodeagent/logs/archive/copied-log.ts';
 import { DirectoryArchive } from '../../../../nodeagent/logs/archive/directory-archive.ts';
 import { logStart } from '../../../../nodeagent/logs/archive/new-pieces.ts';
-import { KeptLogs } from '../../../../nodeagent/logs/kept-logs.ts';
+import { RetainedLogs } from '../../../../nodeagent/logs/kept-logs.ts';
 import { AgentServer } from '../../../../nodeagent/server.ts';
 import type { TaskRecord } from '../../../../nodeagent/task/task-record.ts';
 import { eventually } from '../../../kit/eventually.ts';
@@ -101,7 +101,7 @@ export class MarkedCluster {
   readonly #records: TaskRecord[] = [];
   readonly #closers: (() => unknown)[] = [];
   #directory = '';
-  #keptLogs!: KeptLogs;
+  #keptLogs!: RetainedLogs;
   #archive!: DirectoryArchive;
 
   static async start(): Promise<MarkedCluster> {
@@ -288,7 +288,7 @@ export class MarkedCluster {
 
   #agent(tls: { ca: string; cert: string; key: string }): AgentServer {
     const place = { logDirectory: this.#directory, clock: this.clock, logger: silentLogger };
-    this.#keptLogs = new KeptLogs({ ...place, keepMs: 86_400_000, keepBytes: 1e6 });
+    this.#keptLogs = new RetainedLogs({ ...place, keepMs: 86_400_000, keepBytes: 1e6 });
     this.#archive = new DirectoryArchive(join(this.#directory, 'archive'));
     const usage = {
       cpu: { time: timestamp(this.clock.now()), usageNanoCores: 1e8 },

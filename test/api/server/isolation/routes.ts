@@ -1,6 +1,6 @@
 /** The requests of the isolation tests, generated from the server's own discovery documents and route table. */
 
-import { measuredThings } from '../../../../api/kinds/history/measurements.ts';
+import { measurementScopes } from '../../../../api/kinds/history/measurements.ts';
 import { nonResourceRoutes } from '../../../../api/server/non-resource-routes.ts';
 import { encodeContinue } from '../../../../api/server/verbs/continue-token.ts';
 import type { TestServer } from '../test-server.ts';
@@ -96,7 +96,7 @@ export async function nonResourceRequests(server: TestServer, { namespace }: Gue
   const urls = [namespace, 'team-a', ''].flatMap((asked) => [
     `/journal?from=0&namespace=${asked}`,
     `/journal?from=0&namespace=${asked}&node=n1`,
-    ...measuredThings.flatMap((of) => [
+    ...measurementScopes.flatMap((of) => [
       `/measurements?from=0&of=${of}&namespace=${asked}`,
       `/measurements?from=0&of=${of}&name=${asked}`,
       `/measurements?from=0&of=${of}&namespace=${asked}&name=../${namespace}/${objectName}`,

@@ -44,7 +44,7 @@ const labelSelector = { matchLabels: { app: 'web' } };
 const peer = { topologyKey: 'kubernetes.io/hostname', labelSelector };
 
 /** Pod spec fragments that the task must contain unchanged. */
-const said: Record<string, object> = {
+const specsByFeature: Record<string, object> = {
   capabilities: securityOf({ capabilities: { add: ['NET_ADMIN', 'SYS_PTRACE'], drop: ['ALL'] } }),
   privileged: securityOf({ privileged: true, procMount: 'Unmasked', allowPrivilegeEscalation: true }),
   'a read-only root': securityOf({ readOnlyRootFilesystem: true }),
@@ -153,7 +153,7 @@ const said: Record<string, object> = {
 };
 
 describe('a pod with', () => {
-  test.each(Object.entries(said))(
+  test.each(Object.entries(specsByFeature))(
     '%s reads back as written, and its task has the same fields',
     async (what, spec) => {
       const name = what.toLowerCase().replaceAll(' ', '-');
@@ -255,7 +255,7 @@ test('a pod hides the devices and the gang of its task, and preserves them when 
 });
 
 test('an update of a pod or task that only reorders its fields is accepted', async () => {
-  await create('reordered', { ...said['a projected volume'], serviceAccountName: 'default' });
+  await create('reordered', { ...specsByFeature['a projected volume'], serviceAccountName: 'default' });
   for (const path of [`${pods}/reordered`, `${tasks}/reordered`]) {
     const { body: before } = await server.get(path);
     const { status, body } = await server.put(path, reversed(before));

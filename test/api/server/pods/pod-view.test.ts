@@ -1,6 +1,6 @@
 /** Pods and tasks are two views of one stored object. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { asSaid } from '../../../../api/kinds/pods/pod-view.ts';
+import { withoutPodViewDefaults } from '../../../../api/kinds/pods/pod-view.ts';
 import { TestServer } from '../test-server.ts';
 
 const pods = '/api/v1/namespaces/default/pods';
@@ -102,7 +102,11 @@ describe('a task read as a pod', () => {
     const { spec } = (await server.post(tasks, task('noted', {}, { annotations }))).body;
     await server.mergePatch(`${tasks}/noted`, { metadata: { annotations } });
     const { body: pod } = await server.mergePatch(`${pods}/noted`, { metadata: { labels: { a: 'b' } } });
-    expect(asSaid(pod.spec)).toEqual({ ...spec, dnsPolicy: 'ClusterFirst', securityContext: {} });
+    expect(withoutPodViewDefaults(pod.spec)).toEqual({
+      ...spec,
+      dnsPolicy: 'ClusterFirst',
+      securityContext: {},
+    });
     expect(pod.metadata).toMatchObject({ annotations: { note: 'kept' }, labels: { a: 'b' } });
     expect((await server.get(`${tasks}/noted`)).body.spec).toEqual(spec);
     await server.delete(`${tasks}/noted`);

@@ -1,7 +1,7 @@
 /** The CronTab example of the Kubernetes documentation, with helpers to create its definition and objects. */
 import { expect, vi } from 'vitest';
 import { patience } from '../../../kit/eventually.ts';
-import type { Answer, TestServer } from '../test-server.ts';
+import type { TestResponse, TestServer } from '../test-server.ts';
 
 export const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 export const cronTabs = '/apis/stable.example.com/v1/namespaces/default/crontabs';
@@ -100,7 +100,10 @@ export function cronTab(name: string, spec: object = {}): Json {
 }
 
 /** Creates the definition and waits until its kind is served. */
-export async function define(server: TestServer, definition: Json = cronTabDefinition()): Promise<Answer> {
+export async function define(
+  server: TestServer,
+  definition: Json = cronTabDefinition(),
+): Promise<TestResponse> {
   const created = await server.post(definitions, definition);
   if (created.status !== 201) throw new Error(JSON.stringify(created.body));
   await untilCondition(server, definition.metadata.name, 'Established', 'True');

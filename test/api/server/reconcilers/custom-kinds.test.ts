@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import { patience } from '../../../kit/eventually.ts';
 import { leastMs } from '../../../kit/time-spent.ts';
-import { type Answer, laggingStore, TestServer, take } from '../test-server.ts';
+import { type TestResponse, laggingStore, TestServer, take } from '../test-server.ts';
 import {
   conditionOf,
   cronTab,
@@ -268,7 +268,7 @@ describe('versions of a custom kind', () => {
     await define(server, cronTabDefinition({}, { versions }));
   });
 
-  const versionsOf = ({ body }: Answer): string[] =>
+  const versionsOf = ({ body }: TestResponse): string[] =>
     body.items.map((item: { apiVersion: string }) => item.apiVersion);
 
   it('show the same objects, each with its own apiVersion', async () => {

@@ -1,10 +1,10 @@
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { KubectlServer, promisedKubectls, supportedKubectl } from '../../../kit/kubectl.ts';
+import { KubectlServer, supportedKubectlBinaries, supportedKubectl } from '../../../kit/kubectl.ts';
 import { needs } from '../../../kit/prerequisites.ts';
 
-const promised = promisedKubectls();
+const promised = supportedKubectlBinaries();
 const newest = promised.at(-1) ?? 'kubectl';
 let server: KubectlServer;
 let files: { definition: string; object: string };

@@ -7,7 +7,7 @@ import { TestServer } from '../test-server.ts';
 
 const service = '/api/v1/namespaces/default/services/kubernetes';
 const slice = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes';
-const turnMs = 5_000;
+const reconcileIntervalMs = 5_000;
 
 let clock: VirtualClock;
 let store: Store;
@@ -55,32 +55,32 @@ test('the Service has the first address of the range and port 443, and routes to
 test('the Service and its EndpointSlice are restored after a deletion or a change', async () => {
   const server = await serve('10.0.0.1');
   for (const url of [service, slice]) expect((await server.delete(url)).status).toBe(200);
-  await clock.advance(turnMs);
+  await clock.advance(reconcileIntervalMs);
   expect((await server.get(service)).body.spec.clusterIP).toBe('10.96.0.1');
   expect(await endpoints(server)).toEqual([at('10.0.0.1')]);
   await server.mergePatch(slice, { endpoints: [] });
   expect(await endpoints(server)).toEqual([]);
-  await clock.advance(turnMs);
+  await clock.advance(reconcileIntervalMs);
   expect(await endpoints(server)).toEqual([at('10.0.0.1')]);
 });
 
 test('servers on one store share the Service, and write nothing while nothing changes', async () => {
   const first = await serve('10.0.0.2');
   await serve('10.0.0.1');
-  await clock.advance(turnMs);
+  await clock.advance(reconcileIntervalMs);
   expect(await endpoints(first)).toEqual([at('10.0.0.1'), at('10.0.0.2')]);
   const { revision } = await store.status();
-  await clock.advance(10 * turnMs);
+  await clock.advance(10 * reconcileIntervalMs);
   expect((await store.status()).revision).toBe(revision);
 });
 
 test('a stopped server is removed from the endpoints at the next reconcile', async () => {
   const first = await serve('10.0.0.1');
   const second = await serve('10.0.0.2');
-  await clock.advance(turnMs);
+  await clock.advance(reconcileIntervalMs);
   servers.pop();
   await second.server.close();
-  await clock.advance(turnMs);
+  await clock.advance(reconcileIntervalMs);
   expect(await endpoints(first)).toEqual([at('10.0.0.1')]);
 });
 
@@ -94,7 +94,7 @@ test('a server that restarts on another port updates the endpoints at once', asy
 test('only clients with an outdated server list get the gantry-servers header', async () => {
   const server = await serve('10.0.0.1');
   await serve('10.0.0.2', 7443);
-  await clock.advance(turnMs);
+  await clock.advance(reconcileIntervalMs);
   const all = 'https://10.0.0.1:6443 https://10.0.0.2:7443';
   const told = async (headers: Record<string, string>): Promise<unknown> =>
     (await server.get(service, { headers })).headers['gantry-servers'];

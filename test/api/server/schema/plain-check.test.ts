@@ -7,7 +7,7 @@ import { builtinKinds } from '../../../../api/kinds/registry.ts';
 import type { AnyObject } from '../../../../api/meta/object-meta.ts';
 import { KindTable } from '../../../../api/server/objects/kind-table.ts';
 import type { JsonSchema } from '../../../../api/server/schema/json-schema.ts';
-import { isPlainlyValid } from '../../../../api/server/schema/plain-check.ts';
+import { passesFastValidation } from '../../../../api/server/schema/plain-check.ts';
 import { compileSchema } from '../../../../api/server/schema/schema.ts';
 import { root } from '../../../structure/source-tree.ts';
 
@@ -35,7 +35,7 @@ describe('the fast validity check', () => {
     for (const { object, schema } of samples) {
       const draft = structuredClone(object);
       schema.applyDefaults(draft);
-      expect([object.metadata.name, isPlainlyValid(schema.json, draft)]).toEqual([
+      expect([object.metadata.name, passesFastValidation(schema.json, draft)]).toEqual([
         object.metadata.name,
         true,
       ]);
@@ -59,7 +59,7 @@ describe('the fast validity check', () => {
         schema.applyDefaults(draft);
         const isValid = validators.get(schema.json)!(draft);
         if (!isValid) refused++;
-        expect(isPlainlyValid(schema.json, draft) && !isValid).toBe(false);
+        expect(passesFastValidation(schema.json, draft) && !isValid).toBe(false);
       }),
       { numRuns: 5000 },
     );
@@ -67,9 +67,9 @@ describe('the fast validity check', () => {
   });
 
   it('defers to ajv for schemas that it does not support', () => {
-    expect(isPlainlyValid({ type: 'integer', multipleOf: 2 }, 2)).toBe(false);
-    expect(isPlainlyValid({ type: 'integer' }, 2)).toBe(true);
-    expect(isPlainlyValid({ properties: { a: { type: 'string' } } }, { a: 'x' })).toBe(false);
+    expect(passesFastValidation({ type: 'integer', multipleOf: 2 }, 2)).toBe(false);
+    expect(passesFastValidation({ type: 'integer' }, 2)).toBe(true);
+    expect(passesFastValidation({ properties: { a: { type: 'string' } } }, { a: 'x' })).toBe(false);
   });
 });
 

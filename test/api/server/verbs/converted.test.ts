@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { storeKey } from '../../../../api/server/objects/keys.ts';
 import { eventually } from '../../../kit/eventually.ts';
-import { type HookServer, patches, says, startHookServer } from '../admission/reviews/hook-server.ts';
+import { type HookServer, patches, respondsWith, startHookServer } from '../admission/reviews/hook-server.ts';
 import { admin, TestServer, take } from '../test-server.ts';
 
 const group = 'conv.example.com';
@@ -46,7 +46,7 @@ let hooks: HookServer;
 beforeAll(async () => {
   server = await TestServer.start();
   hooks = await startHookServer({
-    deny: says({ allowed: false, status: { message: 'no things' } }),
+    deny: respondsWith({ allowed: false, status: { message: 'no things' } }),
     lengthen: patches({ op: 'replace', path: '/spec/length', value: 9 }),
     convert({ apiVersion, kind, request }, answer) {
       const convertedObjects = request.objects.map((each: Json) =>

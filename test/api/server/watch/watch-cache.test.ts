@@ -1,6 +1,6 @@
 /** The watch cache stays correct with stores that lag, fail, go back in revision or are shared. */
 import { expect, it, vi } from 'vitest';
-import { CertificateEnds } from '../../../../api/server/access/certificate-ends.ts';
+import { CertificateExpiryTracker } from '../../../../api/server/access/certificate-ends.ts';
 import { Metrics } from '../../../../api/server/metrics.ts';
 import { CachedObject } from '../../../../api/server/objects/cached-object.ts';
 import { WatchCache } from '../../../../api/server/watch/watch-cache.ts';
@@ -214,7 +214,7 @@ it.each<[string, (cache: WatchCache) => void, number]>([
   await cache.start();
   const metrics = new Metrics();
   const hubs = { counts: () => [] } as unknown as WatchHubs;
-  metrics.observeState({ cache, hubs, certificates: new CertificateEnds(clock) });
+  metrics.observeState({ cache, hubs, certificates: new CertificateExpiryTracker(clock) });
   const text = async (): Promise<string> =>
     /^store_cache_drift_total (\d+)$/m.exec(await metrics.text())?.[1] ?? '';
 

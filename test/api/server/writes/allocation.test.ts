@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import {
   type Allocation,
   allocationWrite,
-  misfit,
+  whyNotFitting,
   readAllocation,
   sumOf,
 } from '../../../../api/server/writes/allocation.ts';
@@ -47,9 +47,9 @@ test('tasks on reclaimed resources are counted separately from the guaranteed ca
     sharesPorts: false,
   };
   const room = { cpu: 1000, pods: 9, 'lent cpu': 500 };
-  expect(misfit({ ...space, room }, { ...small, requests: { cpu: 900 } })).toBeUndefined();
-  expect(misfit({ ...space, room }, { ...small, requests: { cpu: 200 }, lent: true })).toBeUndefined();
-  expect(misfit({ ...space, room }, { ...small, requests: { cpu: 900 }, lent: true })).toBe(
+  expect(whyNotFitting({ ...space, room }, { ...small, requests: { cpu: 900 } })).toBeUndefined();
+  expect(whyNotFitting({ ...space, room }, { ...small, requests: { cpu: 200 }, lent: true })).toBeUndefined();
+  expect(whyNotFitting({ ...space, room }, { ...small, requests: { cpu: 900 }, lent: true })).toBe(
     'it needs lent cpu 900m, and 200m of 500m is free',
   );
   expect(readAllocation({ value: written(allocation), modRevision: 1 })).toEqual(allocation);

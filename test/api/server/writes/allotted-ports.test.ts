@@ -1,6 +1,6 @@
 /** Dynamic host ports, which the server allocates when it binds a task. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { allottedPorts, isAllottedPort } from '../../../../api/kinds/tasks/task-request.ts';
+import { dynamicHostPorts, isDynamicHostPort } from '../../../../api/kinds/tasks/task-request.ts';
 import { readAllocation } from '../../../../api/server/writes/allocation.ts';
 import { addNode, nodeUser, TestServer, tasks } from '../test-server.ts';
 
@@ -11,7 +11,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-interface Wish {
+interface TaskOptions {
   name: string;
   node?: string;
   attempt?: number;
@@ -24,7 +24,7 @@ async function portsOf({
   node = 'n1',
   attempt = 0,
   ports = [{ containerPort: 80, hostPort: 0 }],
-}: Wish) {
+}: TaskOptions) {
   const spec = { job: 'web', attempt, containers: [{ name: 'main', command: ['true'], ports }] };
   const { status } = await server.post(tasks, { metadata: { name }, spec });
   expect(status).toBe(201);
@@ -40,7 +40,7 @@ describe('a dynamic host port', () => {
     const names = Array.from({ length: 20 }, (_, index) => `w${index}`);
     const ports = (await Promise.all(names.map((name) => portsOf({ name })))).flat();
     expect(new Set(ports).size).toBe(20);
-    expect(ports.every(isAllottedPort)).toBe(true);
+    expect(ports.every(isDynamicHostPort)).toBe(true);
     const { kv } = await server.store.get('/registry/allocations/n1');
     expect(readAllocation(kv).tasks['default/w0']?.ports).toEqual([`TCP/${ports[0]}`]);
   });
@@ -74,13 +74,16 @@ describe('a dynamic host port', () => {
     ];
     const [first, second, udp, plain, fixed] = await portsOf({ name: 'several', node: 'n2', ports });
     expect(first).not.toBe(second);
-    expect(isAllottedPort(udp)).toBe(true);
+    expect(isDynamicHostPort(udp)).toBe(true);
     expect([plain, fixed]).toEqual([undefined, 9001]);
   });
 
   test('cannot be allocated when the whole range is in use', async () => {
     await addNode(server, 'full', { cpu: '64', memory: '64Gi', pods: '200' });
-    const ports = Array.from({ length: allottedPorts.count }, (_, at) => `TCP/${allottedPorts.first + at}`);
+    const ports = Array.from(
+      { length: dynamicHostPorts.count },
+      (_, at) => `TCP/${dynamicHostPorts.first + at}`,
+    );
     const record = { alike: [{ held: { requests: {}, ports }, tasks: ['default/other'] }] };
     await server.store.transact({
       compares: [],

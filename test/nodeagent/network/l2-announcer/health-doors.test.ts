@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { silentLogger } from '../../../../lib/logger.ts';
-import { HealthDoors } from '../../../../nodeagent/network/l2-announcer/health-doors.ts';
+import { HealthCheckServers } from '../../../../nodeagent/network/l2-announcer/health-doors.ts';
 import { freePorts } from '../../../kit/free-port.ts';
 import { service, slice } from '../../dns/names.ts';
 
 test('the health check node port tells a load balancer whether the node has endpoints', async () => {
   const [port = 0] = await freePorts(1);
-  const doors = new HealthDoors({ node: 'n1', nodeAddress: '127.0.0.1', logger: silentLogger });
+  const doors = new HealthCheckServers({ node: 'n1', nodeAddress: '127.0.0.1', logger: silentLogger });
   const near = service('near', {
     type: 'LoadBalancer',
     externalTrafficPolicy: 'Local',

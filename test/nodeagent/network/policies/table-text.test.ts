@@ -5,7 +5,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { NetworkPolicy, Task } from '../../../../api/kinds/resources.ts';
-import { wordsOf } from '../../../../nodeagent/network/ip-family.ts';
+import { syntaxByFamily } from '../../../../nodeagent/network/ip-family.ts';
 import { decideTable, type PolicyTable } from '../../../../nodeagent/network/policies/decide-table.ts';
 import { tableChanges, wholeTable } from '../../../../nodeagent/network/policies/table-text.ts';
 
@@ -150,7 +150,7 @@ describe('the nftables table for network policies', () => {
       policiesIn: () => [{ metadata: { name: 'p' }, spec } as NetworkPolicy],
       elementsOf: () => new Set(['10.0.0.2', 'fd88::2']),
     };
-    const [first, second] = [decideTable(facts), decideTable(facts, wordsOf[6])];
+    const [first, second] = [decideTable(facts), decideTable(facts, syntaxByFamily[6])];
     expect([...first.ingress.keys(), ...second.ingress.keys()]).toEqual(['10.0.0.1', 'fd88::1']);
     expect([...first.sets.values(), ...second.sets.values()].map(({ elements }) => [...elements])).toEqual([
       ['10.0.0.2'],

@@ -1,6 +1,6 @@
 import { describe, expect, it, test } from 'vitest';
 import {
-  decideWays,
+  decideNodeRoutes,
   type KernelRoute,
   type RouteMode,
   routeChanges,
@@ -49,14 +49,14 @@ describe('the route to a node', () => {
       { far: 'tunnel' },
     ],
   ])('%s', (_fact, routes, mode, expected) => {
-    const ways = decideWays([near, far], routes, mode);
+    const ways = decideNodeRoutes([near, far], routes, mode);
     const found = ways.map(({ node, isTunnelled }) => [node, isTunnelled ? 'tunnel' : 'straight']);
     expect(Object.fromEntries(found)).toEqual(expected);
   });
 });
 
 describe('the routes', () => {
-  const ways = decideWays([near, far], [link, away]);
+  const ways = decideNodeRoutes([near, far], [link, away]);
   const made: KernelRoute[] = [
     { dst: near.range, gateway: near.address, dev: 'eth0', protocol: '77' },
     { dst: far.range, gateway: far.address, dev: 'gantry-vxlan', protocol: '77' },
@@ -79,7 +79,7 @@ describe('the routes', () => {
   });
 
   it('are updated when a node changes its address or moves behind a router', () => {
-    const moved = decideWays([{ ...near, address: far.address }], [link, away]);
+    const moved = decideNodeRoutes([{ ...near, address: far.address }], [link, away]);
     expect(routeChanges(moved, made.slice(0, 1))).toEqual([
       'route replace 10.64.1.0/24 via 198.51.100.2 dev gantry-vxlan onlink proto 77',
     ]);
@@ -87,7 +87,7 @@ describe('the routes', () => {
 });
 
 it('the tunnel gains entries for the nodes it needs and drops stale ones', () => {
-  const ways = decideWays([near, far], [link, away]);
+  const ways = decideNodeRoutes([near, far], [link, away]);
   const mac = tunnelMac(far.address);
   expect(mac).toBe('02:67:c6:33:64:02');
   const old = { dst: '203.0.113.7', lladdr: tunnelMac('203.0.113.7') };

@@ -3,7 +3,10 @@
  * connectivity matrix of source, destination and port.
  */
 import { describe, expect, it } from 'vitest';
-import { judgeConnection, type Party } from '../../../../../api/kinds/networking/policies/connection.ts';
+import {
+  evaluateConnection,
+  type ConnectionEndpoint,
+} from '../../../../../api/kinds/networking/policies/connection.ts';
 import type { NetworkPolicy, Protocol } from '../../../../../api/kinds/networking/policies/network-policy.ts';
 import { networkPolicyKind } from '../../../../../api/kinds/networking/policies/network-policy.ts';
 import type { Task } from '../../../../../api/kinds/resources.ts';
@@ -16,7 +19,7 @@ const namespaces: Record<string, Record<string, string>> = {
 
 let last = 0;
 
-function pod(namespace: string, labels: Record<string, string>, spec: object = {}): Party {
+function pod(namespace: string, labels: Record<string, string>, spec: object = {}): ConnectionEndpoint {
   const address = `10.64.0.${++last}`;
   const task = {
     metadata: { namespace, name: address, labels },
@@ -42,7 +45,7 @@ const parties = {
   store: { address: '10.0.0.7' },
   node: { address: '192.168.0.1' },
   otherNode: { address: '192.168.0.2' },
-} satisfies Record<string, Party>;
+} satisfies Record<string, ConnectionEndpoint>;
 type Name = keyof typeof parties;
 
 function policy(spec: NetworkPolicy['spec'], name = 'p'): NetworkPolicy {
@@ -58,7 +61,7 @@ const may = (
   to: Name,
   port = 80,
   protocol: Protocol = 'TCP',
-): boolean => judgeConnection({ from: parties[from], to: parties[to], port, protocol }, policies).allowed;
+): boolean => evaluateConnection({ from: parties[from], to: parties[to], port, protocol }, policies).allowed;
 
 /** Returns the sources that may connect to `to`. */
 const reaching = (policies: NetworkPolicy[], to: Name, port?: number): Name[] =>
@@ -110,11 +113,11 @@ describe('test-network-policy', () => {
 
   it('reports which rule decided the connection', () => {
     const connection = { from: parties.frontend, to: parties.db, port: 6379, protocol: 'TCP' } as const;
-    expect(judgeConnection(connection, policies).sides).toMatchObject([
+    expect(evaluateConnection(connection, policies).sides).toMatchObject([
       { why: 'NotSelected' },
       { why: 'Rule', by: { policy: 'default/p', rule: 'ingress[0]' } },
     ]);
-    expect(judgeConnection({ ...connection, port: 1 }, policies).sides[1]).toMatchObject({
+    expect(evaluateConnection({ ...connection, port: 1 }, policies).sides[1]).toMatchObject({
       allowed: false,
       policies: ['default/p'],
     });
@@ -222,7 +225,7 @@ it('network policies do not apply to a task that uses the host network', () => {
   const shared = pod('default', { role: 'frontend' }, { hostNetwork: true });
   const closed = policy({ podSelector: {} });
   const connection = { port: 80, protocol: 'TCP' } as const;
-  expect(judgeConnection({ ...connection, from: parties.db, to: shared }, [closed])).toMatchObject({
+  expect(evaluateConnection({ ...connection, from: parties.db, to: shared }, [closed])).toMatchObject({
     allowed: true,
     sides: [{}, { why: 'SharedNetwork' }],
   });

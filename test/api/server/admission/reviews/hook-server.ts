@@ -7,7 +7,7 @@ import { type TestAuthority, testAuthority } from '../../../../kit/test-authorit
 
 // Untyped JSON, so that tests can read any field.
 type Json = ReturnType<typeof JSON.parse>;
-type Answer = (review: Json, response: ServerResponse, request: IncomingMessage) => void;
+type WebhookHandler = (review: Json, response: ServerResponse, request: IncomingMessage) => void;
 
 export interface HookServer {
   url: string;
@@ -20,7 +20,7 @@ export interface HookServer {
 
 /** Starts the server. `answers` maps URL paths, without the leading slash, to their handlers. */
 export async function startHookServer(
-  answers: Readonly<Record<string, Answer>>,
+  answers: Readonly<Record<string, WebhookHandler>>,
   authority?: TestAuthority,
 ): Promise<HookServer> {
   const { authority: own, serving } = authority ?? (await testAuthority());
@@ -50,13 +50,13 @@ export async function startHookServer(
  * Returns a handler that replies with `response`. `more` adds or overrides top-level fields of the
  * AdmissionReview.
  */
-export const says =
-  (response: object, more: object = {}): Answer =>
+export const respondsWith =
+  (response: object, more: object = {}): WebhookHandler =>
   ({ apiVersion, kind, request }, answer) =>
     answer.end(JSON.stringify({ apiVersion, kind, response: { uid: request.uid, ...response }, ...more }));
 
-export const patches = (...operations: object[]): Answer =>
-  says({
+export const patches = (...operations: object[]): WebhookHandler =>
+  respondsWith({
     allowed: true,
     patchType: 'JSONPatch',
     patch: Buffer.from(JSON.stringify(operations)).toString('base64'),

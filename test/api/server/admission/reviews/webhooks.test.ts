@@ -12,10 +12,10 @@ import {
   taskDraft,
   tasks,
 } from '../../test-server.ts';
-import { type HookServer, patches, says, startHookServer } from './hook-server.ts';
+import { type HookServer, patches, respondsWith, startHookServer } from './hook-server.ts';
 
 const configurations = '/apis/admissionregistration.k8s.io/v1';
-const allow = says({ allowed: true });
+const allow = respondsWith({ allowed: true });
 const patch = (value: unknown): string => Buffer.from(JSON.stringify(value)).toString('base64');
 const label = (name: string) => patches({ op: 'add', path: '/metadata/labels', value: { [name]: 'yes' } });
 
@@ -25,17 +25,17 @@ beforeAll(async () => {
   server = await TestServer.start();
   hooks = await startHookServer({
     allow,
-    speak: says({ allowed: true, warnings: ['careful'], auditAnnotations: { a: 'b' } }),
-    deny: says({ allowed: false }),
-    'deny-message': says({ allowed: false, status: { message: 'no way' } }),
-    'deny-code': says({ allowed: false, status: { code: 418, message: 'no way', reason: 'Teapot' } }),
-    'deny-reason': says({ allowed: false, status: { reason: 'NotToday' } }),
-    'other-uid': says({ uid: 'x', allowed: true }),
-    'other-kind': says({ allowed: true }, { apiVersion: 'v1', kind: 'Pod' }),
+    speak: respondsWith({ allowed: true, warnings: ['careful'], auditAnnotations: { a: 'b' } }),
+    deny: respondsWith({ allowed: false }),
+    'deny-message': respondsWith({ allowed: false, status: { message: 'no way' } }),
+    'deny-code': respondsWith({ allowed: false, status: { code: 418, message: 'no way', reason: 'Teapot' } }),
+    'deny-reason': respondsWith({ allowed: false, status: { reason: 'NotToday' } }),
+    'other-uid': respondsWith({ uid: 'x', allowed: true }),
+    'other-kind': respondsWith({ allowed: true }, { apiVersion: 'v1', kind: 'Pod' }),
     'no-response': ({ apiVersion, kind }, answer) => void answer.end(JSON.stringify({ apiVersion, kind })),
-    'no-type': says({ allowed: true, patch: patch([]) }),
-    'no-patch': says({ allowed: true, patchType: 'JSONPatch' }),
-    'no-list': says({ allowed: true, patchType: 'JSONPatch', patch: patch({ a: 1 }) }),
+    'no-type': respondsWith({ allowed: true, patch: patch([]) }),
+    'no-patch': respondsWith({ allowed: true, patchType: 'JSONPatch' }),
+    'no-list': respondsWith({ allowed: true, patchType: 'JSONPatch', patch: patch({ a: 1 }) }),
     misfit: patches({ op: 'remove', path: '/data/none' }),
     text: (_review, answer) => void answer.end('<html>'),
     deep: (_review, answer) => void answer.end('['.repeat(100_000)),

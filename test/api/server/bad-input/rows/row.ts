@@ -3,7 +3,7 @@
  * `default`.
  */
 
-export interface Sent {
+export interface TestRequest {
   method?: string;
   path?: string;
   body?: string | Buffer;
@@ -11,7 +11,7 @@ export interface Sent {
   anonymous?: boolean;
 }
 
-export type Row = [name: string, sent: Sent, status: number, reason: string, says: RegExp];
+export type Row = [name: string, sent: TestRequest, status: number, reason: string, says: RegExp];
 
 export const jobs = '/apis/gantry.dev/v1/namespaces/default/jobs';
 export const strict = `${jobs}?fieldValidation=Strict`;
