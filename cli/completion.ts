@@ -6,7 +6,7 @@
  */
 import type { CommandContext, CommandRow } from './command.ts';
 import type { CommandFlag } from './command-flags.ts';
-import { commandContext, type CliEnvironment } from './context.ts';
+import { type CliEnvironment, commandContext } from './context.ts';
 import type { Session } from './session.ts';
 
 /** The maximum number of names to offer. A longer list is not useful and is slow to fetch. */

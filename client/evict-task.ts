@@ -1,12 +1,12 @@
 /**
  * Requests the eviction of a task, subject to disruption budgets. If its job allows surge, a replacement task
- * starts first (disruptions/stand-in.ts).
+ * starts first (api/kinds/disruptions/surge-replacement.ts).
  */
 import {
   moveReasonAnnotation,
-  surgeAnnotation,
   replacementFirst,
-} from '../api/kinds/disruptions/stand-in.ts';
+  surgeAnnotation,
+} from '../api/kinds/disruptions/surge-replacement.ts';
 import { Task } from '../api/kinds/resources.ts';
 import { leavingCondition } from '../api/kinds/tasks/task-phase.ts';
 import type { Client, DeleteParameters } from './client.ts';

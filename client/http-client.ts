@@ -31,7 +31,7 @@ import { type ClientNodeObject, wireObject } from './client-node-objects.ts';
 import { collectionPath, objectPath, type Query, withQuery } from './resource-path.ts';
 import { FailoverTransport } from './transport/failover-transport.ts';
 import { HttpsTransport, type HttpsTransportOptions } from './transport/https-transport.ts';
-import { RetryAfterTransport } from './transport/patient-transport.ts';
+import { RetryAfterTransport } from './transport/retry-after-transport.ts';
 import type { Transport, TransportAnswer, TransportHead } from './transport/transport.ts';
 import { linesOf, parseWatchLine } from './transport/watch-stream.ts';
 

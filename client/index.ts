@@ -86,7 +86,7 @@ export {
   type Happening as EventDetails,
 } from './event-recorder.ts';
 export { type FrameworkProgram, framework } from './framework/framework.ts';
-export type { FrameworkActions, FrameworkOptions } from './framework/framework-terms.ts';
+export type { FrameworkActions, FrameworkOptions } from './framework/framework-options.ts';
 export type { FrameworkOffer, PortRange, Quantities } from './framework/offer.ts';
 export type { TaskLaunch, TaskPhase, TaskUpdate } from './framework/task-launch.ts';
 export { connect, HttpClient, type HttpClientOptions } from './http-client.ts';

@@ -7,9 +7,9 @@ import { ApiError, asApiError } from '../api/meta/api-error.ts';
 import { conditionOf, isConditionTrue } from '../api/meta/conditions.ts';
 import type { Client } from '../client/client.ts';
 import { type Clock, sleep } from '../lib/clock.ts';
+import type { SupervisedHome } from './component.ts';
 import { listensOn } from './host/ports.ts';
 import { isAlive } from './host/process-identity.ts';
-import type { SupervisedHome } from './part.ts';
 import { type ComponentsRecord, type RunningComponent, readComponents } from './supervisor.ts';
 
 /** The number of log lines to show for a failed component. */

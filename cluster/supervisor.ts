@@ -13,6 +13,7 @@ import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { backoffMs, Loop } from '../lib/loop.ts';
 import { outputTo } from '../lib/output-to.ts';
+import type { Component, SupervisedHome } from './component.ts';
 import { boundLogs } from './component-logs.ts';
 import { readJson, writeJson } from './host/json-file.ts';
 import {
@@ -23,7 +24,6 @@ import {
   signal,
   terminate,
 } from './host/process-identity.ts';
-import type { Component, SupervisedHome } from './part.ts';
 
 export interface SupervisorIdentity extends ProcessIdentity {
   /** Whether the supervisor runs inside a `--foreground` command, and exits with that command. */

@@ -14,12 +14,12 @@ import { LeaderElection } from '../client/leader-election.ts';
 import { SharedInformers } from '../client/shared-informers.ts';
 import { addressRanges } from '../lib/address-guard.ts';
 import { durationError, durationMs } from '../lib/duration.ts';
-import { runProcess, terminated } from '../lib/process-life.ts';
+import { runProcess, terminated } from '../lib/process-lifecycle.ts';
 import { processLogger } from '../lib/process-logger.ts';
-import type { CaFiles, SignerConfig } from './certificate-signer/authority.ts';
-import { parseControllersFlag } from './chosen.ts';
+import type { CaFiles, SignerConfig } from './certificate-signer/signing.ts';
+import { parseControllersFlag } from './enabled-controllers.ts';
 import { poolOfFlag } from './load-balancer/address-pool.ts';
-import { readClusterRanges, defaultClusterRange } from './node-ipam/cluster-range.ts';
+import { defaultClusterRange, readClusterRanges } from './node-ipam/cluster-range.ts';
 import { controllerNames, runControllers } from './run-controllers.ts';
 
 const component = 'gantry-controllers';

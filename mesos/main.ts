@@ -6,7 +6,7 @@ import { Command } from 'commander';
 import { defaultNamespace } from '../api/kinds/names.ts';
 import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { connect } from '../client/http-client.ts';
-import { runProcess, terminated } from '../lib/process-life.ts';
+import { runProcess, terminated } from '../lib/process-lifecycle.ts';
 import { processLogger } from '../lib/process-logger.ts';
 import { type MesosFlags, serveMesos } from './serve.ts';
 

@@ -11,14 +11,14 @@ import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
 import type { RoleAccess } from './http/acls.ts';
 import { addressInfo, hostAndPort } from './http/address.ts';
-import { type MesosResponse, type MesosRequest, MesosHttpError } from './http/answer.ts';
+import { MesosHttpError, type MesosRequest, type MesosResponse } from './http/response.ts';
 import { handleSchedulerRequest } from './http/scheduler-endpoint.ts';
-import { ClusterCache } from './master/cell.ts';
+import { ClusterCache } from './master/cluster-cache.ts';
 import { Master } from './master/master.ts';
-import { missedDeletions, deliveredVersionAnnotation } from './master/missed-ends.ts';
-import { handleFilesRequest, filePaths } from './operator/files-endpoint.ts';
+import { deliveredVersionAnnotation, missedDeletions } from './master/missed-deletions.ts';
+import { filePaths, handleFilesRequest } from './operator/files-endpoint.ts';
+import { handleLegacyRequest, legacyPaths } from './operator/legacy-endpoints.ts';
 import { type MasterView, viewFor } from './operator/master-view.ts';
-import { handleLegacyRequest, legacyPaths } from './operator/older-endpoints.ts';
 import { handleOperatorRequest } from './operator/operator-endpoint.ts';
 
 export interface MesosServiceOptions {

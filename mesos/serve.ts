@@ -12,7 +12,7 @@ import { isLoopback } from '../lib/ip-address.ts';
 import type { Logger } from '../lib/logger.ts';
 import { systemRandom } from '../lib/random.ts';
 import { decodeText } from '../lib/text-encoding.ts';
-import { requestAuthenticator, operatorOnly, parseCredentials, parseListenAddress } from './http/access.ts';
+import { operatorOnly, parseCredentials, parseListenAddress, requestAuthenticator } from './http/access.ts';
 import { parseAcls } from './http/acls.ts';
 import { hostAndPort } from './http/address.ts';
 import { listen } from './http/server.ts';

@@ -5,8 +5,8 @@
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../api/kinds/resources.ts';
 import { nodeOfVolume } from '../api/kinds/storage/volume-names.ts';
 import { keyOf } from '../api/meta/object-meta.ts';
-import type { ClaimTable } from './core/cell/claim-table.ts';
 import type { ClusterEvent } from './core/plugin.ts';
+import type { ClaimTable } from './core/snapshot/claim-table.ts';
 
 interface ClaimListeners {
   onEvent: (event: ClusterEvent) => void;

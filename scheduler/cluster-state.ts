@@ -12,25 +12,25 @@ import type { DeviceShares } from '../api/kinds/tasks/devices.ts';
 import type { Task } from '../api/kinds/tasks/task.ts';
 import { isServing, isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import type { Labels } from '../api/meta/label-selector.ts';
-import { type CapacityHold, CapacityHolds } from './backfill/kept-rooms.ts';
+import { type CapacityHold, CapacityHolds } from './backfill/capacity-holds.ts';
 import { ClusterClaims } from './cluster-claims.ts';
 import { type Budget, Budgets } from './core/budgets.ts';
-import { hasCrashed, attemptKeyOf } from './core/cell/crash-record.ts';
-import { helpfulChanges, type NodeFacts, nodeFacts } from './core/cell/node-facts.ts';
-import { byName, type NodeOrder } from './core/cell/node-order.ts';
-import { NodeTable } from './core/cell/node-table.ts';
-import type { Resident, Residents } from './core/cell/residents.ts';
-import { footprintOf, type SchedulingTask } from './core/cell/scheduling-task.ts';
-import type { Snapshot } from './core/cell/snapshot.ts';
 import { Gangs } from './core/gangs.ts';
 import type { ClusterEvent } from './core/plugin.ts';
+import { attemptKeyOf, hasCrashed } from './core/snapshot/crash-record.ts';
+import { helpfulChanges, type NodeFacts, nodeFacts } from './core/snapshot/node-facts.ts';
+import { byName, type NodeOrder } from './core/snapshot/node-order.ts';
+import { NodeTable } from './core/snapshot/node-table.ts';
+import type { Resident, Residents } from './core/snapshot/residents.ts';
+import { footprintOf, type SchedulingTask } from './core/snapshot/scheduling-task.ts';
+import type { Snapshot } from './core/snapshot/snapshot.ts';
 import {
   areAlike,
   assumedOn,
   boundTo,
   freedBy,
-  type PlacedTask,
   holdEntryFor,
+  type PlacedTask,
   specVersionOf,
   startedMsOf,
 } from './placed-task.ts';

@@ -8,23 +8,23 @@
  * scheduled together (gang-placement.ts, gang-preemption.ts).
  */
 import { timestamp } from '../api/meta/object-meta.ts';
-import { backfill } from './backfill/ending-room.ts';
-import { preemptForGang } from './backfill/gang-room.ts';
-import type { CapacityHold } from './backfill/kept-rooms.ts';
-import { MoveSearch } from './backfill/moving-room.ts';
+import type { CapacityHold } from './backfill/capacity-holds.ts';
+import { backfill } from './backfill/deadline-holds.ts';
+import { preemptForGang } from './backfill/gang-preemption.ts';
+import { MoveSearch } from './backfill/move-search.ts';
 import type { Batch } from './batch.ts';
-import type { SimulationContext } from './cell-trial.ts';
 import type { ClusterState } from './cluster-state.ts';
-import { classKeyOf } from './core/cell/class-key.ts';
-import { DecisionHash } from './core/cell/decision-hash.ts';
-import type { Resident } from './core/cell/residents.ts';
-import type { SchedulingTask } from './core/cell/scheduling-task.ts';
 import { ClassIndex } from './core/class-index.ts';
 import type { Explanation } from './core/explain.ts';
-import { onReclaimedResources } from './core/lent-form.ts';
 import { type Preemption, PreemptionIndex } from './core/preemption-index.ts';
 import type { Profile } from './core/profile.ts';
+import { onReclaimedResources } from './core/reclaimed-resources.ts';
 import type { Decision } from './core/schedule.ts';
+import { classKeyOf } from './core/snapshot/class-key.ts';
+import { DecisionHash } from './core/snapshot/decision-hash.ts';
+import type { Resident } from './core/snapshot/residents.ts';
+import type { SchedulingTask } from './core/snapshot/scheduling-task.ts';
+import type { SimulationContext } from './eviction-simulation.ts';
 import {
   type GangDecision,
   type GangPlaces,
@@ -32,8 +32,8 @@ import {
   placeGang,
   type WaitingGang,
 } from './gang-placement.ts';
-import { RejectionCache } from './known-refusals.ts';
 import type { QueuedTask, SchedulingQueue } from './queue.ts';
+import { RejectionCache } from './rejection-cache.ts';
 
 interface ParkRequest {
   explanation: Explanation;

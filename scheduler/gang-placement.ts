@@ -6,12 +6,12 @@
  * Invariant: afterwards, either at least `needed` members are assumed or the cluster state is unchanged.
  */
 import type { ClusterState } from './cluster-state.ts';
-import type { SchedulingTask } from './core/cell/scheduling-task.ts';
-import type { Snapshot } from './core/cell/snapshot.ts';
 import type { Explanation, RejectedNodes } from './core/explain.ts';
 import { type Domain, emptyClusterCapacity, gangDomains, withinDomain } from './core/gang-domains.ts';
 import type { Preemption } from './core/preemption-index.ts';
 import type { Decision } from './core/schedule.ts';
+import type { SchedulingTask } from './core/snapshot/scheduling-task.ts';
+import type { Snapshot } from './core/snapshot/snapshot.ts';
 
 export interface GangTools {
   state: ClusterState;

@@ -13,7 +13,7 @@ import { defaultScheduler, systemNamespace } from '../api/kinds/names.ts';
 import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { connect } from '../client/http-client.ts';
 import { LeaderElection } from '../client/leader-election.ts';
-import { runProcess, terminated } from '../lib/process-life.ts';
+import { runProcess, terminated } from '../lib/process-lifecycle.ts';
 import { processLogger } from '../lib/process-logger.ts';
 import { pluginSets } from './core/profile.ts';
 import { chooseProfile, type ProfileFlags } from './profile-choice.ts';

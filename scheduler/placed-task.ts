@@ -4,15 +4,15 @@
  * itself.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { awayFromAnnotation, withoutNodeExclusion } from '../api/kinds/disruptions/detour.ts';
+import { awayFromAnnotation, withoutNodeExclusion } from '../api/kinds/disruptions/node-exclusion.ts';
 import { requestsOutsideUnit } from '../api/kinds/reservations/reservation-units.ts';
 import type { Task } from '../api/kinds/tasks/task.ts';
 import { isServing } from '../api/kinds/tasks/task-phase.ts';
 import { isDynamicHostPort } from '../api/kinds/tasks/task-request.ts';
 import { isAdmitted } from '../api/kinds/tasks/task-resize.ts';
 import { keyOf } from '../api/meta/object-meta.ts';
-import { notStarted, type Resident } from './core/cell/residents.ts';
-import { type Footprint, footprintOf, type SchedulingTask } from './core/cell/scheduling-task.ts';
+import { notStarted, type Resident } from './core/snapshot/residents.ts';
+import { type Footprint, footprintOf, type SchedulingTask } from './core/snapshot/scheduling-task.ts';
 
 export interface PlacedTask extends Resident {
   /** The resources that become free when the task terminates. */

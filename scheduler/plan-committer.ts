@@ -9,7 +9,7 @@ import { splitKey } from '../api/meta/object-meta.ts';
 import type { Bind, BindResult, Client, Eviction, Plan } from '../client/client.ts';
 import { type Clock, sleep } from '../lib/clock.ts';
 import type { Displacement, Placed } from './batch.ts';
-import type { Resident } from './core/cell/residents.ts';
+import type { Resident } from './core/snapshot/residents.ts';
 
 export interface CommitListener {
   onBound(placed: Placed): void;

@@ -16,9 +16,9 @@
  * Invariant: a task is in exactly one state, and `take` never returns a removed task.
  */
 import type { Clock } from '../lib/clock.ts';
-import type { SchedulingTask } from './core/cell/scheduling-task.ts';
 import type { ClusterEvent } from './core/plugin.ts';
 import type { QueueSort } from './core/profile.ts';
+import type { SchedulingTask } from './core/snapshot/scheduling-task.ts';
 import { Heap } from './heap.ts';
 
 export interface QueuedTask {

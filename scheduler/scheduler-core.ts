@@ -10,13 +10,13 @@ import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
 import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Batch } from './batch.ts';
-import { observe } from './cell-objects.ts';
+import { observe } from './cluster-objects.ts';
 import { ClusterState } from './cluster-state.ts';
-import { byName, type NodeOrder } from './core/cell/node-order.ts';
-import { type SchedulingTask, schedulingTask } from './core/cell/scheduling-task.ts';
 import { mayBecomeSchedulable, mayEnablePreemption } from './core/hints.ts';
-import { onReclaimedResources } from './core/lent-form.ts';
 import { Profile } from './core/profile.ts';
+import { onReclaimedResources } from './core/reclaimed-resources.ts';
+import { byName, type NodeOrder } from './core/snapshot/node-order.ts';
+import { type SchedulingTask, schedulingTask } from './core/snapshot/scheduling-task.ts';
 import { Decider } from './decider.ts';
 import { SchedulingQueue } from './queue.ts';
 

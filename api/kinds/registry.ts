@@ -12,8 +12,8 @@ import { validatingAdmissionPolicyKind } from './admission/validating-admission-
 import { validatingAdmissionPolicyBindingKind } from './admission/validating-admission-policy-binding.ts';
 import { validatingWebhookConfigurationKind } from './admission/validating-webhook-configuration.ts';
 import { autoscalerKind } from './autoscaling/horizontal-pod-autoscaler.ts';
+import { autoscalerV1Kind } from './autoscaling/horizontal-pod-autoscaler-v1.ts';
 import { nodePoolKind } from './autoscaling/node-pool.ts';
-import { autoscalerV1Kind } from './autoscaling/older-autoscaler.ts';
 import { signingRequestKind } from './certificates/signing-request.ts';
 import { leaseKind } from './control-plane/lease.ts';
 import { apiServiceKind } from './custom/api-service.ts';
@@ -27,7 +27,7 @@ import { grpcRouteKind } from './gateways/grpc-route.ts';
 import { httpRouteKind } from './gateways/http-route.ts';
 import { referenceGrantKind } from './gateways/reference-grant.ts';
 import { eventKind } from './history/event.ts';
-import { newerEventKind } from './history/newer-event.ts';
+import { newerEventKind } from './history/events-v1.ts';
 import { cronJobKind } from './jobs/cron-job.ts';
 import { jobKind } from './jobs/job.ts';
 import { workflowKind } from './jobs/workflow.ts';

@@ -12,7 +12,7 @@ import type { EtcdEndpoints } from '../store/etcd-endpoints.ts';
 import type { Store } from '../store/store.ts';
 import type { AuditNotes } from './access/audit.ts';
 import { forbidden, type Verb } from './access/authorize.ts';
-import type { CertificateExpiryTracker } from './access/certificate-ends.ts';
+import type { CertificateExpiryTracker } from './access/certificate-expiry.ts';
 import type { Grants } from './access/grants.ts';
 import type { ServiceAccountTokens } from './access/service-account-tokens.ts';
 import type { ExtensionClient } from './agents/extension-client.ts';

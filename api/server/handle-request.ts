@@ -17,11 +17,10 @@ import { actingUser } from './access/impersonate.ts';
 import { withIssuerToken } from './access/issuers/token-issuers.ts';
 import type { LimitedRequest, RequestLimits } from './access/request-limits.ts';
 import { evaluateReview, type ReviewKind, reviewKindOf, tokenIn } from './access/reviews.ts';
-import { proxyToAggregatedServer as passToServer, remoteServiceOf } from './aggregation/pass-on.ts';
-import { isDashboardPath } from './aggregation/pass-to-dashboard.ts';
+import { isDashboardPath } from './aggregation/dashboard-proxy.ts';
+import { proxyToAggregatedServer as passToServer, remoteServiceOf } from './aggregation/proxy.ts';
 import type { Backend } from './call.ts';
 import { decodeYaml, yamlMediaType } from './http/decode-yaml.ts';
-import { methodNotAllowed } from './http/refusals.ts';
 import { type ApiRequest, type ApiResponse, jsonResponse } from './http/request.ts';
 import {
   parseRequestPath,
@@ -29,6 +28,7 @@ import {
   type ResourcePath,
   watchedCollection,
 } from './http/request-path.ts';
+import { methodNotAllowed } from './http/routing-errors.ts';
 import type { RequestLabels } from './metrics.ts';
 import {
   type AuthenticatedRequest,
@@ -37,8 +37,8 @@ import {
   type RouteServices,
 } from './non-resource-routes.ts';
 import { requireServable } from './responses/negotiate.ts';
-import { statusResponse } from './responses/status-answer.ts';
-import { wantsReadableFormat, toReadableFormat } from './responses/text-form.ts';
+import { statusResponse } from './responses/status-response.ts';
+import { toReadableFormat, wantsReadableFormat } from './responses/text-form.ts';
 import { type Handler, type RouteOptions, route } from './route.ts';
 import type { User } from './user.ts';
 import { jsonBody } from './verbs/body.ts';

@@ -4,7 +4,7 @@ import { ApiError } from '../meta/api-error.ts';
 import { formatBytes, isQuantity, wholeUnits } from '../meta/quantity.ts';
 import type { AuditLogOptions } from './access/audit.ts';
 import { type Capacities, defaultCapacities } from './http/overload.ts';
-import { type StreamLimits, defaultStreamLimits } from './http/upgrade.ts';
+import { defaultStreamLimits, type StreamLimits } from './http/upgrade.ts';
 import { defaultStorageSettings, type StorageSettings } from './writes/storage-limits.ts';
 
 const rows = {

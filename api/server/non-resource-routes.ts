@@ -6,19 +6,19 @@
 import { controlPlanePath, serverPath } from '../kinds/control-plane/control-plane.ts';
 import { loginPath, type RequestAttributes } from './access/authorize.ts';
 import type { TokenIssuers } from './access/issuers/token-issuers.ts';
-import { dashboardPath, proxyToDashboard } from './aggregation/pass-to-dashboard.ts';
-import { handleBackup, handleRestore } from './backup/answer-backup.ts';
-import { handleSecretKeys, isKeyExchange, secretKeysContentPath } from './backup/answer-secret-keys.ts';
+import { dashboardPath, proxyToDashboard } from './aggregation/dashboard-proxy.ts';
+import { handleBackup, handleRestore } from './backup/backup-endpoints.ts';
+import { handleSecretKeys, isKeyExchange, secretKeysContentPath } from './backup/secret-key-endpoints.ts';
 import type { Backend } from './call.ts';
-import { handleControlPlane } from './control-plane/answer-control-plane.ts';
+import { handleControlPlane } from './control-plane/control-plane-endpoints.ts';
 import type { ApiDocuments } from './discovery/api-documents.ts';
 import { secretKeysPath } from './encryption/secret-keys.ts';
 import { type HealthCheck, healthResponse } from './health.ts';
-import { methodNotAllowed, noSuchResource } from './http/refusals.ts';
 import { type ApiRequest, type ApiResponse, bytesResponse, jsonResponse } from './http/request.ts';
-import { handleJournal, journalPermission } from './journal/answer-journal.ts';
-import { handleMeasurements, measurementsPermission } from './journal/answer-measurements.ts';
-import { stateMetrics, statePath } from './state-metrics/answer-state.ts';
+import { methodNotAllowed, noSuchResource } from './http/routing-errors.ts';
+import { handleJournal, journalPermission } from './journal/journal-handler.ts';
+import { handleMeasurements, measurementsPermission } from './journal/measurements-handler.ts';
+import { stateMetrics, statePath } from './state-metrics/state-metrics.ts';
 import type { User } from './user.ts';
 
 /** The parts of the server that the handlers use. */

@@ -12,7 +12,7 @@ import { Etcd3, type IOptions } from 'etcd3';
 import type { Clock } from '../../lib/clock.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { ApiError } from '../meta/api-error.ts';
-import { LivenessMonitor } from '../meta/streams/pulse.ts';
+import { LivenessMonitor } from '../meta/streams/liveness-monitor.ts';
 import { type CallRecord, etcdError, isConnectionError } from './etcd-errors.ts';
 import { storeClosed } from './store-errors.ts';
 

@@ -60,7 +60,7 @@ export async function openStore(url: string, options: OpenStoreOptions): Promise
     case 'etcd': {
       const [{ EtcdStore }, { ContinuedStore }] = await Promise.all([
         import('./etcd-store.ts'),
-        import('./continued-store.ts'),
+        import('./migrated-store.ts'),
       ]);
       const { tlsFiles, ...rest } = address;
       const tls = tlsFiles && (await readTls(tlsFiles));

@@ -8,7 +8,7 @@ import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import type { Draft } from '../../client/client.ts';
 import type { HttpClient } from '../../client/http-client.ts';
 import { collectionPath, withQuery } from '../../client/resource-path.ts';
-import type { BenchCluster } from './cell.ts';
+import type { BenchCluster } from './control-plane.ts';
 import { requestRate } from './raw-load.ts';
 
 /** The number of tasks per round. */

@@ -13,7 +13,7 @@ import { collectionPath, withQuery } from '../../client/resource-path.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { freePorts } from '../../test/kit/free-port.ts';
 import { linesArrived } from './bound-tasks.ts';
-import { BenchCluster, createNodes, parallel } from './cell.ts';
+import { BenchCluster, createNodes, parallel } from './control-plane.ts';
 import { onLocalCluster } from './local-cluster.ts';
 import { MesosScheduler } from './mesos-scheduler.ts';
 import { percentile, type Table } from './table.ts';

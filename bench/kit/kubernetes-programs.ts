@@ -9,7 +9,7 @@ import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { kubeconfigOf, writeKubeconfig } from '../../client/access/kubeconfig-file.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
 import { freePorts } from '../../test/kit/free-port.ts';
-import { type BenchCluster, ready } from './cell.ts';
+import { type BenchCluster, ready } from './control-plane.ts';
 
 export const kubernetesApiServer = 'kube-apiserver';
 export const kubernetesScheduler = 'kube-scheduler';

@@ -18,7 +18,7 @@ import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { connect } from '../../client/http-client.ts';
 import { memberArgs, peerUrl, type StoreMember, storeUrl } from '../../cluster/etcd/store-member.ts';
 import { eventually } from '../../test/kit/eventually.ts';
-import { ready } from './cell.ts';
+import { ready } from './control-plane.ts';
 
 const dist = resolve(import.meta.dirname, '../../dist');
 const network = '10.213.7';

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Job, Task } from '../../api/kinds/resources.ts';
-import { BenchCluster, createNodes, parallel } from './cell.ts';
+import { BenchCluster, createNodes, parallel } from './control-plane.ts';
 import type { Table } from './table.ts';
 
 const nodes = 100;

@@ -17,7 +17,7 @@ import {
 import { conditionOf } from '../../api/meta/conditions.ts';
 import type { HttpClient } from '../../client/http-client.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
-import { parallel } from '../kit/cell.ts';
+import { parallel } from '../kit/control-plane.ts';
 import { onLocalCluster } from '../kit/local-cluster.ts';
 import { percentile, type Table } from '../kit/table.ts';
 

@@ -9,7 +9,7 @@ import type { Namespace, NetworkPolicy, Task } from '../../api/kinds/resources.t
 import { peerAddresses } from '../../controllers/network-policy/decide.ts';
 import { decideTable, type PolicyTable } from '../../nodeagent/network/policies/decide-table.ts';
 import { policyTableName, tableChanges, wholeTable } from '../../nodeagent/network/policies/table-text.ts';
-import { interNodeTable } from '../../nodeagent/network/routes/crossing-table.ts';
+import { interNodeTable } from '../../nodeagent/network/routes/inter-node-table.ts';
 import { percentile, type Table } from '../kit/table.ts';
 
 const places = 100;

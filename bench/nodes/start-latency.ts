@@ -4,7 +4,7 @@
  */
 import { Task } from '../../api/kinds/resources.ts';
 import type { HttpClient } from '../../client/http-client.ts';
-import { parallel } from '../kit/cell.ts';
+import { parallel } from '../kit/control-plane.ts';
 import { onLocalCluster } from '../kit/local-cluster.ts';
 import { percentile, type Table } from '../kit/table.ts';
 

@@ -7,7 +7,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { seededRandom } from '../../lib/random.ts';
 import { compact, mayStayPending } from '../../scheduler/sim/compaction.ts';
-import { GpuCluster, type GpuNode, type GpuShape } from '../../scheduler/sim/gpu-cell.ts';
+import { GpuCluster, type GpuNode, type GpuShape } from '../../scheduler/sim/gpu-cluster.ts';
 import { makePolicy } from '../../scheduler/sim/gpu-policies.ts';
 import { type GpuScheduler, inflate, PolicyScheduler, study } from '../../scheduler/sim/gpu-study.ts';
 import { openbNodes, openbTasks } from '../../scheduler/sim/openb.ts';

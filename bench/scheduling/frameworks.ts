@@ -5,7 +5,7 @@
 import { parseArgs } from 'node:util';
 import { type Random, seededRandom } from '../../lib/random.ts';
 import { Allocator } from '../../mesos/allocator/allocator.ts';
-import type { OfferedResources } from '../../mesos/allocator/offered-room.ts';
+import type { OfferedResources } from '../../mesos/allocator/offered-resources.ts';
 import { launches, startTimes } from '../kit/framework-launches.ts';
 import { percentile, type Table } from '../kit/table.ts';
 

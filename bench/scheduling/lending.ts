@@ -11,7 +11,7 @@ import { VirtualClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { type Random, seededRandom } from '../../lib/random.ts';
 import type { GroupUsage } from '../../nodeagent/cgroup/cgroups.ts';
-import { OvercommitManager } from '../../nodeagent/overcommit/lender.ts';
+import { OvercommitManager } from '../../nodeagent/overcommit/overcommit-manager.ts';
 import { newRecord, type TaskRecord } from '../../nodeagent/task/task-record.ts';
 import { SchedulerCore } from '../../scheduler/scheduler-core.ts';
 import type { Table } from '../kit/table.ts';

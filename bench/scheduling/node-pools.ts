@@ -1,12 +1,12 @@
 /** Measures one autoscaler iteration with 100 node pools, 1,000 full nodes and 10,000 pending tasks. */
 import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
 import type { Node, NodePool } from '../../api/kinds/resources.ts';
-import { ClusterCopy } from '../../scheduler/cluster-autoscaler/cell-fork.ts';
+import { ClusterCopy } from '../../scheduler/cluster-autoscaler/cluster-copy.ts';
 import { poolOf } from '../../scheduler/cluster-autoscaler/pool.ts';
 import { PoolScaler } from '../../scheduler/cluster-autoscaler/pool-scaler.ts';
-import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { Profile } from '../../scheduler/core/profile.ts';
-import { taskOf } from '../../test/scheduler/cell.ts';
+import { schedulingTask } from '../../scheduler/core/snapshot/scheduling-task.ts';
+import { taskOf } from '../../test/scheduler/core-cluster.ts';
 import type { Table } from '../kit/table.ts';
 
 const [poolCount, nodeCount, taskCount, looks] = [100, 1000, 10_000, 5];

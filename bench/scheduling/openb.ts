@@ -7,7 +7,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { type Random, seededRandom } from '../../lib/random.ts';
 import { parseCsv } from '../../scheduler/sim/csv.ts';
-import { GpuCluster, type GpuNode, type GpuShape } from '../../scheduler/sim/gpu-cell.ts';
+import { GpuCluster, type GpuNode, type GpuShape } from '../../scheduler/sim/gpu-cluster.ts';
 import { makePolicy, policyNames } from '../../scheduler/sim/gpu-policies.ts';
 import { type GpuStudyResult, inflate, renamed, runGpuStudy, study } from '../../scheduler/sim/gpu-study.ts';
 import { openbNodes, openbTasks } from '../../scheduler/sim/openb.ts';

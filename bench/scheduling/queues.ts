@@ -2,8 +2,9 @@
  * Measures one admission decision of the queue controller over all queues and jobs, both from an empty state
  * and after a small change.
  */
+
+import { type Applicant, allocateShares } from '../../controllers/queue/fair-share.ts';
 import type { QueueTerms } from '../../controllers/queue/ledger.ts';
-import { type Applicant, allocateShares } from '../../controllers/queue/share-out.ts';
 import { percentile, type Table } from '../kit/table.ts';
 
 const sizes = [

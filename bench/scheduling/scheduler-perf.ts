@@ -9,7 +9,13 @@ import { Node, Task } from '../../api/kinds/resources.ts';
 import type { WatchEvent } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
-import { BenchCluster, createNodes, createWithRetry, parallel, type StoreName } from '../kit/cell.ts';
+import {
+  BenchCluster,
+  createNodes,
+  createWithRetry,
+  parallel,
+  type StoreName,
+} from '../kit/control-plane.ts';
 import type { Table } from '../kit/table.ts';
 
 const sizes = [1000, 5000];

@@ -4,8 +4,8 @@
  */
 import { type Random, seededRandom } from '../../lib/random.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
-import type { SchedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { ClassIndex } from '../../scheduler/core/class-index.ts';
+import type { SchedulingTask } from '../../scheduler/core/snapshot/scheduling-task.ts';
 import { profileFor } from '../../scheduler/library/fitness.ts';
 import { type Offer, type TaskRequest, taskScheduler } from '../../scheduler/library/index.ts';
 import { factsOfMachine } from '../../scheduler/library/offered-nodes.ts';

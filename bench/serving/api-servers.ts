@@ -5,7 +5,7 @@
  */
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { createScheduled, rounds } from '../kit/bound-tasks.ts';
-import { BenchCluster, createNodes } from '../kit/cell.ts';
+import { BenchCluster, createNodes } from '../kit/control-plane.ts';
 import type { Table } from '../kit/table.ts';
 
 const nodeCount = 5000;

@@ -18,7 +18,7 @@ import {
   taskOf,
   warmRounds,
 } from '../kit/bound-tasks.ts';
-import { BenchCluster, createNodes, parallel, type StoreName } from '../kit/cell.ts';
+import { BenchCluster, createNodes, parallel, type StoreName } from '../kit/control-plane.ts';
 import { requestRate } from '../kit/raw-load.ts';
 import { percentile, type Table } from '../kit/table.ts';
 

@@ -9,7 +9,7 @@ import { Task } from '../../api/kinds/resources.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { objectPath } from '../../client/resource-path.ts';
 import { taskOf } from '../kit/bound-tasks.ts';
-import { BenchCluster } from '../kit/cell.ts';
+import { BenchCluster } from '../kit/control-plane.ts';
 import type { ObjectServing } from '../kit/object-server.ts';
 import { cpuSeconds } from '../kit/process-usage.ts';
 import { requestRate } from '../kit/raw-load.ts';

@@ -11,7 +11,7 @@ import type { HttpClient } from '../../client/http-client.ts';
 import { collectionPath } from '../../client/resource-path.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { boundRate, containers, inFlight, metered, taskCount, warmRounds } from '../kit/bound-tasks.ts';
-import { BenchCluster, createNodes } from '../kit/cell.ts';
+import { BenchCluster, createNodes } from '../kit/control-plane.ts';
 import { kubernetesApiServer, kubernetesScheduler, startKubernetes } from '../kit/kubernetes-programs.ts';
 import { requestRate } from '../kit/raw-load.ts';
 import type { Table } from '../kit/table.ts';

@@ -3,7 +3,7 @@
  * with those tasks stored.
  */
 import { Task } from '../../api/kinds/resources.ts';
-import { BenchCluster, createNodes, parallel, type StoreName } from '../kit/cell.ts';
+import { BenchCluster, createNodes, parallel, type StoreName } from '../kit/control-plane.ts';
 import { paced } from '../kit/pace.ts';
 import { percentile, type Table } from '../kit/table.ts';
 

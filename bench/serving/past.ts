@@ -9,8 +9,8 @@ import { Job, Task } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
 import { readRecord } from '../../cluster/local/cluster-home.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
+import { fillJournal, storedHistory } from '../kit/generated-history.ts';
 import { gantry, onLocalCluster } from '../kit/local-cluster.ts';
-import { fillJournal, storedHistory } from '../kit/past-days.ts';
 import { percentile, type Table } from '../kit/table.ts';
 import { shareOfWrites } from '../kit/write-share.ts';
 

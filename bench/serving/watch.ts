@@ -4,7 +4,7 @@
  */
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { HttpsTransport } from '../../client/transport/https-transport.ts';
-import { BenchCluster, type StoreName } from '../kit/cell.ts';
+import { BenchCluster, type StoreName } from '../kit/control-plane.ts';
 import { paced } from '../kit/pace.ts';
 import { percentile, type Table } from '../kit/table.ts';
 import { Watchers } from '../kit/watchers.ts';

@@ -15,7 +15,7 @@ import { followJob } from '../jobs/follow-job.ts';
 import { dryRunSuffix, parseDryRun, type WriteOptions, writeParameters } from '../manifests/dry-run.ts';
 import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
 import { reportedInWaves } from '../manifests/reported-in-waves.ts';
-import { eachReported, severalReported, type PrintResult } from '../output/failure.ts';
+import { eachReported, type PrintResult, severalReported } from '../output/failure.ts';
 import { parseOutputFormat, printObjects } from '../output/output-format.ts';
 
 export interface ApplyOptions extends FileOptions, WriteOptions {

@@ -3,9 +3,9 @@
  */
 
 import {
-  withManifestPosition,
   type DesiredObject,
   desiredObjects,
+  withManifestPosition,
 } from '../../operations/apply/manifest-objects.ts';
 import type { Fetched } from '../../operations/objects/object-source.ts';
 import { shownName, shownType } from '../../operations/objects/resource-names.ts';

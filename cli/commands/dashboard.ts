@@ -14,7 +14,7 @@ export const dashboard: CommandFunction<DashboardFlags> = async (context, _args,
   if (!/^\d{1,5}$/.test(port) || Number(port) > 65_535)
     throw new UsageError('--port: expected a number from 0 to 65535');
   const viewer = createViewer(await context.session(), context);
-  const { dashboard: serve } = await import('../../dashboard/server/dashboard.ts');
+  const { dashboard: serve } = await import('../../dashboard/server/local-dashboard.ts');
   const files = join(packageRoot, 'dist/web');
   return serve({ ...viewer, files, port: Number(port), signal: context.signal }, context.io);
 };

@@ -16,7 +16,7 @@ import type { CommandContext, CommandFunction } from '../command.ts';
 import { dryRunSuffix, parseDryRun } from '../manifests/dry-run.ts';
 import { type FileOptions, readManifests } from '../manifests/manifest-files.ts';
 import { maxConcurrentWrites, reportedInWaves } from '../manifests/reported-in-waves.ts';
-import { severalReported, type PrintResult } from '../output/failure.ts';
+import { type PrintResult, severalReported } from '../output/failure.ts';
 import { parseOutputFormat } from '../output/output-format.ts';
 import type { GlobalOptions, Session } from '../session.ts';
 

@@ -4,7 +4,7 @@
  */
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import { secretSizes } from '../../operations/objects/secret-sizes.ts';
-import { type Entry, line, timestampWithAge, optionalSection, pairs } from './outline.ts';
+import { type Entry, line, optionalSection, pairs, timestampWithAge } from './outline.ts';
 
 /** Returns the metadata lines that start every description. */
 export function metadataEntries({ kind, metadata }: KubeObject, nowMs: number): Entry[] {

@@ -1,8 +1,8 @@
 /** The section of `gantry describe job` that shows the recommended resource requests for the job's tasks. */
 
-import { sizingPolicy } from '../../api/kinds/autoscaling/sized-tasks.ts';
+import { sizingPolicy } from '../../api/kinds/autoscaling/apply-recommendation.ts';
 import type { Job } from '../../api/kinds/jobs/job.ts';
-import { type Entry, line, timestampWithAge, optionalSection } from './outline.ts';
+import { type Entry, line, optionalSection, timestampWithAge } from './outline.ts';
 import { amounts } from './task.ts';
 
 export function sizeEntries(job: Job, nowMs: number): Entry[] {

@@ -11,7 +11,7 @@ import { conditionEntries } from './conditions.ts';
 import { metadataEntries, valueEntries } from './generic.ts';
 import { sizeEntries } from './job-size.ts';
 import { notificationEntries } from './notifications.ts';
-import { type Entry, line, timestampWithAge, section } from './outline.ts';
+import { type Entry, line, section, timestampWithAge } from './outline.ts';
 import { amounts } from './task.ts';
 
 /** The maximum number of tasks listed. The rest are shown as a count. */

@@ -1,7 +1,7 @@
 /** Describes a Node: its system information, its capacity, and the resources allocated to each task. */
 
 import type { Node } from '../../api/kinds/nodes/node.ts';
-import { sumAllocatedResources } from '../../api/kinds/reservations/taken-room.ts';
+import { sumAllocatedResources } from '../../api/kinds/reservations/allocated-resources.ts';
 import { expectedNodeUsage, schedulableCapacity } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';

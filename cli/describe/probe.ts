@@ -1,8 +1,8 @@
 /** Describes a Probe: its check, its results, and the remaining error budget of its objective. */
 import {
-  countChecks,
   availabilityIn,
   budgetLeft,
+  countChecks,
   dayMs,
   hourMs,
   percent,
@@ -11,7 +11,7 @@ import { currentProbeState } from '../../api/kinds/probes/probe-state.ts';
 import type { Probe } from '../../api/kinds/resources.ts';
 import { metadataEntries, valueEntries } from './generic.ts';
 import { notificationEntries } from './notifications.ts';
-import { type Entry, line, timestampWithAge, section } from './outline.ts';
+import { type Entry, line, section, timestampWithAge } from './outline.ts';
 
 const windows = [
   ['1h', hourMs],

@@ -3,7 +3,7 @@ import type { ContainerState, ContainerStatus, Pending, Task } from '../../api/k
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { conditionEntries } from './conditions.ts';
 import { metadataEntries } from './generic.ts';
-import { type Entry, line, timestampWithAge, optionalSection, section } from './outline.ts';
+import { type Entry, line, optionalSection, section, timestampWithAge } from './outline.ts';
 
 export function describeTask(task: Task, nowMs: number): Entry[] {
   const { spec, status } = task;

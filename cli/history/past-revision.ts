@@ -7,7 +7,7 @@ import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { UsageError } from '../../lib/usage-error.ts';
-import { parsePastTime } from './moment.ts';
+import { parsePastTime } from './parse-time.ts';
 
 /** An upper bound on how long any store retains old revisions. */
 const longestMs = 3_600_000;

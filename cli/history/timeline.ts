@@ -10,7 +10,7 @@ import { UsageError } from '../../lib/usage-error.ts';
 import { queryTimeline, type TimelineQuery } from '../../operations/history/timeline.ts';
 import type { CommandFunction } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
-import { parsePastTime } from './moment.ts';
+import { parsePastTime } from './parse-time.ts';
 
 export interface TimelineOptions {
   from: string;

@@ -7,7 +7,7 @@ import type { JournalEntry } from '../../api/kinds/history/journal-entry.ts';
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { names } from '../../api/kinds/names.ts';
 import { Task } from '../../api/kinds/resources.ts';
-import { accountedResources } from '../../api/kinds/tasks/task-account.ts';
+import { accountedResources } from '../../api/kinds/tasks/task-accounting.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { dayText } from '../../lib/terminal/local-time.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
@@ -15,7 +15,7 @@ import { UsageError } from '../../lib/usage-error.ts';
 import { journalOf } from '../../operations/history/journal.ts';
 import type { CommandFunction } from '../command.ts';
 import { exitCodes } from '../output/failure.ts';
-import { parsePastTime } from './moment.ts';
+import { parsePastTime } from './parse-time.ts';
 
 export interface UsageOptions {
   by: string;

@@ -2,7 +2,7 @@
  * `gantry plan resize`: lists the jobs that request more or less than they need, and the capacity that
  * resizing them would free.
  */
-import { sizingPolicy } from '../../api/kinds/autoscaling/sized-tasks.ts';
+import { sizingPolicy } from '../../api/kinds/autoscaling/apply-recommendation.ts';
 import { Job, Node } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import {
@@ -19,9 +19,9 @@ import { checkName } from '../../operations/objects/target.ts';
 import type { CommandContext } from '../command.ts';
 import type { Session } from '../session.ts';
 import {
-  type ResizeGain,
-  isMeasured,
   hasActiveTasks,
+  isMeasured,
+  type ResizeGain,
   resizeGains,
   scaledBy,
   totalOf,

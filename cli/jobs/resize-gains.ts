@@ -3,7 +3,7 @@
  * would free. Has no side effects.
  */
 
-import { sizedResources, sizedSpec, withSizes } from '../../api/kinds/autoscaling/sized-tasks.ts';
+import { sizedResources, sizedSpec, withSizes } from '../../api/kinds/autoscaling/apply-recommendation.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';

@@ -4,7 +4,7 @@
  * `gantry history` and `gantry undo`.
  */
 
-import { changeCauseAnnotation } from '../../api/kinds/workloads/versions.ts';
+import { changeCauseAnnotation } from '../../api/kinds/workloads/revision-labels.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { printable } from '../../lib/terminal/output.ts';
 import { formatTable } from '../../lib/terminal/table.ts';

@@ -39,7 +39,7 @@ export const kubeconfig: CommandFunction<KubeconfigOptions> = async (context, [u
   const [{ client, cluster, namespace }, { requestCertificate }, { kubeconfigOf }, { toYaml }] =
     await Promise.all([
       context.session(),
-      import('../../client/access/requested-certificate.ts'),
+      import('../../client/access/certificate-request.ts'),
       import('../../client/access/kubeconfig-file.ts'),
       import('../../operations/apply/yaml-text.ts'),
     ]);

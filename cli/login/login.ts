@@ -11,7 +11,7 @@ import { logInWith, type Provider, providersOf, renewTokens } from '../../client
 import { isHttpsUrl } from '../../lib/https-url.ts';
 import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
-import { tokenExpiryMs, TokenCache } from './token-cache.ts';
+import { TokenCache, tokenExpiryMs } from './token-cache.ts';
 
 export interface ProviderOptions {
   issuerUrl?: string;

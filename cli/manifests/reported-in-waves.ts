@@ -1,6 +1,6 @@
 /** Writes many objects concurrently, and reports the results in the order of the manifests. */
 import { type Placed, wavesOf } from '../../operations/apply/waves.ts';
-import { exitCodes, severalReported, type PrintResult } from '../output/failure.ts';
+import { exitCodes, type PrintResult, severalReported } from '../output/failure.ts';
 
 /** The maximum number of concurrent writes. */
 export const maxConcurrentWrites = 16;

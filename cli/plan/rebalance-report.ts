@@ -2,11 +2,11 @@
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
 import type {
-  SkippedJob,
   MoveOutcome,
   RebalancePlan,
   RebalanceRequest,
   RebalanceResult,
+  SkippedJob,
 } from '../../operations/plan/rebalance.ts';
 
 type Goals = Pick<RebalanceRequest, 'objectives' | 'atMost'>;

@@ -9,8 +9,8 @@ import {
   type LogQuery,
   type LogSource,
   logLines,
-  willNeverStart,
   whenStarted,
+  willNeverStart,
 } from '../../operations/watch/task-logs.ts';
 import type { CommandContext } from '../command.ts';
 import { exitCodes, reportFailure } from '../output/failure.ts';

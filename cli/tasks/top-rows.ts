@@ -44,6 +44,6 @@ export const topRows: readonly CommandRow[] = [
     summary: 'show the resource usage of jobs over the last hour, or since --from',
     aliases: ['job', 'gj'],
     flags: [...flags.slice(1), ...past, allNamespaces],
-    load: async () => (await import('./top-past.ts')).topJobs,
+    load: async () => (await import('./top-history.ts')).topJobs,
   },
 ];

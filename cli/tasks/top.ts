@@ -4,7 +4,7 @@
  */
 
 import { simulatedLabel } from '../../api/kinds/nodes/node-labels.ts';
-import { sumAllocatedResources } from '../../api/kinds/reservations/taken-room.ts';
+import { sumAllocatedResources } from '../../api/kinds/reservations/allocated-resources.ts';
 import { Node, Task } from '../../api/kinds/resources.ts';
 import { expectedNodeUsage, reclaimedResourceNames } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { diskBandwidth, networkBandwidth } from '../../api/kinds/tasks/bandwidth.ts';
@@ -23,7 +23,7 @@ import { UsageError } from '../../lib/usage-error.ts';
 import { checkName } from '../../operations/objects/target.ts';
 import type { CommandContext, CommandFunction } from '../command.ts';
 import type { Session } from '../session.ts';
-import { type TopOptions, topPast } from './top-past.ts';
+import { type TopOptions, topPast } from './top-history.ts';
 
 interface Metrics {
   metadata: { name: string; namespace?: string };

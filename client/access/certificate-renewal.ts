@@ -10,8 +10,8 @@ import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { Client } from '../client.ts';
+import { type CertificateSpec, requestCertificate } from './certificate-request.ts';
 import { type IdentityFiles, replaceIdentity } from './identity-files.ts';
-import { requestCertificate, type CertificateSpec } from './requested-certificate.ts';
 
 export interface Renewal {
   files: IdentityFiles;

@@ -3,7 +3,7 @@
  * configuration (from kubeconfig files or a task's service account) and turns it into a connection
  * (`connector.ts`).
  */
-import type { ExecPlugin } from './login-program.ts';
+import type { ExecPlugin } from './exec-plugin.ts';
 
 export interface ClusterConfig {
   /** The URL of the API server: `https://host:port[/prefix]`. */

@@ -8,7 +8,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { rereadMs } from '../../api/meta/certificates/certificate.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { ClusterConfig, Impersonation } from './cluster-config.ts';
-import { type Login, logIn } from './login-program.ts';
+import { type Login, logIn } from './exec-plugin.ts';
 
 export type Headers = Record<string, string | readonly string[]>;
 

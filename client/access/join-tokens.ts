@@ -3,9 +3,9 @@
  * certificates that a token gives access to.
  */
 import {
+  type BootstrapTokenOptions,
   bootstrapSecretOf,
   serversGroup,
-  type BootstrapTokenOptions,
 } from '../../api/kinds/access/bootstrap-secret.ts';
 import { caFromClusterInfo, clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-info.ts';
 import { ConfigMap, Secret } from '../../api/kinds/resources.ts';

@@ -5,8 +5,8 @@
 import { readFileSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { ClusterConfig, Impersonation } from './cluster-config.ts';
+import { type ExecPlugin, loginVersions } from './exec-plugin.ts';
 import type { KubeconfigCluster, KubeconfigExec, KubeconfigUser } from './kubeconfig-fields.ts';
-import { type ExecPlugin, loginVersions } from './login-program.ts';
 
 /** The cluster information that can be passed to an exec credential plugin. */
 export type KnownCluster = KubeconfigCluster & Pick<ClusterConfig, 'ca'>;

@@ -11,7 +11,7 @@ import { dirname, resolve } from 'node:path';
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { didYouMean } from '../../api/meta/field-path.ts';
-import { kubernetesYaml } from '../../api/meta/yaml-reading.ts';
+import { kubernetesYaml } from '../../api/meta/yaml-options.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { isHttpsUrl } from '../../lib/https-url.ts';
 import { isJsonObject } from '../../lib/json.ts';

@@ -5,7 +5,7 @@
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { SchedulerCall, TaskStatus } from '../mesos/messages.ts';
-import type { FrameworkActions } from './framework-terms.ts';
+import type { FrameworkActions } from './framework-options.ts';
 import type { MasterConnection } from './master-connection.ts';
 import type { Offer } from './offer.ts';
 import { type TaskLaunch, taskInfoOf } from './task-launch.ts';

@@ -13,7 +13,7 @@ import { Loop } from '../../lib/loop.ts';
 import { stderrLogger } from '../../lib/stderr-logger.ts';
 import type { SchedulerCall, SchedulerEvent, TaskStatus } from '../mesos/messages.ts';
 import { FrameworkCalls } from './framework-calls.ts';
-import type { FrameworkHandlers, FrameworkOptions } from './framework-terms.ts';
+import type { FrameworkHandlers, FrameworkOptions } from './framework-options.ts';
 import { leadingMaster } from './master-address.ts';
 import { MasterConnection } from './master-connection.ts';
 import { type FrameworkOffer, offerOf } from './offer.ts';

@@ -7,8 +7,9 @@
  *     .onStatus(({ id, phase }) => console.log(id, phase))
  *     .run();
  */
+
+import type { FrameworkHandlers, FrameworkOptions, Handler } from './framework-options.ts';
 import { FrameworkSession } from './framework-session.ts';
-import type { FrameworkHandlers, FrameworkOptions, Handler } from './framework-terms.ts';
 import type { FrameworkOffer } from './offer.ts';
 import type { TaskUpdate } from './task-launch.ts';
 

@@ -4,7 +4,7 @@
  * until their timeout, and watches forever.
  */
 
-import { LivenessMonitor } from '../../api/meta/streams/pulse.ts';
+import { LivenessMonitor } from '../../api/meta/streams/liveness-monitor.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import { LinkedAbort } from '../../lib/linked-abort.ts';
 import { ServerUnresponsive } from './https-exchange.ts';

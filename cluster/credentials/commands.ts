@@ -1,8 +1,8 @@
 /** The `gantry certificate` commands that change the credentials of a cluster. */
 import type { Caller } from '../caller.ts';
 import { type DirectoryFlags, homeOfFlags } from '../install/machine-home.ts';
-import type { ClusterChoice } from '../local/chosen-cluster.ts';
 import { existingHome } from '../local/commands.ts';
+import type { ClusterChoice } from '../local/select-cluster.ts';
 import { renewAdmin as renewAdminIn } from './renew-admin.ts';
 
 export { finishCaRotation, rotateCa } from './rotate-ca.ts';

@@ -22,7 +22,7 @@ import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { isTrustedBy } from '../../api/meta/certificates/trust.ts';
 import { createCertificateAuthority } from '../../api/server/access/pki.ts';
 import { readCredentialsRecord, writeCredentialsRecord } from '../../client/access/credentials-record.ts';
-import { parseRequest, sign } from '../../controllers/certificate-signer/authority.ts';
+import { parseRequest, sign } from '../../controllers/certificate-signer/signing.ts';
 import { Steps } from '../steps.ts';
 import {
   awaitReports,

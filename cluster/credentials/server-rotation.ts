@@ -19,19 +19,20 @@ import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { readCertificate } from '../../api/meta/certificates/certificate.ts';
 import { isTrustedBy } from '../../api/meta/certificates/trust.ts';
 import { issueCertificate, type KeyPair } from '../../api/server/access/pki.ts';
+import { createRequest, serverCaSpec } from '../../client/access/certificate-request.ts';
 import { readCredentialsRecord, writeCredentialsRecord } from '../../client/access/credentials-record.ts';
 import { replaceIdentity } from '../../client/access/identity-files.ts';
-import { createRequest, serverCaSpec } from '../../client/access/requested-certificate.ts';
 import { replaceFile } from '../../client/access/shared-file.ts';
 import { addRoot, settleMs, trustOnly } from '../../client/access/trusted-roots.ts';
 import type { Client } from '../../client/client.ts';
 import { connect, type HttpClient } from '../../client/http-client.ts';
-import { crossSign } from '../../controllers/certificate-signer/authority.ts';
+import { crossSign } from '../../controllers/certificate-signer/signing.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { readKeyPair } from '../certificates.ts';
 import { ensureOwnCertificates } from '../install/machine-certificates.ts';
+import { signingCaPath } from '../install/machine-components.ts';
 import {
   kubeconfigIn,
   type MachineHome,
@@ -39,7 +40,6 @@ import {
   readMachine,
   type ServerRecord,
 } from '../install/machine-home.ts';
-import { signingCaPath } from '../install/machine-parts.ts';
 import { writeIdentity } from '../install/node-identity.ts';
 import { refreshCopies } from './renew-admin.ts';
 

@@ -9,8 +9,8 @@
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { EtcdEndpoints } from '../../api/store/etcd-endpoints.ts';
 import {
-  learnersToPromote,
   type KnownMember,
+  learnersToPromote,
   membersOf,
   probeMembers,
   promoteById,

@@ -2,7 +2,7 @@
  * Copies all data from one store into an empty one, for example from the embedded store of a single server
  * into etcd. Nothing may write to either store during the move.
  *
- * A marker key in the target records the revision to continue from (api/store/continued-store.ts). The marker
+ * A marker key in the target records the revision to continue from (api/store/migrated-store.ts). The marker
  * is written first and flagged as complete last, so an interrupted move is detected and starts over on the
  * next run.
  */
@@ -11,7 +11,7 @@ import {
   type MigrationRecord,
   migrationRecordKey,
   readMigrationRecord,
-} from '../../api/store/continued-store.ts';
+} from '../../api/store/migrated-store.ts';
 import type { KeyValue, Operation, Store } from '../../api/store/store.ts';
 
 const pageSize = 1000;

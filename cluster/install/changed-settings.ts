@@ -7,8 +7,8 @@ import type { Clock } from '../../lib/clock.ts';
 import { terminate } from '../host/process-identity.ts';
 import type { ExpectedAgent } from '../readiness.ts';
 import type { ComponentsRecord } from '../supervisor.ts';
+import { agentArgs, agentComponentName } from './machine-components.ts';
 import type { MachineHome, MachineRecord } from './machine-home.ts';
-import { agentArgs, agentComponentName } from './machine-parts.ts';
 
 const graceMs = 5000;
 

@@ -18,7 +18,7 @@ import type { JoinFlags, MachineFlags, ServerFlags } from './machine-flags.ts';
 import type { DirectoryFlags } from './machine-home.ts';
 import { homeOfFlags } from './machine-home.ts';
 import { startServer } from './server.ts';
-import { startMachine } from './started-machine.ts';
+import { startMachine } from './start-supervisor.ts';
 
 const installation = { node: process.execPath, dist: joinPaths(packageRoot, 'dist') };
 

@@ -12,9 +12,9 @@ import { Service } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { kubernetesServiceName } from '../../api/server/reconcilers/kubernetes-service-names.ts';
 import { membersOf } from '../../api/store/etcd-members.ts';
+import { requestCertificate, serverCaSpec } from '../../client/access/certificate-request.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
-import { requestCertificate, serverCaSpec } from '../../client/access/requested-certificate.ts';
 import { replaceFile } from '../../client/access/shared-file.ts';
 import { connect } from '../../client/http-client.ts';
 import { sleep } from '../../lib/clock.ts';
@@ -24,7 +24,7 @@ import { clientEndpoint, type StoreMember, storeUrl } from '../etcd/store-member
 import { writeJson } from '../host/json-file.ts';
 import { Steps } from '../steps.ts';
 import { withEtcd } from './etcd-access.ts';
-import type { JoinCredentials } from './invitation.ts';
+import type { JoinCredentials } from './join-credentials.ts';
 import { ensureOwnCertificates } from './machine-certificates.ts';
 import type { MachineContext } from './machine-context.ts';
 import { addressTowards, machineFacts } from './machine-facts.ts';
@@ -37,7 +37,7 @@ import {
   readMachine,
 } from './machine-home.ts';
 import { explainTokenError, writeIdentity } from './node-identity.ts';
-import { planServer, checkIpFamilies } from './plan-machine.ts';
+import { checkIpFamilies, planServer } from './plan-machine.ts';
 import { besideStore } from './recover-quorum.ts';
 import { saveMembers } from './saved-members.ts';
 import { prepareServer, startServer } from './server.ts';

@@ -7,7 +7,7 @@
 import { readFile } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type JoinToken, readJoinToken } from '../../api/meta/certificates/join-token.ts';
-import { serverUrlOf } from '../../client/access/first-contact.ts';
+import { serverUrlOf } from '../../client/access/cluster-discovery.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { connect } from '../../client/http-client.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -18,9 +18,10 @@ import { waitForNodes } from '../readiness.ts';
 import { Steps } from '../steps.ts';
 import { readComponents } from '../supervisor.ts';
 import { expectedAgent, restartClients } from './changed-settings.ts';
-import { type JoinCredentials, joinCredentialsFor } from './invitation.ts';
+import { type JoinCredentials, joinCredentialsFor } from './join-credentials.ts';
 import { joinAsServer } from './join-server.ts';
 import { writeComponentKubeconfig } from './machine-certificates.ts';
+import { agentArgs, packagesOf } from './machine-components.ts';
 import type { MachineContext } from './machine-context.ts';
 import { addressTowards, machineFacts } from './machine-facts.ts';
 import type { JoinFlags } from './machine-flags.ts';
@@ -31,10 +32,9 @@ import {
   type MachineRecord,
   readMachine,
 } from './machine-home.ts';
-import { agentArgs, packagesOf } from './machine-parts.ts';
 import { ensureServingCertificate, fetchIdentity } from './node-identity.ts';
 import { planNode } from './plan-machine.ts';
-import { reregisterNode } from './returned-node.ts';
+import { reregisterNode } from './reregister-node.ts';
 import { checkMembership, removedError } from './saved-members.ts';
 import { startServer } from './server.ts';
 

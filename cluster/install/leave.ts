@@ -25,16 +25,16 @@ import {
   volumeLines,
 } from '../../nodeagent/volumes/stored-volumes.ts';
 import { removeFiles } from '../../nodeagent/volumes/task-directory.ts';
-import { stopComponents } from '../ended-parts.ts';
 import { signal } from '../host/process-identity.ts';
 import { Steps } from '../steps.ts';
+import { stopComponents } from '../stop-components.ts';
 import { readComponents } from '../supervisor.ts';
 import { leaveStore, otherMembers } from './leave-store.ts';
+import { agentComponentName } from './machine-components.ts';
 import type { MachineContext } from './machine-context.ts';
 import type { DirectoryFlags } from './machine-home.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, readMachine } from './machine-home.ts';
-import { agentComponentName } from './machine-parts.ts';
-import { removeUnit, usesSystemd } from './started-machine.ts';
+import { removeUnit, usesSystemd } from './start-supervisor.ts';
 
 const deadlineMs = 5000;
 const pollMs = 200;

@@ -19,8 +19,8 @@ import {
   ensureServerCertificates,
   readKeyPair,
 } from '../certificates.ts';
+import { rangesOf, signingCaPath } from './machine-components.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, type ServerRecord } from './machine-home.ts';
-import { signingCaPath, rangesOf } from './machine-parts.ts';
 
 const days = 5 * 365;
 

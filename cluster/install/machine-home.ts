@@ -9,9 +9,9 @@
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { ApiServerSettings } from '../api-server-settings.ts';
+import type { SupervisedHome } from '../component.ts';
 import type { Driver } from '../host/driver.ts';
 import { readJson } from '../host/json-file.ts';
-import type { SupervisedHome } from '../part.ts';
 
 /** The contents of machine.json: this machine's role and configuration. */
 export interface MachineRecord {

@@ -7,7 +7,7 @@ import { fstatSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../lib/clock.ts';
 import { processLogger } from '../../lib/process-logger.ts';
-import { machineHome, defaultDirectories } from './machine-home.ts';
+import { defaultDirectories, machineHome } from './machine-home.ts';
 import { superviseMachine } from './supervised-machine.ts';
 
 const { config, data, run } = defaultDirectories;

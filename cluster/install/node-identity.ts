@@ -8,13 +8,13 @@ import { join } from 'node:path';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { readCertificate } from '../../api/meta/certificates/certificate.ts';
 import { isTrustedBy } from '../../api/meta/certificates/trust.ts';
-import type { ClusterConfig } from '../../client/access/cluster-config.ts';
-import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import {
   type IssuedCertificate,
   nodeCertificates,
   requestCertificate,
-} from '../../client/access/requested-certificate.ts';
+} from '../../client/access/certificate-request.ts';
+import type { ClusterConfig } from '../../client/access/cluster-config.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { replaceFile } from '../../client/access/shared-file.ts';
 import { connect } from '../../client/http-client.ts';
 import { writeJson } from '../host/json-file.ts';

@@ -13,7 +13,7 @@ import { ComponentFailure } from '../readiness.ts';
 import { type OnMachine, withEtcd } from './etcd-access.ts';
 import type { MachineHome, MachineRecord } from './machine-home.ts';
 import { endpointsOf, readSavedMembers, saveMembers } from './saved-members.ts';
-import { forgetMember, storeDirectory, publishMember } from './store-directory.ts';
+import { forgetMember, publishMember, storeDirectory } from './store-directory.ts';
 
 /**
  * Updates the store URL to the saved etcd peers, but only if the URL lists an endpoint that is no longer a

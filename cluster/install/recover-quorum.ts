@@ -14,8 +14,8 @@ import { join } from 'node:path';
 import { recoverCommand } from '../../api/kinds/control-plane/control-plane.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { compactTimestamp } from '../../api/meta/object-meta.ts';
-import { migrationRecordKey, readMigrationRecord } from '../../api/store/continued-store.ts';
 import { hasQuorum, type KnownMember, statusAt } from '../../api/store/etcd-members.ts';
+import { migrationRecordKey, readMigrationRecord } from '../../api/store/migrated-store.ts';
 import { openStore } from '../../api/store/open-store.ts';
 import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
 import { sleep } from '../../lib/clock.ts';
@@ -38,7 +38,7 @@ import { type OnMachine, withEtcd } from './etcd-access.ts';
 import type { MachineContext } from './machine-context.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
 import { readSavedMembers, saveMembers } from './saved-members.ts';
-import { stopMachine } from './started-machine.ts';
+import { stopMachine } from './start-supervisor.ts';
 
 /** The contents of recovery.json, which marks a quorum recovery as in progress. */
 export interface Recovery {

@@ -23,11 +23,12 @@ import { isAlive } from '../host/process-identity.ts';
 import { waitForApiServer, waitForNodes } from '../readiness.ts';
 import { Steps } from '../steps.ts';
 import { readComponents } from '../supervisor.ts';
-import { joinTokenFor, publishClusterName } from './announcement.ts';
-import { validateAddressPool, saveAddressPool } from './balancer-pool.ts';
-import { acmeSettingsFromFlags, saveAcmeSettings } from './certificate-authority.ts';
+import { acmeSettingsFromFlags, saveAcmeSettings } from './acme-settings.ts';
 import { expectedAgent, restartClients } from './changed-settings.ts';
+import { joinTokenFor, publishClusterName } from './join-info.ts';
+import { saveAddressPool, validateAddressPool } from './load-balancer-pool.ts';
 import { ensureOwnCertificates } from './machine-certificates.ts';
+import { agentArgs, packagesOf } from './machine-components.ts';
 import type { MachineContext } from './machine-context.ts';
 import { machineFacts } from './machine-facts.ts';
 import type { ServerFlags } from './machine-flags.ts';
@@ -38,11 +39,10 @@ import {
   type MachineRecord,
   readMachine,
 } from './machine-home.ts';
-import { agentArgs, packagesOf } from './machine-parts.ts';
 import { announceMember, explainFailure, withCurrentPeers } from './own-member.ts';
-import { planServer, defaultServerPort } from './plan-machine.ts';
+import { defaultServerPort, planServer } from './plan-machine.ts';
 import { finishRecovery, isRecovering, type Recovery, recoverQuorum } from './recover-quorum.ts';
-import { reregisterNode } from './returned-node.ts';
+import { reregisterNode } from './reregister-node.ts';
 import { checkMembership, removedError } from './saved-members.ts';
 
 export async function startServer(options: ServerFlags, context: MachineContext): Promise<number> {

@@ -8,14 +8,14 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { refuseServiceAddresses, removeServiceRoute } from '../../nodeagent/network/service-route.ts';
+import type { Component } from '../component.ts';
 import { followCaRotation } from '../credentials/server-rotation.ts';
-import { stopComponents } from '../ended-parts.ts';
 import { identify } from '../host/process-identity.ts';
-import type { Component } from '../part.ts';
+import { stopComponents } from '../stop-components.ts';
 import { Supervisor } from '../supervisor.ts';
 import { ensureOwnCertificates } from './machine-certificates.ts';
+import { type ComponentOptions, machineComponents, rangesOf } from './machine-components.ts';
 import { type MachineHome, type MachineRecord, readMachine } from './machine-home.ts';
-import { machineComponents, type ComponentOptions, rangesOf } from './machine-parts.ts';
 import { checkMembership } from './saved-members.ts';
 
 /**

@@ -3,7 +3,7 @@
  * journal.
  */
 import { join } from 'node:path';
-import type { Installation } from '../part.ts';
+import type { Installation } from '../component.ts';
 import type { MachineDirectories } from './machine-home.ts';
 
 export const unitName = 'gantry.service';

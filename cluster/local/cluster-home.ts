@@ -23,9 +23,9 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { dnsLabelError } from '../../api/meta/names.ts';
 import type { ApiServerSettings } from '../api-server-settings.ts';
 import { type ClusterNames, clusterNames } from '../cluster-names.ts';
+import type { SupervisedHome } from '../component.ts';
 import type { Driver } from '../host/driver.ts';
 import { readJson } from '../host/json-file.ts';
-import type { SupervisedHome } from '../part.ts';
 import type { Bridge } from './network.ts';
 
 export interface NodeRecord {

@@ -7,14 +7,14 @@ import { showControlPlane } from '../control-plane-status.ts';
 import { packageRoot } from '../host/package-root.ts';
 import { ReservedPorts } from '../host/ports.ts';
 import { ComponentFailure } from '../readiness.ts';
+import { type ClusterHome, clusterHome } from './cluster-home.ts';
+import { type DownOptions, down as downCluster } from './down.ts';
 import {
   type ChoiceEnvironment,
   type ClusterChoice,
-  existingClusterName,
   clusterToStart,
-} from './chosen-cluster.ts';
-import { type ClusterHome, clusterHome } from './cluster-home.ts';
-import { type DownOptions, down as downCluster } from './down.ts';
+  existingClusterName,
+} from './select-cluster.ts';
 import { status as clusterStatus } from './status.ts';
 import { up as upCluster } from './up.ts';
 import type { UpOptions } from './up-options.ts';

@@ -10,14 +10,14 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { removeContext } from '../../client/access/kubeconfig-file.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { destroyNode, removeCgroup } from '../../nodeagent/destroy.ts';
-import { stopComponents } from '../ended-parts.ts';
 import type { Output } from '../output.ts';
 import { Steps } from '../steps.ts';
+import { stopComponents } from '../stop-components.ts';
 import { type ClusterHome, type ClusterRecord, noSuchCluster, readRecord } from './cluster-home.ts';
-import { clusterVolumes, keepVolumes } from './kept-volumes.ts';
+import { clusterCgroup, nodeCgroup, nodeDirectory, nodeRunDirectory } from './components.ts';
 import { withMachineLock } from './machine-lock.ts';
 import { removeBridge, removeNamespace } from './network.ts';
-import { clusterCgroup, nodeCgroup, nodeDirectory, nodeRunDirectory } from './parts.ts';
+import { clusterVolumes, keepVolumes } from './retained-volumes.ts';
 
 /** The termination grace period for containers whose data is retained, so that they can flush it. */
 const containerGraceMs = 5000;

@@ -9,8 +9,8 @@ import { existsSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { detectCgroups } from '../../nodeagent/cgroup/cgroups.ts';
 import type { ClusterHome, ClusterRecord } from './cluster-home.ts';
+import { clusterCgroup } from './components.ts';
 import { hasLink, namespacePath } from './network.ts';
-import { clusterCgroup } from './parts.ts';
 
 /**
  * Throws ApiError Conflict if the planned cluster needs a host resource that already exists and does not

@@ -7,7 +7,7 @@ import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { dnsLabelError } from '../../api/meta/names.ts';
-import { parseControllersFlag } from '../../controllers/chosen.ts';
+import { parseControllersFlag } from '../../controllers/enabled-controllers.ts';
 import { parseFlags } from '../../nodeagent/flags.ts';
 import { pluginSets } from '../../scheduler/core/profile.ts';
 import { chooseProfile } from '../../scheduler/profile-choice.ts';
@@ -22,8 +22,8 @@ import {
   type NodeRecord,
   ownNodes,
 } from './cluster-home.ts';
+import { agentArgs } from './components.ts';
 import { type Bridge, chooseBridge, ipv6AddressOf } from './network.ts';
-import { agentArgs } from './parts.ts';
 import { chooseServiceRange, ipv6TaskRangeOf, taskRangeOf } from './routes.ts';
 import type { UpOptions } from './up-options.ts';
 

@@ -6,12 +6,12 @@ import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../lib/clock.ts';
 import { Loop } from '../../lib/loop.ts';
 import { processLogger } from '../../lib/process-logger.ts';
+import type { Component } from '../component.ts';
 import { identify } from '../host/process-identity.ts';
-import type { Component } from '../part.ts';
 import { Supervisor } from '../supervisor.ts';
 import { clusterHome, readRecord } from './cluster-home.ts';
-import { PortReservations, machinePorts } from './kept-ports.ts';
-import { componentsOf } from './parts.ts';
+import { componentsOf } from './components.ts';
+import { machinePorts, PortReservations } from './port-reservations.ts';
 import { keepRoutes } from './routes.ts';
 
 const [name = '', gantryHome = ''] = process.argv.slice(2);

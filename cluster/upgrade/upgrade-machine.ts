@@ -19,9 +19,9 @@ import { outcomeFile, type ReleaseOutcome, releasesIn } from '../../nodeagent/re
 import { writeJson } from '../host/json-file.ts';
 import { isAlive, signal } from '../host/process-identity.ts';
 import { installPackages } from '../host/system-packages.ts';
+import { packagesOf } from '../install/machine-components.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, readMachine } from '../install/machine-home.ts';
-import { packagesOf } from '../install/machine-parts.ts';
-import { replaceSupervisor } from '../install/started-machine.ts';
+import { replaceSupervisor } from '../install/start-supervisor.ts';
 import { ComponentFailure, waitFor } from '../readiness.ts';
 import { readComponents } from '../supervisor.ts';
 import { versionOf } from './release.ts';

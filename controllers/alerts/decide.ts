@@ -6,12 +6,12 @@
 import type { Notification, NotifyRule } from '../../api/kinds/alerts/notify.ts';
 import {
   type NamedReceiver,
+  receiverLabel,
   receiversOf,
   shortHash,
-  receiverLabel,
 } from '../../api/kinds/alerts/receiver.ts';
 import { type KubeObject, timestamp } from '../../api/meta/object-meta.ts';
-import type { ObjectHealth, ActiveAlert } from './trouble.ts';
+import type { ActiveAlert, ObjectHealth } from './health.ts';
 
 export interface AlertingObject extends KubeObject {
   spec: { notify?: NotifyRule[] };

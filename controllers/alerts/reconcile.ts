@@ -16,11 +16,11 @@ import {
   type Result,
 } from '../../client/controller.ts';
 import { isWritten } from '../ignoring-changes.ts';
-import { evaluateCronJobHealth } from './cron-standing.ts';
+import { evaluateCronJobHealth } from './cron-job-health.ts';
 import { type AlertingObject, decideNotifications } from './decide.ts';
-import { evaluateJobHealth } from './job-standing.ts';
-import { evaluateProbeHealth } from './probe-standing.ts';
-import type { ObjectHealth } from './trouble.ts';
+import type { ObjectHealth } from './health.ts';
+import { evaluateJobHealth } from './job-health.ts';
+import { evaluateProbeHealth } from './probe-health.ts';
 
 export const jobAlertController: ControllerDefinition = controller(Job)
   .when(usesNotifications)

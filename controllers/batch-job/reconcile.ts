@@ -13,9 +13,9 @@ import { ignoringChanges } from '../ignoring-changes.ts';
 import { deleteJob } from '../job/act.ts';
 import { syncJob } from '../workloads/owned.ts';
 import { affectsOwnership, madeFor, madeForIndex, syncPodOwnership } from '../workloads/pod-ownership.ts';
-import { allNodesSupportNetworks, ownersOfJob } from '../workloads/surroundings.ts';
+import { allNodesSupportNetworks, ownersOfJob } from '../workloads/related-objects.ts';
+import { changedJobSpec, newJobSpec } from './desired-job.ts';
 import { batchJobStatus, eventsForStatusChange } from './status.ts';
-import { changedJobSpec, newJobSpec } from './wanted-job.ts';
 
 const defaultManagedBy = 'kubernetes.io/job-controller';
 

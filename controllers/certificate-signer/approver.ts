@@ -7,9 +7,9 @@ import { CertificateSigningRequest, Node } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { parseRequest } from './authority.ts';
 import { decideApproval } from './decide-approval.ts';
 import { getRequestedTask } from './service-certificate.ts';
+import { parseRequest } from './signing.ts';
 
 export const certificateApprover = controller(CertificateSigningRequest)
   .options({ name: 'certificate-approver' })

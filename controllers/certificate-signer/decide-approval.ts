@@ -4,11 +4,11 @@
  */
 import { bootstrapGroup, serversGroup } from '../../api/kinds/access/bootstrap-secret.ts';
 import {
-  type RequestedCertificate,
-  privilegedGroups,
   gantrySigners,
   kubernetesSigners,
   nodeUserPrefix,
+  privilegedGroups,
+  type RequestedCertificate,
   verifiedHosts,
   whyNotSigned,
 } from '../../api/kinds/certificates/signers.ts';

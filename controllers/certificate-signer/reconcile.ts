@@ -11,15 +11,15 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 import { controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
+import { certificateLifetimeSeconds, isToBeSigned, requestExpiryMs } from './decide.ts';
+import { serviceCertificate } from './service-certificate.ts';
 import {
   certificateExpiryMs,
   issue,
   type ParsedRequest,
   parseRequest,
   type SignerConfig,
-} from './authority.ts';
-import { requestExpiryMs, isToBeSigned, certificateLifetimeSeconds } from './decide.ts';
-import { serviceCertificate } from './service-certificate.ts';
+} from './signing.ts';
 
 type Context = Pick<ReconcileContext, 'client' | 'clock'>;
 

@@ -7,16 +7,16 @@ import { serviceCaConfigMap } from '../../api/kinds/certificates/certificate-nam
 import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';
 import { Service, Task } from '../../api/kinds/resources.ts';
 import {
-  taskSpiffeId,
   serviceHosts,
   serviceSigner,
   taskOfHost,
+  taskSpiffeId,
 } from '../../api/kinds/tasks/service-identity.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { ReconcileContext } from '../../client/controller.ts';
-import { type ParsedRequest, sign } from './authority.ts';
-import { ensureCa } from './cluster-authority.ts';
 import { certificateLifetimeSeconds } from './decide.ts';
+import { type ParsedRequest, sign } from './signing.ts';
+import { ensureCa } from './workload-ca.ts';
 
 type Context = Pick<ReconcileContext, 'client' | 'clock'>;
 

@@ -6,14 +6,14 @@ import { challengeAnnotation } from '../../api/kinds/certificates/certificate-na
 import type { ReconcileContext } from '../../client/controller.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { AcmeAccounts } from './account.ts';
-import { type Challenge, obtainByOrder, type ChallengeSolver } from './acme/order.ts';
-import { AcmeError } from './acme/refusal.ts';
-import { checkProxiesRespond } from './answering-proxies.ts';
+import { AcmeError } from './acme/acme-error.ts';
+import { type Challenge, type ChallengeSolver, obtainByOrder } from './acme/order.ts';
 import { type Attempt, writeAttempt } from './attempt.ts';
+import type { CertificateRequester } from './desired-certificate.ts';
 import { changeRecord, dnsProgramProblem } from './dns-program.ts';
+import { checkProxiesRespond } from './http01-self-check.ts';
 import type { AcmeSettings } from './settings.ts';
 import { requestFor } from './signing-request.ts';
-import type { CertificateRequester } from './wanted-certificate.ts';
 
 export interface CertificateOptions {
   /** The directory of the programs that may set DNS-01 TXT records. If unset, no program is run. */

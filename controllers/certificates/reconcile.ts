@@ -13,11 +13,11 @@ import { keyOf, splitKey, timestamp } from '../../api/meta/object-meta.ts';
 import type { ObjectKey } from '../../client/client.ts';
 import { type Caches, controller, type ReconcileContext, type Result } from '../../client/controller.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { tlsData } from '../certificate-signer/cluster-authority.ts';
+import { tlsData } from '../certificate-signer/workload-ca.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { usesAutomaticCertificate, secretsOf, servedIngresses } from '../ingress/decide-routes.ts';
+import { secretsOf, servedIngresses, usesAutomaticCertificate } from '../ingress/decide-routes.ts';
 import { AcmeAccounts } from './account.ts';
-import { AcmeError } from './acme/refusal.ts';
+import { AcmeError } from './acme/acme-error.ts';
 import {
   type Attempt,
   attemptKey,
@@ -28,34 +28,34 @@ import {
   writeAttempt,
 } from './attempt.ts';
 import {
+  type CertificateDecision,
   decideCertificate,
   isSameRequest,
   issuerAnnotation,
   ownIssuer,
-  type CertificateDecision,
 } from './decide.ts';
-import {
-  type AcmeRequest,
-  type CertificateOptions,
-  obtainByAcme,
-  checkChallengePreconditions,
-} from './obtain.ts';
-import { type IngressCa, ensureIngressCa, signForHosts } from './own-authority.ts';
-import { type AcmeSettings, parseAcmeSettings } from './settings.ts';
-import { newKey, requestFor } from './signing-request.ts';
-import {
-  dayOf,
-  type CertificateStatus,
-  pendingCertificateStatus,
-  formatCertificateStatuses,
-  writeCertificateStatus,
-} from './standing.ts';
 import {
   type CertificateRequester,
   certificateAnnotationError,
   type DesiredCertificate,
   desiredCertificate,
-} from './wanted-certificate.ts';
+} from './desired-certificate.ts';
+import { ensureIngressCa, type IngressCa, signForHosts } from './ingress-ca.ts';
+import {
+  type AcmeRequest,
+  type CertificateOptions,
+  checkChallengePreconditions,
+  obtainByAcme,
+} from './obtain.ts';
+import { type AcmeSettings, parseAcmeSettings } from './settings.ts';
+import { newKey, requestFor } from './signing-request.ts';
+import {
+  type CertificateStatus,
+  dayOf,
+  formatCertificateStatuses,
+  pendingCertificateStatus,
+  writeCertificateStatus,
+} from './status-annotation.ts';
 
 /** The maximum requeue delay. Longer delays are not reliable, because the wall clock may jump. */
 const maxRequeueMs = 3_600_000;

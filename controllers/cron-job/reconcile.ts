@@ -20,7 +20,7 @@ import {
 import { messageOf } from '../../lib/errors.ts';
 import { isWritten } from '../ignoring-changes.ts';
 import { deleteJob } from '../job/act.ts';
-import { type CronDecision, decideCron, jobNameAt, type AnyCronJob, type ScheduledJob } from './decide.ts';
+import { type AnyCronJob, type CronDecision, decideCron, jobNameAt, type ScheduledJob } from './decide.ts';
 
 /**
  * The maximum delay between reconciles. It is bounded because the system clock may be adjusted during a long

@@ -1,6 +1,6 @@
 /** Computes the status of a DaemonSet from its pods and the cluster's nodes. Pure functions. */
 import type { DaemonSet, Node } from '../../api/kinds/resources.ts';
-import { targetNodeOf, nodeFit } from '../job/node-fit.ts';
+import { nodeFit, targetNodeOf } from '../job/node-fit.ts';
 import type { TaskFacts } from '../job/task-facts.ts';
 import { revisionLabel } from '../workloads/job-of.ts';
 

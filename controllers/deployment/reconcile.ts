@@ -11,10 +11,17 @@ import { ignoringChanges } from '../ignoring-changes.ts';
 import { createOwned, syncJob } from '../workloads/owned.ts';
 import { countPods, sumOf } from '../workloads/pod-counts.ts';
 import { type WorkloadContext, workloadController } from '../workloads/workload-controller.ts';
+import {
+  adoptSets,
+  deploymentsFor,
+  isAdoptedSet,
+  isEmptied,
+  resize,
+  rolloutSizes,
+} from './adopted-replica-sets.ts';
 import { desiredJobSpec } from './decide-job.ts';
-import { adoptSets, deploymentsFor, isAdoptedSet, isEmptied, resize, rolloutSizes } from './earlier-sets.ts';
-import { countsByVersion, syncReplicaSets } from './keep-versions.ts';
 import { deploymentStatus } from './status.ts';
+import { countsByVersion, syncReplicaSets } from './sync-replica-sets.ts';
 import { currentVersion, hashOf, newVersion, revisionAnnotation, revisionFor } from './versions.ts';
 
 export const deploymentController = () =>

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { Deployment, ReplicaSet } from '../../api/kinds/resources.ts';
-import { revisionAnnotation } from '../../api/kinds/workloads/versions.ts';
+import { revisionAnnotation } from '../../api/kinds/workloads/revision-labels.ts';
 import { ownerReference } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
 import { resolveCount } from '../../lib/percent.ts';

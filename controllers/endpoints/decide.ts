@@ -11,7 +11,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { EndpointSlice } from '../../api/kinds/resources.ts';
 import type { Endpoint } from '../../api/kinds/services/endpoint-slice.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
-import type { EndpointGroup } from './wanted.ts';
+import type { EndpointGroup } from './desired-endpoints.ts';
 
 export const maxEndpointsPerSlice = 100;
 

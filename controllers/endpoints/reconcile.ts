@@ -4,7 +4,7 @@
  * the DNS names of individual tasks.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { isMarkedLeaving } from '../../api/kinds/disruptions/stand-in.ts';
+import { isMarkedLeaving } from '../../api/kinds/disruptions/surge-replacement.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { EndpointSlice, Endpoints, Job, Service, Task } from '../../api/kinds/resources.ts';
 import type { EndpointPort } from '../../api/kinds/services/endpoint-slice.ts';
@@ -20,9 +20,14 @@ import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import { type Caches, controller, type Predicate, type ReconcileContext } from '../../client/controller.ts';
 import { decideEndpoints } from './decide.ts';
+import {
+  desiredEndpointGroups,
+  desiredJobEndpointGroups,
+  isMember,
+  manualEndpointGroups,
+} from './desired-endpoints.ts';
 import { isForeignPort, sharedNodeOf } from './foreign-ports.ts';
 import { writeSlices } from './slice-writes.ts';
-import { isMember, desiredEndpointGroups, desiredJobEndpointGroups, manualEndpointGroups } from './wanted.ts';
 
 const whenEndpointFieldsChange: Predicate<Task> = (change) =>
   change.type !== 'updated' || !isDeepStrictEqual(endpointFields(change.old), endpointFields(change.object));

@@ -17,12 +17,12 @@ import {
 } from '../../client/controller.ts';
 import type { Change } from '../../client/informer.ts';
 import {
+  blockingFinalizer,
+  type CollectionAction,
   decideChild,
   decideOwner,
   foregroundFinalizer,
-  blockingFinalizer,
   type OwnerState,
-  type CollectionAction,
   withoutFinalizer,
   withoutOwner,
 } from './decide.ts';

@@ -4,9 +4,9 @@ import { names } from '../../api/kinds/names.ts';
 import type { Gateway } from '../../api/kinds/resources.ts';
 import { matchesLabels, requirementsOf } from '../../api/meta/label-selector.ts';
 import type { Problem } from '../ingress/routes.ts';
+import type { GatewayClusterState, Route } from './cluster-state.ts';
 import { commonHosts } from './hostnames.ts';
 import type { ValidatedListener } from './listeners.ts';
-import type { GatewayClusterState, Route } from './world.ts';
 
 export interface Attachment {
   route: Route;

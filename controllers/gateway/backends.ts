@@ -1,13 +1,13 @@
 /** Resolves a route rule's backendRefs and request mirrors to weighted proxy backends. Pure functions. */
 import { isIPv6 } from 'node:net';
-import { isReferenceAllowed } from '../../api/kinds/gateways/granted.ts';
+import { isReferenceAllowed } from '../../api/kinds/gateways/reference-checks.ts';
 import type { BackendReference } from '../../api/kinds/gateways/reference-shapes.ts';
 import type { HttpFilter } from '../../api/kinds/gateways/route-filters.ts';
 import { resolveBackend } from '../ingress/backend.ts';
 import type { RequestMirror, WeightedBackend } from '../ingress/plans.ts';
 import { broken, type Problem, type Retry, type Server, unavailable } from '../ingress/routes.ts';
+import type { GatewayClusterState, Route } from './cluster-state.ts';
 import { retryName } from './retry.ts';
-import type { GatewayClusterState, Route } from './world.ts';
 
 type Mirror = NonNullable<HttpFilter['requestMirror']>;
 

@@ -24,13 +24,13 @@ import {
 } from '../ingress/routes.ts';
 import { emptySummary, type Summary } from '../ingress/summary.ts';
 import { type Attachment, attachmentsOf } from './attachments.ts';
-import { resolveMirror, type ResolvedBackendRef, resolveBackendRef } from './backends.ts';
-import { mostSpecific, commonHosts, overlap } from './hostnames.ts';
+import { type ResolvedBackendRef, resolveBackendRef, resolveMirror } from './backends.ts';
+import { type GatewayClusterState, type Route, routesIn } from './cluster-state.ts';
+import { commonHosts, mostSpecific, overlap } from './hostnames.ts';
 import { isServed, type ValidatedListener, validateListeners } from './listeners.ts';
-import { addPathEntries, type MatchCandidate } from './places.ts';
+import { addPathEntries, type MatchCandidate } from './path-precedence.ts';
 import { retryOf } from './retry.ts';
 import { denyingRuleOf, type Rule, ruleOf } from './rules.ts';
-import { type GatewayClusterState, type Route, routesIn } from './world.ts';
 
 export interface RouteParentResult {
   route: Route;

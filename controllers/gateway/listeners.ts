@@ -2,14 +2,14 @@
  * Validates the listeners of a Gateway, both individually and for conflicts with each other. Pure functions.
  */
 import type { X509Certificate } from 'node:crypto';
-import { isReferenceAllowed } from '../../api/kinds/gateways/granted.ts';
+import { isReferenceAllowed } from '../../api/kinds/gateways/reference-checks.ts';
 import { names } from '../../api/kinds/names.ts';
 import type { Gateway, ReferenceGrant } from '../../api/kinds/resources.ts';
 import { certificateIn, namesOf } from '../ingress/certificate.ts';
 import { proxyPorts } from '../ingress/proxy-job.ts';
 import type { Problem } from '../ingress/routes.ts';
+import type { GatewayClusterState, Route } from './cluster-state.ts';
 import { covers, overlap } from './hostnames.ts';
-import type { GatewayClusterState, Route } from './world.ts';
 
 type Listener = Gateway['spec']['listeners'][number];
 export type Protocol = 'HTTP' | 'HTTPS' | 'TLS' | 'TCP';

@@ -38,10 +38,10 @@ import { ignoringChanges, isApiRejection } from '../ignoring-changes.ts';
 import { ensureMetricsToken, metricsSecretKey } from '../ingress/metrics-token.ts';
 import type { Problem } from '../ingress/routes.ts';
 import { changedAnnotations } from '../ingress/summary.ts';
+import { type GatewayClusterState, type Route, routesIn, servedGateways } from './cluster-state.ts';
 import { decideGateway, type GatewayDecision, type RouteParentResult } from './decide-gateway.ts';
-import { gatewayProxyIdentity, isProxy, jobFor, serviceFor, requestedAddress } from './proxies.ts';
-import { classStatus, gatewayStatus, parentStatus, type GatewayReachability } from './statuses.ts';
-import { type GatewayClusterState, type Route, routesIn, servedGateways } from './world.ts';
+import { gatewayProxyIdentity, isProxy, jobFor, requestedAddress, serviceFor } from './proxies.ts';
+import { classStatus, type GatewayReachability, gatewayStatus, parentStatus } from './statuses.ts';
 
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock'>;
 

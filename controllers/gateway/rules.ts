@@ -6,19 +6,19 @@ import type { HeaderModifier, HttpFilter, PathModifier } from '../../api/kinds/g
 import type { GRPCRoute, HTTPRoute } from '../../api/kinds/resources.ts';
 import { sumDurationMs } from '../../lib/duration.ts';
 import type {
-  RequestModifiers,
-  RequestMirror,
+  CorsPolicy,
   Header,
   HeaderChanges,
   PathRewrite,
   Plan,
+  RequestMirror,
+  RequestModifiers,
   WeightedBackend,
-  CorsPolicy,
 } from '../ingress/plans.ts';
 import { planText } from '../ingress/proxy/plan-text.ts';
 import { canonicalPath, patternPrefixes } from '../ingress/request-path.ts';
 import type { Problem } from '../ingress/routes.ts';
-import type { Route } from './world.ts';
+import type { Route } from './cluster-state.ts';
 
 export interface Match {
   path: string;

@@ -7,11 +7,11 @@ import type { HorizontalPodAutoscaler } from '../../api/kinds/resources.ts';
 import { withCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import {
-  type ScalingDecision,
-  type MetricFailure,
   isFailure,
+  type MetricFailure,
   type Proposal,
   type ScalingCondition,
+  type ScalingDecision,
 } from './recommend.ts';
 
 type Status = HorizontalPodAutoscaler['status'];

@@ -5,9 +5,9 @@
  */
 
 import type { MetricSpec, MetricValue } from '../../api/kinds/autoscaling/metrics.ts';
-import { withBehaviorDefaults } from '../../api/kinds/autoscaling/scaling-rules.ts';
+import { withBehaviorDefaults } from '../../api/kinds/autoscaling/scaling-defaults.ts';
 import type { JobScale, JobScaleStatus } from '../../api/kinds/jobs/job-scale.ts';
-import { utilizationTargets, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
+import { desiredTaskCount, utilizationTargets } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { parseQuantity } from '../../api/meta/quantity.ts';
@@ -15,12 +15,12 @@ import { durationMs } from '../../lib/duration.ts';
 import type { History } from './limits.ts';
 import {
   condition,
-  type ScalingDecision,
-  type MetricFailure,
   isFailure,
+  type MetricFailure,
   type Proposal,
   recommend,
   type ScalingCondition,
+  type ScalingDecision,
 } from './recommend.ts';
 
 export interface SizeInput {

@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { isFinished, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
+import { desiredTaskCount, isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { CustomResourceDefinition, Job, Service, Task } from '../../api/kinds/resources.ts';
 import type { ControllerDefinition, Predicate, ReconcileContext, Result } from '../../client/controller.ts';
 import { controller, generationChanged } from '../../client/controller.ts';
@@ -14,9 +14,9 @@ import { decideSize, idleAfterMs, metricsOf, type Size } from './decide-size.ts'
 import { Histories } from './histories.ts';
 import { evaluateMetrics } from './metrics.ts';
 import { intervalMs, metricsWriteIntervalMs } from './reconcile.ts';
+import { canWake } from './scale-from-zero.ts';
 import type { Scale } from './target.ts';
-import { TaskMetricsScraper } from './told-metrics.ts';
-import { canWake } from './waking.ts';
+import { TaskMetricsScraper } from './task-metrics-scraper.ts';
 
 /**
  * In-memory autoscaling state for all jobs. After a process restart, stabilization windows and idle timers

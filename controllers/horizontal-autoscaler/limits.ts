@@ -3,7 +3,7 @@
  * windows, rate policies and the minimum and maximum in the same way as Kubernetes. Pure functions.
  */
 
-import type { ScalingBehavior, ScalingRules } from '../../api/kinds/autoscaling/scaling-rules.ts';
+import type { ScalingBehavior, ScalingRules } from '../../api/kinds/autoscaling/scaling-defaults.ts';
 
 /** The allowed replica range and the scaling rate policies. */
 export interface ScalingLimits {

@@ -9,7 +9,7 @@ import type {
   MetricValue,
   TargetReference,
 } from '../../api/kinds/autoscaling/metrics.ts';
-import type { ScalingBehavior } from '../../api/kinds/autoscaling/scaling-rules.ts';
+import type { ScalingBehavior } from '../../api/kinds/autoscaling/scaling-defaults.ts';
 import { names } from '../../api/kinds/names.ts';
 import { Task } from '../../api/kinds/resources.ts';
 import { ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';

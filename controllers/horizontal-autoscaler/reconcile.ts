@@ -23,10 +23,10 @@ import {
 import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { autoscalerStatus, withConditions } from './autoscaler-status.ts';
+import { ConflictDetector } from './conflicts.ts';
 import { Histories } from './histories.ts';
 import { evaluateMetrics } from './metrics.ts';
-import { condition, type MetricFailure, isFailure, recommend } from './recommend.ts';
-import { ConflictDetector } from './rivals.ts';
+import { condition, isFailure, type MetricFailure, recommend } from './recommend.ts';
 import { kindOf, readScale, type Scale } from './target.ts';
 
 export const intervalMs = 15_000;

@@ -7,7 +7,7 @@ import { firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import { Job, Service } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { type Caches, controller, type Predicate } from '../../client/controller.ts';
-import { selectsJob } from '../horizontal-autoscaler/waking.ts';
+import { selectsJob } from '../horizontal-autoscaler/scale-from-zero.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { awaitsPromotion } from '../job/canary.ts';
 import { isBackToStable } from '../job/revert.ts';

@@ -20,7 +20,7 @@ import type { EndpointSlice, Ingress, IngressClass, Secret, Service } from '../.
 import { dnsSubdomainError } from '../../api/meta/names.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import { byAge } from '../by-age.ts';
-import { resolveBackend, type ResolvedBackend } from './backend.ts';
+import { type ResolvedBackend, resolveBackend } from './backend.ts';
 import { certificateIn, namesOf } from './certificate.ts';
 import { type HostClaim, HostOwners, wildcardOver } from './host-owners.ts';
 import type { Plan } from './plans.ts';

@@ -28,13 +28,13 @@ import { byLabel } from '../../client/object-cache.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip-address.ts';
 import { ignoringChanges, isApiRejection } from '../ignoring-changes.ts';
-import { decideRoutes, servedIngresses, type IngressClusterState } from './decide-routes.ts';
-import { blockingPolicies } from './kept-out.ts';
+import { blockingPolicies } from './blocking-policies.ts';
+import { decideRoutes, type IngressClusterState, servedIngresses } from './decide-routes.ts';
 import { ensureMetricsToken, metricsSecretKey } from './metrics-token.ts';
+import { ProblemEventRecorder } from './problem-events.ts';
 import { isProxy, isProxyJob, proxyJob } from './proxy-job.ts';
 import type { Problem } from './routes.ts';
 import { changedAnnotations, emptySummary } from './summary.ts';
-import { ProblemEventRecorder } from './told-problems.ts';
 
 type Context = Pick<ReconcileContext, 'cache' | 'client' | 'clock' | 'events'>;
 

@@ -6,7 +6,7 @@ import {
   certificateExpiryAnnotation,
   problemsAnnotation,
   readyBackendsAnnotation,
-} from '../../api/kinds/services/way-in-columns.ts';
+} from '../../api/kinds/services/ingress-columns.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Change } from '../../client/informer.ts';
 import type { Problem } from './routes.ts';

@@ -11,11 +11,11 @@ import { controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, DeleteParameters, Draft, Write } from '../../client/client.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import type { Events } from '../workloads/told-owner.ts';
+import type { Events } from '../workloads/owner-events.ts';
 import { jobFor } from './canary.ts';
-import { markClaimsForDeletion, createClaims } from './claims.ts';
-import { previousVersion } from './kept-version.ts';
+import { createClaims, markClaimsForDeletion } from './claims.ts';
 import { type CreateTask, type DeleteTask, type JobDecision, type RevertTemplate, taskName } from './plan.ts';
+import { previousVersion } from './proportional-scaling.ts';
 import { taskDraft } from './task-template.ts';
 
 export interface ActContext {

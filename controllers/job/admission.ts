@@ -6,9 +6,9 @@
  */
 import {
   admittedTasks,
-  isFinished,
   concurrencyIgnoringQueue,
   desiredTaskCount,
+  isFinished,
 } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';

@@ -5,7 +5,7 @@
  * recreated from the held-back template.
  */
 import { promotedTemplateAnnotation } from '../../api/kinds/jobs/job-labels.ts';
-import { firstIndex, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
+import { desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { templateHash } from './task-template.ts';
 

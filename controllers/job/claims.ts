@@ -7,7 +7,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { claimNameOf } from '../../api/kinds/jobs/claim-names.ts';
-import { firstIndex, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
+import { desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import { type Job, PersistentVolumeClaim, Task } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { type KubeObject, type OwnerReference, ownerReference } from '../../api/meta/object-meta.ts';

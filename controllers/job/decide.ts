@@ -18,7 +18,7 @@ import { enforceAtMostOnce } from './at-most-once.ts';
 import { planBatch } from './batch/plan-batch.ts';
 import { deleteActiveTasks } from './deletions.ts';
 import { applyIdentityOrder } from './identity.ts';
-import { type NodeAssignments, assignNodes } from './places.ts';
+import { assignNodes, type NodeAssignments } from './node-assignments.ts';
 import { earlier, type JobDecision, type Plan } from './plan.ts';
 import { planPerNode } from './plan-per-node.ts';
 import { planService } from './plan-service.ts';

@@ -1,6 +1,6 @@
 /**
  * Implements `update.follow: settings`. The controller pins the revisions of a job's ConfigMaps and Secrets
- * ("settings") in the job's template (see task-settings.ts). Changing one then changes the template, so
+ * ("settings") in the job's template (see config-pins.ts). Changing one then changes the template, so
  * canaries, disruption budgets and rollback apply as in any other update. If that update is rolled back,
  * tasks get the previous content again.
  *
@@ -13,13 +13,13 @@ import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { ConfigMap, Job, Secret } from '../../api/kinds/resources.ts';
 import {
+  followedConfigObjects,
+  formatConfigPins,
   type Pin,
   type Pins,
   parseConfigPins,
   settingsAnnotation,
-  followedConfigObjects,
-  formatConfigPins,
-} from '../../api/kinds/tasks/task-settings.ts';
+} from '../../api/kinds/tasks/config-pins.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { conditionOf, isConditionTrue } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';

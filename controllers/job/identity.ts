@@ -5,7 +5,7 @@
  * Invariant: an index has one Task object at a time, and its name is never reused while the previous task may
  * still be running.
  */
-import { firstIndex, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
+import { desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { remove } from './deletions.ts';
 import type { Action, DeleteTask } from './plan.ts';

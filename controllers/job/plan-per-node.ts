@@ -5,7 +5,7 @@
  */
 import { admittedTasks } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
-import type { NodeAssignments } from './places.ts';
+import type { NodeAssignments } from './node-assignments.ts';
 import type { Action, Plan } from './plan.ts';
 import { planIndexes } from './plan-service.ts';
 import type { TaskFacts } from './task-facts.ts';

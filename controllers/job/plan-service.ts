@@ -8,21 +8,21 @@
  * task, and only if the job's queue admits more tasks than its replicas. Deleting a task that is reported
  * unready does not count against maxUnavailable, so broken old tasks never block an update.
  */
-import { admittedTasks, firstIndex, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
+import { admittedTasks, desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { resolveCount } from '../../lib/percent.ts';
 import { remove, removeLost } from './deletions.ts';
-import { isUnproven, withPreviousVersion } from './kept-version.ts';
 import type { Action, DeleteReason, DeleteTask, Plan } from './plan.ts';
+import { isUnproven, withPreviousVersion } from './proportional-scaling.ts';
 import {
   dueRetries,
   emptySlot,
   nextAttempt,
-  type UpdateSlot,
   type Retry,
   type RetryPolicy,
   type Slot,
   slotsOf,
+  type UpdateSlot,
 } from './slots.ts';
 import type { TaskFacts } from './task-facts.ts';
 

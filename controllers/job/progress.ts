@@ -3,12 +3,12 @@
  * `update.progressDeadlineSeconds` timer. If the timer expires, the rollout is reported as stuck until it
  * progresses again.
  */
-import { admittedTasks, progressSeconds, desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
+import { admittedTasks, desiredTaskCount, progressSeconds } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { conditionOf, type NewCondition } from '../../api/meta/conditions.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { waitsToSurge } from './admission.ts';
-import { haveCanaries, awaitsPromotion } from './canary.ts';
+import { awaitsPromotion, haveCanaries } from './canary.ts';
 import { revertStateOf } from './revert.ts';
 
 const type = 'Progressing';

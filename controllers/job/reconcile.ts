@@ -19,7 +19,7 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../client/controller.ts';
-import { withOwnerEvents, workloadOf } from '../workloads/told-owner.ts';
+import { withOwnerEvents, workloadOf } from '../workloads/owner-events.ts';
 import { act } from './act.ts';
 import { releasesQueueCapacity } from './admission.ts';
 import { syncClaimOwners } from './claims.ts';
@@ -33,8 +33,8 @@ import {
 } from './follow-settings.ts';
 import { affectsPlacement, jobsPerNode, typeIndex, typeOf } from './node-watch.ts';
 import type { JobDecision } from './plan.ts';
+import { ReconcilePacer } from './reconcile-pacer.ts';
 import { withFailure } from './status.ts';
-import { ReconcilePacer } from './turn-pacer.ts';
 
 const followAgainMs = 30_000;
 

@@ -9,10 +9,10 @@
 import { formatRanges } from '../../api/kinds/jobs/index-ranges.ts';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import {
+  desiredTaskCount,
   firstIndex,
   isFinished,
   scalingConditions,
-  desiredTaskCount,
 } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import type { ApiError } from '../../api/meta/api-error.ts';
@@ -26,12 +26,11 @@ import {
 import { timestamp } from '../../api/meta/object-meta.ts';
 import { admissionStatus, admittedCondition, isQueued } from './admission.ts';
 import { batchProgress } from './batch/batch-progress.ts';
-import { allNodesUpToDate, type NodeAssignments } from './places.ts';
+import { kstatusConditions, kstatusTypes } from './kstatus.ts';
+import { allNodesUpToDate, type NodeAssignments } from './node-assignments.ts';
 import type { Outcome } from './plan.ts';
-
 import { updateLimits } from './plan-service.ts';
 import { type Progress, serviceProgress } from './progress.ts';
-import { kstatusConditions, kstatusTypes } from './standing.ts';
 import type { TaskFacts } from './task-facts.ts';
 import { templateHash } from './task-template.ts';
 

@@ -8,8 +8,8 @@
  * - live: none of the above. The task is running or may still start.
  */
 
-import { awayFromAnnotation } from '../../api/kinds/disruptions/detour.ts';
-import { isLeaving, leavingUntilMs } from '../../api/kinds/disruptions/stand-in.ts';
+import { awayFromAnnotation } from '../../api/kinds/disruptions/node-exclusion.ts';
+import { isLeaving, leavingUntilMs } from '../../api/kinds/disruptions/surge-replacement.ts';
 import {
   indexFailureCountAnnotation,
   keptVersionAnnotation,

@@ -3,8 +3,8 @@
  * so two controllers that make the same decision create the same task with the same name.
  */
 import { createHash } from 'node:crypto';
-import { sizedSpec } from '../../api/kinds/autoscaling/sized-tasks.ts';
-import { withNodeExclusion, awayFromAnnotation } from '../../api/kinds/disruptions/detour.ts';
+import { sizedSpec } from '../../api/kinds/autoscaling/apply-recommendation.ts';
+import { awayFromAnnotation, withNodeExclusion } from '../../api/kinds/disruptions/node-exclusion.ts';
 import { withClaims } from '../../api/kinds/jobs/claim-names.ts';
 import {
   indexFailureCountAnnotation,
@@ -17,7 +17,7 @@ import {
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { ownerReference } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
-import { withSortedKeys } from '../sorted.ts';
+import { withSortedKeys } from '../sort-keys.ts';
 import { withCompletionIndex } from './batch/completion-index.ts';
 import { pinnedToNode } from './node-fit.ts';
 import { type CreateTask, taskName } from './plan.ts';

@@ -12,11 +12,11 @@ import { ConfigMap, EndpointSlice, Lease, Node, Service } from '../../api/kinds/
 import {
   allocatedAddresses,
   announcingNodeAnnotation,
-  withLoadBalancerAddresses,
-  withPendingCondition,
   pendingCondition,
   poolRecord,
+  withLoadBalancerAddresses,
   withoutLoadBalancerAddresses,
+  withPendingCondition,
 } from '../../api/kinds/services/load-balancer.ts';
 import { serviceNameLabel } from '../../api/kinds/services/service-labels.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -28,7 +28,7 @@ import { messageOf } from '../../lib/errors.ts';
 import { isApiRejection } from '../ignoring-changes.ts';
 import { type AddressPool, parsePool } from './address-pool.ts';
 import { type BalancerStep, decideBalancing, decideExplanations } from './decide.ts';
-import { NodeLiveness } from './heard-nodes.ts';
+import { NodeLiveness } from './node-liveness.ts';
 
 /** The only reconcile key: all Services are reconciled together. */
 const everything = 'all';

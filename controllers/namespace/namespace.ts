@@ -19,7 +19,7 @@ import { collectionPath } from '../../client/resource-path.ts';
 import { customResources } from '../custom-resources.ts';
 import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { type RemainingObjects, remainingContentConditions } from './remains.ts';
+import { type RemainingObjects, remainingContentConditions } from './remaining-content.ts';
 
 export const namespaceController = controller(Namespace)
   .options({ name: 'namespace', concurrency: 2 })

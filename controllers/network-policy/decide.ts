@@ -2,7 +2,7 @@
 import { elementsOf, namedPort, type PeerGroup } from '../../api/kinds/networking/policies/peer-groups.ts';
 import type { Namespace, Task } from '../../api/kinds/resources.ts';
 import { type FamilyName, familyNames, familyOf } from '../../lib/ip-address.ts';
-import type { EndpointGroup } from '../endpoints/wanted.ts';
+import type { EndpointGroup } from '../endpoints/desired-endpoints.ts';
 
 export interface Population {
   namespaces: readonly Namespace[];

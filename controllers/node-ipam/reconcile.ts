@@ -11,7 +11,7 @@ import { ConfigMap, Node } from '../../api/kinds/resources.ts';
 import { controller, type ReconcileContext } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { nodeExists } from '../node-exists.ts';
-import { type ClusterRange, readClusterRanges, defaultClusterRange } from './cluster-range.ts';
+import { type ClusterRange, defaultClusterRange, readClusterRanges } from './cluster-range.ts';
 import { decideRanges, rangeFacts } from './decide.ts';
 
 const recordKey = `${nodeRanges.namespace}/${nodeRanges.name}`;

@@ -19,8 +19,8 @@ import type { Lease, Node, Task } from '../../api/kinds/resources.ts';
 import { disconnectedCondition, isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import {
-  type HeartbeatState,
   type Heartbeat,
+  type HeartbeatState,
   heartbeatStateOf,
   isMarkedUnreachable,
   observeHeartbeat,

@@ -4,7 +4,7 @@
  * requested.
  */
 
-import { machinesToRequest } from '../../api/kinds/autoscaling/pool-arrivals.ts';
+import { machinesToRequest } from '../../api/kinds/autoscaling/pool-join-time.ts';
 import { desiredNodeCount } from '../../api/kinds/autoscaling/pool-size.ts';
 import type { Machine, NodePool, PersistentVolume } from '../../api/kinds/resources.ts';
 import { volumeWithClaim } from '../../api/kinds/storage/volume-names.ts';
@@ -16,14 +16,14 @@ import { poolConditions } from './conditions.ts';
 import {
   isProvisioning,
   isReadyNode,
-  nextMachine,
   type MachineObservation,
-  provisioningSeconds,
   type MachineTimeouts,
+  nextMachine,
+  provisioningSeconds,
 } from './machine-step.ts';
-import { idPrefix, lacksMachineId, type Match, matchNodes, duplicateNodeError } from './matching.ts';
+import { duplicateNodeError, idPrefix, lacksMachineId, type Match, matchNodes } from './matching.ts';
+import { ProvisioningTracker } from './provisioning-tracker.ts';
 import { decideSteps, type Step } from './steps.ts';
-import { ProvisioningTracker } from './tally.ts';
 import type { PoolView } from './view.ts';
 
 export interface PoolDecision {

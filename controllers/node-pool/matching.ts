@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { machineLabel, poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import type { Machine, Node, NodePool } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
-import { type ProviderResult, isProvisioning } from './machine-step.ts';
+import { isProvisioning, type ProviderResult } from './machine-step.ts';
 import type { PoolView } from './view.ts';
 
 /**

@@ -25,9 +25,9 @@ import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { actOnPool } from './act.ts';
 import { ClockJumps } from './clock-jumps.ts';
 import { decidePool } from './decide.ts';
-import { LostNodeTracker } from './losses.ts';
-import { requeueDelayMs } from './next-look.ts';
+import { LostNodeTracker } from './lost-nodes.ts';
 import { ProviderCalls } from './provider/calls.ts';
+import { requeueDelayMs } from './requeue-delay.ts';
 import type { PoolView } from './view.ts';
 
 const poolIndex = 'pool';

@@ -8,7 +8,7 @@ import { isServing } from '../../api/kinds/tasks/task-phase.ts';
 import { listeningPort } from '../../api/kinds/tasks/task-request.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Caches } from '../../client/controller.ts';
-import { isMember } from '../endpoints/wanted.ts';
+import { isMember } from '../endpoints/desired-endpoints.ts';
 
 export interface Target {
   address: string;

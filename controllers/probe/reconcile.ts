@@ -13,7 +13,7 @@ import {
 } from '../../client/controller.ts';
 import { isWritten } from '../ignoring-changes.ts';
 import { type OutgoingOptions, outgoing, outgoingCachedKinds } from '../outgoing/outgoing.ts';
-import { type CheckResult, type CheckContext, runCheck as askService } from './ask.ts';
+import { runCheck as askService, type CheckContext, type CheckResult } from './check.ts';
 import { type ProbeStatus, statusAfterCheck } from './status.ts';
 
 export interface ProbeOptions extends Pick<OutgoingOptions, 'allowed'> {

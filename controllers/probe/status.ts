@@ -2,7 +2,7 @@
 import { recordCheckResult } from '../../api/kinds/probes/availability.ts';
 import type { Probe } from '../../api/kinds/resources.ts';
 import { timestamp } from '../../api/meta/object-meta.ts';
-import type { CheckResult } from './ask.ts';
+import type { CheckResult } from './check.ts';
 
 export type ProbeStatus = Omit<Probe['status'], 'notifications'>;
 

@@ -4,7 +4,7 @@
  */
 
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { isFinished, concurrencyIgnoringQueue } from '../../api/kinds/jobs/job-state.ts';
+import { concurrencyIgnoringQueue, isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { isStandalone, waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
 import { nonPreemptingAnnotation, reservationFor } from '../../api/kinds/reservations/reservation-units.ts';
 import { Framework, Job, type Namespace, type Queue, type Task } from '../../api/kinds/resources.ts';
@@ -13,8 +13,8 @@ import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import { largerAmounts, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
 import { isUpdating, requestsOfTasks, surgeOf } from '../job/admission.ts';
+import type { Applicant, Leftover } from './fair-share.ts';
 import type { QueueTerms } from './ledger.ts';
-import type { Applicant, Leftover } from './share-out.ts';
 
 export function termsOf({ metadata, spec }: Queue): QueueTerms {
   return {

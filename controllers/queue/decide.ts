@@ -1,11 +1,11 @@
 /**
- * Computes queue admissions and statuses by applying the algorithm in share-out.ts to Queue, Job and
+ * Computes queue admissions and statuses by applying the algorithm in fair-share.ts to Queue, Job and
  * standalone Task objects. Pure functions.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
-import { reservationOf, unitIn, unitCapacities } from '../../api/kinds/reservations/reservation-units.ts';
+import { reservationOf, unitCapacities, unitIn } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Job, PriorityClass, Queue, Task } from '../../api/kinds/resources.ts';
 import { defaultPriorityClassName } from '../../api/kinds/scheduling/priority-bands.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
@@ -18,9 +18,9 @@ import {
   standaloneApplicant,
   termsOf,
 } from './applicants.ts';
+import { type Applicant, allocateShares, type Leftover, type Shares } from './fair-share.ts';
 import type { QueueTerms } from './ledger.ts';
 import { coverageIn, placedUnits, uncoveredPart } from './reservation-cover.ts';
-import { type Applicant, type Leftover, type Shares, allocateShares } from './share-out.ts';
 
 /** The maximum number of admission rounds that `settledQueues` simulates. */
 const maxRounds = 100;

@@ -1,6 +1,6 @@
 /**
  * The queue controller. For all queues together, it decides how many tasks each queued job may run and which
- * standalone tasks may start (see share-out.ts).
+ * standalone tasks may start (see fair-share.ts).
  *
  * The caches are used only to detect that there may be work to do. The decision is then repeated on live
  * reads of the queues and then the jobs. Admissions are written in one transaction with the queue's status,
@@ -9,7 +9,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { frameworkLabel, queueLabel, reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
-import { isFinished, concurrencyIgnoringQueue } from '../../api/kinds/jobs/job-state.ts';
+import { concurrencyIgnoringQueue, isFinished } from '../../api/kinds/jobs/job-state.ts';
 import { isStandalone, queueGate, standaloneLabel } from '../../api/kinds/jobs/queued-task.ts';
 import { queueFinalizer } from '../../api/kinds/names.ts';
 import {

@@ -13,15 +13,15 @@ import {
   chooseUnit,
   reservationOf,
   type UnitCapacity,
-  unitIn,
   unitCapacities,
+  unitIn,
 } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
+import { type Applicant, byQueueOrder, type Leftover } from './fair-share.ts';
 import type { QueueTerms } from './ledger.ts';
-import { type Applicant, byQueueOrder, type Leftover } from './share-out.ts';
 
 export interface Cover {
   /** How many of the applicant's admitted tasks are covered by the Reservation. */

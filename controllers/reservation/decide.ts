@@ -17,9 +17,9 @@ import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { waitsForQueue } from '../../api/kinds/jobs/queued-task.ts';
 import { acceptedCondition } from '../../api/kinds/reservations/reservation-units.ts';
 import {
+  currentOrNextWindow,
   isDaily,
   type Window,
-  currentOrNextWindow,
 } from '../../api/kinds/reservations/reservation-window.ts';
 import type { Reservation, Task } from '../../api/kinds/resources.ts';
 import { withCondition } from '../../api/meta/conditions.ts';
@@ -27,7 +27,7 @@ import { timestamp } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
 import { durationMs } from '../../lib/duration.ts';
 import type { Forecast } from './forecast.ts';
-import { hasSize, matchesSpec, isNonPreempting, unitDraft } from './units.ts';
+import { hasSize, isNonPreempting, matchesSpec, unitDraft } from './units.ts';
 
 export interface ReservationView {
   reservation: Reservation;

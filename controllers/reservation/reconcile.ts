@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
-import { isDaily, currentOrNextWindow } from '../../api/kinds/reservations/reservation-window.ts';
+import { currentOrNextWindow, isDaily } from '../../api/kinds/reservations/reservation-window.ts';
 import { Job, Node, NodePool, PriorityClass, Reservation, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

@@ -3,7 +3,7 @@
  * Pure functions.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { runPolicyAnnotation, defaultRunPolicy } from '../../api/kinds/names.ts';
+import { defaultRunPolicy, runPolicyAnnotation } from '../../api/kinds/names.ts';
 import type { ControllerRevision, Job, StatefulSet } from '../../api/kinds/resources.ts';
 import type { PodTemplate } from '../../api/kinds/workloads/pod-template.ts';
 import type { Draft } from '../../client/client.ts';

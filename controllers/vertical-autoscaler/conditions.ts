@@ -2,8 +2,8 @@
  * Computes a job's vertical autoscaling conditions, RecommendationProvided and RightSized. Pure functions.
  */
 
-import { isAutoSized, sizingPolicy } from '../../api/kinds/autoscaling/sized-tasks.ts';
-import { whyCannotSurge } from '../../api/kinds/disruptions/stand-in.ts';
+import { isAutoSized, sizingPolicy } from '../../api/kinds/autoscaling/apply-recommendation.ts';
+import { whyCannotSurge } from '../../api/kinds/disruptions/surge-replacement.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { conditionOf, type NewCondition, withCondition } from '../../api/meta/conditions.ts';
 import type { SizingPlan } from './decide.ts';

@@ -11,14 +11,14 @@
  * Invariant: a task's requests are never lowered below its own usage.
  */
 
-import type { Recommendation } from '../../api/kinds/autoscaling/job-sizing.ts';
 import {
   isAutoSized,
-  sizedResources,
   requestOverrides,
+  sizedResources,
   withSizes,
-} from '../../api/kinds/autoscaling/sized-tasks.ts';
-import { whyCannotSurge } from '../../api/kinds/disruptions/stand-in.ts';
+} from '../../api/kinds/autoscaling/apply-recommendation.ts';
+import type { Recommendation } from '../../api/kinds/autoscaling/job-sizing.ts';
+import { whyCannotSurge } from '../../api/kinds/disruptions/surge-replacement.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-container.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';

@@ -4,7 +4,7 @@
  */
 import type { Recommendation } from '../../api/kinds/autoscaling/job-sizing.ts';
 import type { UsageForecast } from '../../api/kinds/autoscaling/usage-forecast.ts';
-import type { ContainerUsageHistory, UsageHistory } from './evidence.ts';
+import type { ContainerUsageHistory, UsageHistory } from './usage-history.ts';
 
 /** A packed usage histogram: the peak, followed by pairs of bucket and weight. */
 type Packed = number[];

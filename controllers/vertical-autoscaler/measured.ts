@@ -10,7 +10,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-container.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
-import { type OomKill, oomKillsOf } from './kills.ts';
+import { type OomKill, oomKillsOf } from './oom-kills.ts';
 
 export interface Use {
   amount: number;

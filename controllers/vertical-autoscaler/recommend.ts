@@ -12,19 +12,19 @@
  * until it is off by more than a few percent.
  */
 import { isDeepStrictEqual } from 'node:util';
+import {
+  requestBounds,
+  type SizedResource,
+  sizedResources,
+} from '../../api/kinds/autoscaling/apply-recommendation.ts';
 import type {
   ContainerRecommendation,
   JobResources,
   Recommendation,
 } from '../../api/kinds/autoscaling/job-sizing.ts';
 import {
-  requestBounds,
-  type SizedResource,
-  sizedResources,
-} from '../../api/kinds/autoscaling/sized-tasks.ts';
-import {
-  type ForecastSafety,
   expectedUsage,
+  type ForecastSafety,
   type UsageForecast,
 } from '../../api/kinds/autoscaling/usage-forecast.ts';
 import type { Job } from '../../api/kinds/resources.ts';
@@ -37,9 +37,9 @@ import {
   resourceList,
   smallerAmounts,
 } from '../../api/meta/quantity.ts';
-import type { ContainerUsageHistory, UsageHistory } from './evidence.ts';
 import { historyOf } from './history.ts';
 import { longRunningContainers } from './measured.ts';
+import type { ContainerUsageHistory, UsageHistory } from './usage-history.ts';
 
 export interface RecommendOptions {
   /**

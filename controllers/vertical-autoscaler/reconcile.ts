@@ -21,17 +21,17 @@ import {
   type ReconcileContext,
   type Result,
 } from '../../client/controller.ts';
-import { withOwnerEvents } from '../workloads/told-owner.ts';
+import { withOwnerEvents } from '../workloads/owner-events.ts';
 import { annotatedSizing, workloads } from './annotated-sizing.ts';
+import { applySizes } from './apply-sizes.ts';
 import { withSizing } from './conditions.ts';
 import { decideSizes, type SizingPlan } from './decide.ts';
-import { applySizes } from './give-sizes.ts';
-import { wasOomKilled } from './kills.ts';
 import { LargestNode } from './largest-node.ts';
-import { UsageTracker } from './memory.ts';
+import { wasOomKilled } from './oom-kills.ts';
 import { recommend } from './recommend.ts';
 import { requestableIn } from './requestable.ts';
 import { autoscalerIndex, scaledBy, targetsOf } from './scaled-by.ts';
+import { UsageTracker } from './usage-tracker.ts';
 
 const intervalMs = 60_000;
 /** The requeue delay when work remains after a reconcile. */

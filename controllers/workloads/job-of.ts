@@ -9,15 +9,15 @@ import { createHash } from 'node:crypto';
 import { maxJobNameLength } from '../../api/kinds/jobs/job-labels.ts';
 import { followAnnotation, workloadAnnotation } from '../../api/kinds/names.ts';
 import { workloadAnnotationValue } from '../../api/kinds/pods/pod-owner.ts';
-import { withUnsupportedFieldGates } from '../../api/kinds/pods/pod-refusals.ts';
+import { withUnsupportedFieldGates } from '../../api/kinds/pods/unsupported-fields.ts';
 import type { Job } from '../../api/kinds/resources.ts';
-import { settingsAnnotation } from '../../api/kinds/tasks/task-settings.ts';
+import { settingsAnnotation } from '../../api/kinds/tasks/config-pins.ts';
 import type { PodTemplate } from '../../api/kinds/workloads/pod-template.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Draft } from '../../client/client.ts';
 import { pinnedToNode } from '../job/node-fit.ts';
 
-export { podHashLabel } from '../../api/kinds/workloads/versions.ts';
+export { podHashLabel } from '../../api/kinds/workloads/revision-labels.ts';
 
 type JobSpec = NonNullable<Draft<Job>['spec']>;
 type TaskSpec = Job['spec']['template']['spec'];

@@ -9,7 +9,7 @@ import type { PodTemplate } from '../../api/kinds/workloads/pod-template.ts';
 import { type KubeObject, ownerReference } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
-import { withSortedKeys } from '../sorted.ts';
+import { withSortedKeys } from '../sort-keys.ts';
 import { createOwned } from './owned.ts';
 
 export interface Versioned extends KubeObject {

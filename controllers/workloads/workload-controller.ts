@@ -14,10 +14,10 @@ import {
   type Result,
 } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
+import { ReconcilePacer } from '../job/reconcile-pacer.ts';
 import { factsOf, type TaskFacts } from '../job/task-facts.ts';
-import { ReconcilePacer } from '../job/turn-pacer.ts';
 import { madeFor, madeForIndex, orphansIndex, orphansOf, syncPodOwnership } from './pod-ownership.ts';
-import { allNodesSupportNetworks, ownersOfJob } from './surroundings.ts';
+import { allNodesSupportNetworks, ownersOfJob } from './related-objects.ts';
 
 interface Workload extends KubeObject {
   status: object;

@@ -11,7 +11,7 @@
 import { beginLogin, finishLogin, type Provider, renewTokens } from '../../client/access/provider-login.ts';
 import type { Client } from '../../client/client.ts';
 import type { HttpServer } from '../../client/transport/http-server.ts';
-import { type Authenticator, keyOf } from './door.ts';
+import { type Authenticator, keyOf } from './authenticator.ts';
 import { fieldsIn, invalid } from './read-action.ts';
 
 export const loginPaths = ['/login', '/login/begin', '/login/finish', '/login/renew'];

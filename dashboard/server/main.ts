@@ -1,6 +1,6 @@
 /**
  * Entry point of the dashboard process that runs next to an API server. Parses flags and handles signals;
- * beside-api-server.ts serves the requests.
+ * cluster-dashboard.ts serves the requests.
  */
 import { setMaxListeners } from 'node:events';
 import { readFile } from 'node:fs/promises';
@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { Command } from 'commander';
 import { systemClock } from '../../lib/clock.ts';
 import { processLogger } from '../../lib/process-logger.ts';
-import { serveClusterDashboard } from './beside-api-server.ts';
+import { serveClusterDashboard } from './cluster-dashboard.ts';
 
 const { server, caFile, socket } = new Command('gantry-dashboard')
   .requiredOption('--server <url>', 'URL of the API server, such as https://127.0.0.1:6443 (required)')

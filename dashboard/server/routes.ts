@@ -35,9 +35,9 @@ import type { Clock } from '../../lib/clock.ts';
 import { explain } from '../../operations/why/explain.ts';
 import { explanationJson } from '../../operations/why/explanation-json.ts';
 import { actionResponse } from './action-response.ts';
-import { type Authenticator, keyOf } from './door.ts';
+import { type Authenticator, keyOf } from './authenticator.ts';
 import { maxActionBytes, readAction } from './read-action.ts';
-import { ResponseCache } from './shared-answers.ts';
+import { ResponseCache } from './response-cache.ts';
 import { acceptShell } from './shell.ts';
 import type { About, Viewer } from './viewer.ts';
 

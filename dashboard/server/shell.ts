@@ -10,7 +10,7 @@ import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { channel, exitCodeOf, socketOptions } from '../../api/meta/streams/stream-channels.ts';
 import { ChannelSocket } from '../../client/transport/channel-socket.ts';
 import { systemClock } from '../../lib/clock.ts';
-import type { Authenticator } from './door.ts';
+import type { Authenticator } from './authenticator.ts';
 import type { ShellPlace } from './viewer.ts';
 
 const protocol = 'gantry.shell';

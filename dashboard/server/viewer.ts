@@ -5,8 +5,8 @@ import type { Clock } from '../../lib/clock.ts';
 import type { ClusterAccess } from '../../operations/objects/cluster-access.ts';
 import { openExec } from '../../operations/tasks/open-exec.ts';
 import { type ActionObserver, allowedActions, runAction } from './actions.ts';
-import { timelineEntries } from './happenings.ts';
 import type { ActionRequest } from './read-action.ts';
+import { timelineEntries } from './timeline.ts';
 
 export interface Viewer {
   client: Client;

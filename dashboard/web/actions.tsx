@@ -4,7 +4,7 @@
  */
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { actionTexts } from './action-texts.ts';
-import { streamText } from './ask.ts';
+import { streamText } from './authenticated-request.ts';
 import { usePolled } from './polled.ts';
 
 interface ActionsProps {

@@ -1,7 +1,7 @@
 /** Bar charts for a job's progress and for resource utilization. */
 import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
-import { type Utilization, segmentsOf } from './figures.ts';
+import { segmentsOf, type Utilization } from './figures.ts';
 
 /** Shows the job's tasks by state. Tasks that are desired but do not exist leave the bar empty. */
 export function JobBar({ job }: { job: Job }) {

@@ -1,5 +1,5 @@
 /** The cluster page: metrics and timeline of the last day. */
-import { HistoryView } from './history/past.tsx';
+import { HistoryView } from './history/history.tsx';
 
 export function ClusterPage() {
   return (

@@ -1,6 +1,6 @@
 /** Lists the events of an object, newest first. */
 import type { Event } from '../../api/kinds/resources.ts';
-import { Listed, Table } from './parts.tsx';
+import { Listed, Table } from './components.tsx';
 import { usePolledList } from './polled.ts';
 import { timeText } from './time-text.ts';
 

@@ -1,6 +1,6 @@
 /** Pure functions that compute the figures shown on the pages. */
 
-import { sumAllocatedResources } from '../../api/kinds/reservations/taken-room.ts';
+import { sumAllocatedResources } from '../../api/kinds/reservations/allocated-resources.ts';
 import type { Job, Node, Queue, Task } from '../../api/kinds/resources.ts';
 import { expectedNodeUsage, schedulableCapacity } from '../../api/kinds/scheduling/reclaimed-resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';

@@ -1,8 +1,8 @@
 /** The page of a Mesos framework: its connection state, tasks, logs and events. */
 import { frameworkLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { Framework } from '../../api/kinds/resources.ts';
+import { Loaded } from './components.tsx';
 import { Events } from './events.tsx';
-import { Loaded } from './parts.tsx';
 import { usePolled } from './polled.ts';
 import { Tasks } from './tasks.tsx';
 

@@ -3,13 +3,13 @@ import { useState } from 'preact/hooks';
 import { readiness } from '../../api/kinds/jobs/job-state.ts';
 import type { CronJob, Framework, Job, Workflow } from '../../api/kinds/resources.ts';
 import type { ObjectList } from '../../api/meta/object-meta.ts';
-import { addressOf } from './address.ts';
 import { JobBar } from './bars.tsx';
+import { Listed, Table } from './components.tsx';
 import { connection } from './framework-page.tsx';
 import { useNamespace } from './namespace.ts';
-import { Listed, Table } from './parts.tsx';
+import { Waiting } from './pending-tasks.tsx';
 import { type Polled, usePolledList } from './polled.ts';
-import { Waiting } from './waiting.tsx';
+import { addressOf } from './routing.ts';
 
 /**
  * Poll intervals. Cluster-wide lists are polled less often than single objects, and the kinds that create

@@ -4,7 +4,7 @@
  */
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { systemClock, type Timer } from '../../lib/clock.ts';
-import { streamText } from './ask.ts';
+import { streamText } from './authenticated-request.ts';
 import { type LogEnd, maxLines, withText } from './log-lines.ts';
 
 interface LogProps {

@@ -1,6 +1,5 @@
 /** Entry point of the dashboard's web pages, which `gantry dashboard` and an API server's `/ui` serve. */
 import { render } from 'preact';
-import { addressOf, useAddress } from './address.ts';
 import { ClusterPage } from './cluster-page.tsx';
 import { FrameworkPage } from './framework-page.tsx';
 import { JobPage } from './job-page.tsx';
@@ -12,6 +11,7 @@ import { NodePage } from './nodes/node-page.tsx';
 import { Nodes } from './nodes/nodes.tsx';
 import { QueuePage } from './queue-page.tsx';
 import { Queues } from './queues.tsx';
+import { addressOf, useAddress } from './routing.ts';
 import { TaskPage } from './task-page.tsx';
 
 function Dashboard() {

@@ -5,7 +5,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { ObjectList } from '../../api/meta/object-meta.ts';
 import { systemClock, type Timer } from '../../lib/clock.ts';
-import { authenticatedRequest } from './ask.ts';
+import { authenticatedRequest } from './authenticated-request.ts';
 
 export interface Polled<T> {
   /** The last successful response. It is kept when later requests fail. */

@@ -1,9 +1,9 @@
 /** The page of a queue: its usage compared with its guarantee and limit, and its history. */
 import type { Queue } from '../../api/kinds/resources.ts';
 import { UtilizationBar } from './bars.tsx';
+import { Loaded } from './components.tsx';
 import { queueUtilization } from './figures.ts';
-import { HistoryView } from './history/past.tsx';
-import { Loaded } from './parts.tsx';
+import { HistoryView } from './history/history.tsx';
 import { usePolled } from './polled.ts';
 
 export function QueuePage({ name }: { name: string }) {

@@ -1,10 +1,10 @@
 /** The queues page: the usage of each queue compared with its guarantee and limit. */
 import type { Queue } from '../../api/kinds/resources.ts';
-import { addressOf } from './address.ts';
 import { UtilizationBar } from './bars.tsx';
+import { Listed, Table } from './components.tsx';
 import { queueUtilization } from './figures.ts';
-import { Listed, Table } from './parts.tsx';
 import { usePolledList } from './polled.ts';
+import { addressOf } from './routing.ts';
 
 export function Queues() {
   return (

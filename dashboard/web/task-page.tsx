@@ -4,12 +4,12 @@ import type { TimelineEntry } from '../../api/kinds/history/journal-entry.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { Actions } from './actions.tsx';
-import { addressOf } from './address.ts';
 import { Events } from './events.tsx';
 import { requestsText } from './figures.ts';
-import { HistoryView } from './history/past.tsx';
+import { HistoryView } from './history/history.tsx';
 import { Log } from './log.tsx';
 import { usePolled } from './polled.ts';
+import { addressOf } from './routing.ts';
 import { containersOf } from './tasks.tsx';
 
 export function TaskPage({ namespace, name }: { namespace: string; name: string }) {

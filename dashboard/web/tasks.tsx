@@ -2,10 +2,10 @@
 import { useState } from 'preact/hooks';
 import type { Task } from '../../api/kinds/resources.ts';
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
-import { addressOf } from './address.ts';
+import { Listed, Table, taskProperties } from './components.tsx';
 import { Log } from './log.tsx';
-import { Listed, Table, taskProperties } from './parts.tsx';
 import { usePolledList } from './polled.ts';
+import { addressOf } from './routing.ts';
 
 const properties = [...taskProperties, 'deletionTimestamp', 'containers', 'initContainers', 'restartCount'];
 

@@ -2,9 +2,9 @@
  * Shows the result of `gantry why`: how many nodes each filter rejected, what the closest node lacks, and
  * which changes would let the task run.
  */
-import { UtilizationBar, percent } from './bars.tsx';
+import { percent, UtilizationBar } from './bars.tsx';
+import { Loaded } from './components.tsx';
 import { shownAmount } from './figures.ts';
-import { Loaded } from './parts.tsx';
 import { usePolled } from './polled.ts';
 
 interface WhyResponse {

@@ -9,16 +9,16 @@ import { type Random, shuffled } from '../../lib/random.ts';
 import {
   isRoleOrSubrole,
   ownerOf,
-  withoutReservations,
   reservedAs,
   reservedFor,
-} from '../reservations/reserved-room.ts';
-import type { FrameworkView, NodeView, Unwanted } from './cell-view.ts';
-import type { DemandChanges } from './news.ts';
-import { covers, type OfferedResources, offeredResources, type RolePolicy } from './offered-room.ts';
-import type { OfferThrottle } from './patience.ts';
-import { firstRank, type DeclineFilters } from './refusals.ts';
-import { isBelowGuarantee, offerable, queueOf, withinLimit } from './role-terms.ts';
+  withoutReservations,
+} from '../reservations/reserved-resources.ts';
+import type { FrameworkView, NodeView, Unwanted } from './cluster-view.ts';
+import { type DeclineFilters, firstRank } from './decline-filters.ts';
+import type { DemandChanges } from './demand-changes.ts';
+import type { OfferThrottle } from './offer-throttle.ts';
+import { covers, type OfferedResources, offeredResources, type RolePolicy } from './offered-resources.ts';
+import { isBelowGuarantee, offerable, queueOf, withinLimit } from './role-policy.ts';
 import { type Contender, ShareTree } from './share-tree.ts';
 
 export interface AllocationView {

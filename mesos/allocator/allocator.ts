@@ -11,17 +11,17 @@ import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Random } from '../../lib/random.ts';
 import { allocate } from './allocation.ts';
-import { FrameworkView, NodeView } from './cell-view.ts';
-import { DemandChanges } from './news.ts';
+import { FrameworkView, NodeView } from './cluster-view.ts';
+import { DeclineFilters } from './decline-filters.ts';
+import { DemandChanges } from './demand-changes.ts';
+import { OfferThrottle } from './offer-throttle.ts';
 import {
   covers,
   type FrameworkOfferOptions,
   type OfferedNode,
   type OfferedResources,
   type RolePolicy,
-} from './offered-room.ts';
-import { OfferThrottle } from './patience.ts';
-import { DeclineFilters } from './refusals.ts';
+} from './offered-resources.ts';
 
 export interface AllocatorOptions {
   clock: Pick<Clock, 'monotonicMs'>;

@@ -8,7 +8,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { LocalCallers } from '../../client/transport/local-caller.ts';
 import { isLoopback } from '../../lib/ip-address.ts';
 import { isSameSecret } from '../../lib/same-secret.ts';
-import { type MesosRequest, MesosHttpError } from './answer.ts';
+import { MesosHttpError, type MesosRequest } from './response.ts';
 
 export interface ListenAddress {
   host: string;

@@ -4,7 +4,7 @@
 import type { SchedulerEvent } from '../../client/mesos/messages.ts';
 import { encodeRecord } from '../../client/mesos/record-io.ts';
 import type { EventStream } from '../master/session.ts';
-import type { ResponseStream, Connection } from './answer.ts';
+import type { Connection, ResponseStream } from './response.ts';
 
 export class RecordStream implements EventStream, ResponseStream {
   readonly id: string;

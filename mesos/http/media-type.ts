@@ -1,6 +1,6 @@
 /** Content negotiation between Mesos' two encodings, JSON and protobuf, for requests and responses. */
 import { type Coding, codings } from '../../client/mesos/wire.ts';
-import { type MesosRequest, MesosHttpError } from './answer.ts';
+import { MesosHttpError, type MesosRequest } from './response.ts';
 
 export function codingOf({ headers }: MesosRequest): Coding {
   const given = headers['content-type'];

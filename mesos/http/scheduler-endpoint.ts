@@ -10,9 +10,9 @@ import { decodeMessage, encodeMessage } from '../../client/mesos/wire.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Master } from '../master/master.ts';
 import type { Session } from '../master/session.ts';
-import { type MesosResponse, type MesosRequest, MesosHttpError } from './answer.ts';
 import { RecordStream } from './event-stream.ts';
 import { acceptedCoding, codingOf } from './media-type.ts';
+import { MesosHttpError, type MesosRequest, type MesosResponse } from './response.ts';
 import { schedulerCallProblem } from './scheduler-calls.ts';
 
 const streamIdHeader = 'mesos-stream-id';

@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type HttpReply, type HttpServer, httpServer, listenOn } from '../../client/transport/http-server.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { type Connection, type MesosResponse, type MesosRequest, MesosHttpError } from './answer.ts';
+import { type Connection, MesosHttpError, type MesosRequest, type MesosResponse } from './response.ts';
 
 export interface ServerOptions {
   host: string;

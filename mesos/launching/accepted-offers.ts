@@ -3,7 +3,7 @@
  * must be for one node and one role.
  */
 import type { Value } from '../../client/mesos/messages.ts';
-import type { OfferedResources } from '../allocator/offered-room.ts';
+import type { OfferedResources } from '../allocator/offered-resources.ts';
 import type { Offers } from '../master/offers.ts';
 import type { Session } from '../master/session.ts';
 

@@ -16,7 +16,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { isSettled } from '../master/acknowledged.ts';
 import { Batches } from '../master/batches.ts';
-import type { ClusterCache } from '../master/cell.ts';
+import type { ClusterCache } from '../master/cluster-cache.ts';
 import { droppedReason } from '../master/task-reports.ts';
 import { trustedTask } from '../master/trusted-objects.ts';
 import { originOf } from '../tasks/origin.ts';

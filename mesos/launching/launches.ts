@@ -8,11 +8,11 @@ import type { Draft } from '../../client/client.ts';
 import type { Operation, TaskInfo } from '../../client/mesos/messages.ts';
 import type { Executors } from '../master/executors.ts';
 import { convert, OperationError } from '../reservations/conversions.ts';
-import { withReservedResources } from '../reservations/kept-room.ts';
+import { withReservedResources } from '../reservations/stored-reservation.ts';
 import { isCustom } from '../tasks/executor-draft.ts';
 import { LaunchError, type Launch as Terms } from '../tasks/launch.ts';
 import { groupDraft, taskDraft } from '../tasks/task-draft.ts';
-import type { RemainingResources } from './remaining-room.ts';
+import type { RemainingResources } from './remaining-resources.ts';
 
 /** One Gantry task to create. It represents several Mesos tasks if they form a task group. */
 export interface Launch {

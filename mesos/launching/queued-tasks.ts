@@ -10,8 +10,8 @@ import { ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
 import type { KubeObject } from '../../api/meta/object-meta.ts';
 import { addAmounts, resourceAmounts, resourceList } from '../../api/meta/quantity.ts';
 import type { Client, Draft, Write } from '../../client/client.ts';
-import { queueOf } from '../allocator/role-terms.ts';
-import type { ClusterCache } from '../master/cell.ts';
+import { queueOf } from '../allocator/role-policy.ts';
+import type { ClusterCache } from '../master/cluster-cache.ts';
 import { originOf } from '../tasks/origin.ts';
 import { createTasks } from './task-writes.ts';
 

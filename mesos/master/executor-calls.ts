@@ -10,7 +10,7 @@ import type { SchedulerCall, SchedulerEvent, Value } from '../../client/mesos/me
 import { objectPath } from '../../client/resource-path.ts';
 import { executorName } from '../tasks/executor-draft.ts';
 import { originOf } from '../tasks/origin.ts';
-import type { ClusterCache } from './cell.ts';
+import type { ClusterCache } from './cluster-cache.ts';
 import type { Session } from './session.ts';
 
 interface Context {

@@ -6,7 +6,7 @@ import type { Client } from '../../client/client.ts';
 import { linesOf } from '../../client/transport/watch-stream.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { originOf } from '../tasks/origin.ts';
-import type { ClusterCache } from './cell.ts';
+import type { ClusterCache } from './cluster-cache.ts';
 import { messagesPath } from './executor-calls.ts';
 import type { Session } from './session.ts';
 

@@ -7,9 +7,9 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import type { Draft } from '../../client/client.ts';
 import type { ExecutorInfo, TaskInfo } from '../../client/mesos/messages.ts';
-import type { RemainingResources } from '../launching/remaining-room.ts';
-import { withReservedResources } from '../reservations/kept-room.ts';
-import { invalidResource } from '../reservations/reserved-room.ts';
+import type { RemainingResources } from '../launching/remaining-resources.ts';
+import { invalidResource } from '../reservations/reserved-resources.ts';
+import { withReservedResources } from '../reservations/stored-reservation.ts';
 import { executorDraft, executorName, executorTaskDraft } from '../tasks/executor-draft.ts';
 import { type Launch, LaunchError } from '../tasks/launch.ts';
 

@@ -11,7 +11,7 @@ import type { FrameworkInfo } from '../../client/mesos/messages.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { RoleAccess } from '../http/acls.ts';
 import { frameworkName } from '../object-names.ts';
-import type { ClusterCache } from './cell.ts';
+import type { ClusterCache } from './cluster-cache.ts';
 import { frameworkProblem, frameworkSpec } from './framework-draft.ts';
 
 export interface FrameworksOptions {

@@ -10,7 +10,7 @@ import type { InverseOffer, Unavailability, Value } from '../../client/mesos/mes
 import type { Clock } from '../../lib/clock.ts';
 import { maintenanceOf } from '../maintenance.ts';
 import { originOf } from '../tasks/origin.ts';
-import type { ClusterCache } from './cell.ts';
+import type { ClusterCache } from './cluster-cache.ts';
 import type { Session } from './session.ts';
 
 export interface InverseOffersOptions {

@@ -16,9 +16,8 @@ import type { RoleAccess } from '../http/acls.ts';
 import { Launcher } from '../launching/launcher.ts';
 import { Reservations } from '../reservations/reservations.ts';
 import { originOf } from '../tasks/origin.ts';
-import { orderedCallTypes, type CallContext, handlers, reportRejectedLaunch } from './calls.ts';
-import type { ClusterCache } from './cell.ts';
-import { TerminatedTaskCleanup } from './ended-tasks.ts';
+import { type CallContext, handlers, orderedCallTypes, reportRejectedLaunch } from './calls.ts';
+import type { ClusterCache } from './cluster-cache.ts';
 import { failureIn } from './executor-calls.ts';
 import { ExecutorMessages } from './executor-messages.ts';
 import { Frameworks } from './frameworks.ts';
@@ -27,6 +26,7 @@ import { OfferObjects } from './offer-objects.ts';
 import { Offers } from './offers.ts';
 import { OperationUpdates } from './operation-updates.ts';
 import { type EventStream, Session } from './session.ts';
+import { TerminatedTaskCleanup } from './terminated-task-cleanup.ts';
 import { Updates } from './updates.ts';
 
 export interface MasterOptions {

@@ -4,10 +4,10 @@ import { regionLabel, zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
 import type { Framework, Node } from '../../api/kinds/resources.ts';
 import { resourcesOf } from '../../client/mesos/amounts.ts';
 import type { Offer } from '../../client/mesos/messages.ts';
-import type { OfferedResources } from '../allocator/offered-room.ts';
+import type { OfferedResources } from '../allocator/offered-resources.ts';
 import { maintenanceOf } from '../maintenance.ts';
 import { addressOf, attributesOf } from '../node-message.ts';
-import { reservedResources } from '../reservations/reserved-room.ts';
+import { reservedResources } from '../reservations/reserved-resources.ts';
 
 interface Offered {
   id: string;

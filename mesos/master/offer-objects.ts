@@ -10,7 +10,7 @@ import { formatAmount } from '../../api/meta/quantity.ts';
 import type { Client, Draft } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { formatPortRanges } from '../port-ranges.ts';
-import { withoutReservations } from '../reservations/reserved-room.ts';
+import { withoutReservations } from '../reservations/reserved-resources.ts';
 import type { OpenOffer } from './offers.ts';
 import type { Session } from './session.ts';
 

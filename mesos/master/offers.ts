@@ -11,13 +11,13 @@ import type { Offer } from '../../client/mesos/messages.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Random } from '../../lib/random.ts';
 import { Allocator } from '../allocator/allocator.ts';
-import type { OfferedNode, OfferedResources } from '../allocator/offered-room.ts';
+import type { OfferedNode, OfferedResources } from '../allocator/offered-resources.ts';
 import { maintenanceAnnotation } from '../maintenance.ts';
-import { isOffered, nodeResourcesOf } from '../node-room.ts';
-import { storedReservationOf } from '../reservations/kept-room.ts';
+import { isOffered, nodeResourcesOf } from '../node-resources.ts';
+import { storedReservationOf } from '../reservations/stored-reservation.ts';
 import { originOf } from '../tasks/origin.ts';
-import type { ClusterCache } from './cell.ts';
-import { FrameworkUsage } from './framework-use.ts';
+import type { ClusterCache } from './cluster-cache.ts';
+import { FrameworkUsage } from './framework-usage.ts';
 import { offerMessage } from './offer-message.ts';
 import type { Session } from './session.ts';
 

@@ -5,7 +5,7 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import type { TaskReference, TaskState, TaskStatus } from '../../client/mesos/messages.ts';
 import type { Clock } from '../../lib/clock.ts';
-import type { ClusterCache } from './cell.ts';
+import type { ClusterCache } from './cluster-cache.ts';
 import type { Session } from './session.ts';
 import { hasEnded, masterStatus, reportsOf } from './task-reports.ts';
 

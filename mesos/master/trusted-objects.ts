@@ -3,7 +3,7 @@
  * reads them only in its own namespace, and only if they are well-formed. Other objects still count as load on their nodes. Pure.
  */
 import type { Reservation, Task } from '../../api/kinds/resources.ts';
-import { mesosReservedAnnotation } from '../reservations/kept-room.ts';
+import { mesosReservedAnnotation } from '../reservations/stored-reservation.ts';
 import { originAnnotation } from '../tasks/origin.ts';
 import { acknowledgedAnnotation } from './acknowledged.ts';
 

@@ -11,7 +11,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { originOf } from '../tasks/origin.ts';
 import { Acknowledgements, acknowledgedIn } from './acknowledged.ts';
-import type { ClusterCache } from './cell.ts';
+import type { ClusterCache } from './cluster-cache.ts';
 import type { Session } from './session.ts';
 import { hasEnded, lastReportsOf, reportsOf } from './task-reports.ts';
 

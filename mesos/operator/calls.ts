@@ -1,9 +1,9 @@
 /** The non-streaming calls of the Mesos v1 operator API. */
 import { ApiError } from '../../api/meta/api-error.ts';
-import { MesosHttpError } from '../http/answer.ts';
+import { MesosHttpError } from '../http/response.ts';
 import type { MachineId } from '../maintenance.ts';
-import { stateOf } from './cell-state.ts';
 import { cordon, drain, teardown } from './changes.ts';
+import { stateOf } from './cluster-state.ts';
 import { listFiles, readFile } from './files.ts';
 import {
   maintenanceStatus,
@@ -13,7 +13,7 @@ import {
   stopMaintenance,
   updateSchedule,
 } from './maintenance-calls.ts';
-import { flagsOf, masterInfo, versionInfo } from './master-facts.ts';
+import { flagsOf, masterInfo, versionInfo } from './master-info.ts';
 import type { MasterView } from './master-view.ts';
 import { metricsOf } from './metrics.ts';
 import { changeResources, type ResourcesCall } from './resources.ts';

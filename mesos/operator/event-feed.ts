@@ -7,8 +7,8 @@ import { encodeRecord } from '../../client/mesos/record-io.ts';
 import { type Coding, encodeMessage } from '../../client/mesos/wire.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { frameworkInfo } from '../framework-message.ts';
-import type { ResponseStream, Connection } from '../http/answer.ts';
-import { stateOf, type TaskState, tasksOf } from './cell-state.ts';
+import type { Connection, ResponseStream } from '../http/response.ts';
+import { stateOf, type TaskState, tasksOf } from './cluster-state.ts';
 import type { MasterView } from './master-view.ts';
 import { agentMessage, frameworkMessage, stateMessage, taskMessage } from './v1-state.ts';
 

@@ -3,7 +3,7 @@
  */
 import { asApiError } from '../../api/meta/api-error.ts';
 import { mesosJson } from '../../client/mesos/json.ts';
-import { type MesosResponse, type MesosRequest, MesosHttpError } from '../http/answer.ts';
+import { MesosHttpError, type MesosRequest, type MesosResponse } from '../http/response.ts';
 import { type FileInfo, listFiles, partOfFile, sizeOfFile, wholeFile } from './files.ts';
 import type { MasterView } from './master-view.ts';
 

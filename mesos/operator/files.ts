@@ -6,8 +6,8 @@ import { Task } from '../../api/kinds/resources.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { objectPath, withQuery } from '../../client/resource-path.ts';
 import { readAll } from '../../lib/read-all.ts';
-import type { ClusterCache } from '../master/cell.ts';
-import { stateOf, type TaskState } from './cell-state.ts';
+import type { ClusterCache } from '../master/cluster-cache.ts';
+import { stateOf, type TaskState } from './cluster-state.ts';
 import type { MasterView } from './master-view.ts';
 
 /** Maps each file name to the log stream name in the API. */

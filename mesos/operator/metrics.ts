@@ -1,7 +1,7 @@
 /** Computes the Mesos metrics that can be derived from the cluster's state. */
 import { scalarsOf } from '../../client/mesos/amounts.ts';
-import { type ClusterState, sumOf } from './cell-state.ts';
-import { taskCounts } from './older-state.ts';
+import { type ClusterState, sumOf } from './cluster-state.ts';
+import { taskCounts } from './legacy-state.ts';
 
 export function metricsOf(state: ClusterState, uptimeSeconds: number): Record<string, number> {
   const { agents, frameworks, tasks } = state;

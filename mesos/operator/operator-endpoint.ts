@@ -2,8 +2,8 @@
 import { parseMesosJson } from '../../client/mesos/json.ts';
 import { type Coding, decodeMessage, encodeMessage } from '../../client/mesos/wire.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { type MesosResponse, type MesosRequest, MesosHttpError } from '../http/answer.ts';
 import { acceptedCoding, codingOf } from '../http/media-type.ts';
+import { MesosHttpError, type MesosRequest, type MesosResponse } from '../http/response.ts';
 import { handleOperatorCall, type OperatorCall } from './calls.ts';
 import { EventFeed } from './event-feed.ts';
 import type { MasterView } from './master-view.ts';

@@ -4,8 +4,8 @@
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Operation, Resource } from '../../client/mesos/messages.ts';
-import { RemainingResources } from '../launching/remaining-room.ts';
-import { nodeResourcesOf } from '../node-room.ts';
+import { RemainingResources } from '../launching/remaining-resources.ts';
+import { nodeResourcesOf } from '../node-resources.ts';
 import { convert, OperationError } from '../reservations/conversions.ts';
 import type { MasterView } from './master-view.ts';
 

@@ -4,8 +4,8 @@ import { resourcesOf, scalarsOf } from '../../client/mesos/amounts.ts';
 import type { Range, Resource } from '../../client/mesos/messages.ts';
 import { frameworkInfo } from '../framework-message.ts';
 import { addressOf, attributesOf } from '../node-message.ts';
-import type { AgentState, ClusterState, FrameworkState, RoleState, TaskState } from './cell-state.ts';
-import { mesosVersion } from './master-facts.ts';
+import type { AgentState, ClusterState, FrameworkState, RoleState, TaskState } from './cluster-state.ts';
+import { mesosVersion } from './master-info.ts';
 
 type Message = Record<string, unknown>;
 

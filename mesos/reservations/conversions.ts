@@ -4,8 +4,8 @@
  */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Operation, Resource } from '../../client/mesos/messages.ts';
-import type { RemainingResources } from '../launching/remaining-room.ts';
-import { reservationsOf, reservedPart, encodeResources, formatMesosResource } from './reserved-room.ts';
+import type { RemainingResources } from '../launching/remaining-resources.ts';
+import { encodeResources, formatMesosResource, reservationsOf, reservedPart } from './reserved-resources.ts';
 
 interface Conversion {
   taken: Resource[];

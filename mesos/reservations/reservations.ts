@@ -9,16 +9,16 @@ import { ApiError, hasReason, undefinedIfNotFound } from '../../api/meta/api-err
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
-import type { ClusterCache } from '../master/cell.ts';
+import type { ClusterCache } from '../master/cluster-cache.ts';
 import { claimDraft } from '../tasks/claims.ts';
+import { ownerOf, reservedAs, reservedResources, withoutReservations } from './reserved-resources.ts';
 import {
   isHeld,
   type StoredReservation,
   storedReservationDraft,
-  storedReservationOf,
   storedReservationName,
-} from './kept-room.ts';
-import { ownerOf, withoutReservations, reservedAs, reservedResources } from './reserved-room.ts';
+  storedReservationOf,
+} from './stored-reservation.ts';
 
 export interface ReservationsOptions {
   cell: ClusterCache;

@@ -2,7 +2,7 @@
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { CommandInfo, ContainerInfo } from '../../client/mesos/messages.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
-import { escapeVariables } from './exact-words.ts';
+import { escapeVariables } from './escape-variables.ts';
 import { imageOf } from './image.ts';
 
 export type Run = Pick<Container, 'command' | 'args' | 'workingDir'>;

@@ -10,8 +10,8 @@ import { imageFields } from './image.ts';
 import { type Launch, LaunchError } from './launch.ts';
 import { isOffline, portsFor } from './network.ts';
 import { requirementsOf } from './requirements.ts';
-import { securityContextOf } from './rights.ts';
 import type { SandboxPlace } from './sandbox.ts';
+import { securityContextOf } from './security-context.ts';
 import { type Mounted, mountedBy } from './volumes.ts';
 
 export interface ContainerPlace {

@@ -4,7 +4,7 @@
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { ContainerInfo, TaskInfo } from '../../client/mesos/messages.ts';
-import { escapeVariables } from './exact-words.ts';
+import { escapeVariables } from './escape-variables.ts';
 import { LaunchError } from './launch.ts';
 
 type SecurityContext = NonNullable<Container['securityContext']>;

@@ -4,7 +4,7 @@
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { EnvironmentVariable, TaskInfo } from '../../client/mesos/messages.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
-import { escapeVariables } from './exact-words.ts';
+import { escapeVariables } from './escape-variables.ts';
 import { type Launch, LaunchError } from './launch.ts';
 import type { SandboxPlace } from './sandbox.ts';
 

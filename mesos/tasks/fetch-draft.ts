@@ -6,7 +6,7 @@ import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { formatBytes, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { TaskInfo, Uri } from '../../client/mesos/messages.ts';
 import { sandboxPath } from '../../client/mesos/sandbox-path.ts';
-import { escapeVariables } from './exact-words.ts';
+import { escapeVariables } from './escape-variables.ts';
 import { LaunchError } from './launch.ts';
 import { type SandboxPlace, sandboxMount } from './sandbox.ts';
 

@@ -3,7 +3,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import type { TaskStatus } from '../../client/mesos/messages.ts';
 import type { Member } from './origin.ts';
-import { containerOf } from './verdict.ts';
+import { containerOf } from './task-state.ts';
 
 export interface Health {
   /** The time of the last readiness change. It is not one of the health fields in `told`. */

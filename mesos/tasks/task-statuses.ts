@@ -9,10 +9,10 @@ import { disconnectedCondition, disruptionCondition, isTerminal } from '../../ap
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { isFinal } from '../../client/mesos/final-states.ts';
 import type { TaskState, TaskStatus } from '../../client/mesos/messages.ts';
-import { executorStatusOf } from './executor-words.ts';
+import { executorStatusOf } from './executor-status.ts';
 import { healthOf } from './health.ts';
 import { type Member, type Origin, originOf } from './origin.ts';
-import { containerOf, launchProblem, lost, type TaskStateInfo, taskStateInfoOf } from './verdict.ts';
+import { containerOf, launchProblem, lost, type TaskStateInfo, taskStateInfoOf } from './task-state.ts';
 
 const uuidBytes = 16;
 

@@ -6,7 +6,6 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { cpuPeriodMicros, cpuQuotaMicros } from '../task/limits.ts';
-import type { Cgroups, GroupLimits, GroupUsage } from './control-groups.ts';
 import {
   type GroupSettings,
   groupTree,
@@ -17,8 +16,9 @@ import {
   removeTree,
   withIdle,
   writeSettings,
-} from './group-files.ts';
-import { GroupTree } from './group-tree.ts';
+} from './cgroup-files.ts';
+import { GroupTree } from './cgroup-tree.ts';
+import type { Cgroups, GroupLimits, GroupUsage } from './control-groups.ts';
 
 const controllers = ['cpu', 'cpuacct', 'memory', 'pids', 'freezer'];
 

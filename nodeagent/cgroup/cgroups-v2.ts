@@ -5,7 +5,6 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { cpuPeriodMicros, cpuQuotaMicros } from '../task/limits.ts';
-import type { Cgroups, GroupLimits, GroupUsage } from './control-groups.ts';
 import {
   type GroupSettings,
   killProcesses,
@@ -16,8 +15,9 @@ import {
   removeTree,
   withIdle,
   writeSettings,
-} from './group-files.ts';
-import { GroupTree } from './group-tree.ts';
+} from './cgroup-files.ts';
+import { GroupTree } from './cgroup-tree.ts';
+import type { Cgroups, GroupLimits, GroupUsage } from './control-groups.ts';
 
 const controllers = ['cpu', 'memory', 'pids'];
 

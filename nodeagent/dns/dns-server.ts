@@ -5,7 +5,7 @@
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { createServer, isIP, type Server, type Socket } from 'node:net';
 import type { Logger } from '../../lib/logger.ts';
-import { type ResolverOptions, answerMessage } from './dns-message.ts';
+import { answerMessage, type ResolverOptions } from './dns-message.ts';
 import { FrameReader, framed } from './forwarder.ts';
 
 export interface DnsServerOptions extends ResolverOptions {

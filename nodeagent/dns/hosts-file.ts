@@ -1,5 +1,5 @@
 /** Generates a task's /etc/hosts, with the task's own names and its host aliases. Pure functions. */
-import type { HostAlias } from '../../api/kinds/tasks/task-names.ts';
+import type { HostAlias } from '../../api/kinds/tasks/task-dns.ts';
 
 export interface HostsFacts {
   /** The task's addresses, at most one per IP family. */

@@ -1,5 +1,5 @@
 /** Parses the node's resolv.conf and generates the resolv.conf of tasks. */
-import type { DnsConfig } from '../../api/kinds/tasks/task-names.ts';
+import type { DnsConfig } from '../../api/kinds/tasks/task-dns.ts';
 import { kubernetesZone } from './zone.ts';
 
 /** C library resolvers use at most three nameservers. */

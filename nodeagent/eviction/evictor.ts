@@ -10,19 +10,19 @@ import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import type { TaskUsage, UsageSampler } from '../stats/usage-sampler.ts';
 import {
-  type Eviction,
   allContainersTerminated,
+  type Eviction,
   longestEvictionSeconds,
   type TaskRecord,
 } from '../task/task-record.ts';
 import {
   type Candidate,
   decideEviction,
-  type EvictionView,
+  type EvictionOrder,
   type EvictionState,
+  type EvictionView,
   initialEvictionState,
   type Pressure,
-  type EvictionOrder,
 } from './decide-eviction.ts';
 import { overStorageLimit } from './storage-limits.ts';
 import type { Threshold } from './thresholds.ts';

@@ -10,7 +10,7 @@
 import { nextBandToEvict } from '../../api/kinds/scheduling/priority-bands.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { type Eviction, allContainersTerminated, type TaskRecord } from '../task/task-record.ts';
+import { allContainersTerminated, type Eviction, type TaskRecord } from '../task/task-record.ts';
 
 export interface ShutdownOptions {
   /** The total grace period for all tasks. */

@@ -6,8 +6,13 @@ import { controllerOf } from '../../api/meta/object-meta.ts';
 import type { TaskStatus } from '../../client/mesos/messages.ts';
 import { isInPlace } from '../task/resize.ts';
 import { allContainersTerminated, type TaskRecord } from '../task/task-record.ts';
-import { afterExecutor, killedBeforeLaunch, executorMissing, executorShuttingDown } from './executor-end.ts';
 import { type HandedTask, isEnded } from './handed-task.ts';
+import {
+  afterExecutor,
+  executorMissing,
+  executorShuttingDown,
+  killedBeforeLaunch,
+} from './terminal-statuses.ts';
 
 export type Step =
   /** Launches one task, or all tasks of a task group together. */

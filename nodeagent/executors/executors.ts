@@ -17,14 +17,14 @@ import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
 import { type Action, decideNode } from '../decide-node.ts';
-import { type Eviction, allContainersTerminated, type TaskRecord } from '../task/task-record.ts';
+import { allContainersTerminated, type Eviction, type TaskRecord } from '../task/task-record.ts';
 import { decideHanded, executorOf, type Step } from './decide-handed.ts';
 import { type Endpoint, endpointFor } from './endpoint.ts';
-import { launchUnconfirmed } from './executor-end.ts';
-import { withTaskResources } from './executor-room.ts';
+import { withTaskResources } from './executor-resources.ts';
 import { type HandedTask, isEnded, newHandedTask, queueStatusUpdate, taskInfoOf } from './handed-task.ts';
 import { HandedTasks } from './handed-tasks.ts';
 import { type ExecutorNode, RunningExecutor } from './running-executor.ts';
+import { launchUnconfirmed } from './terminal-statuses.ts';
 
 export interface ExecutorsOptions {
   node: ExecutorNode;

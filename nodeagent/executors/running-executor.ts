@@ -11,7 +11,7 @@ import type {
 } from '../../client/mesos/messages.ts';
 import { isHeldBy } from '../../client/transport/socket-owner.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { processesIn } from '../cgroup/group-files.ts';
+import { processesIn } from '../cgroup/cgroup-files.ts';
 import { taskCgroup } from '../hooks/cgroup.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import { liveCid, type TaskRecord } from '../task/task-record.ts';

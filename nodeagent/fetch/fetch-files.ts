@@ -2,7 +2,7 @@
 import { chmod, copyFile, mkdir, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { download } from './download.ts';
-import type { FetchRequest } from './file-wish.ts';
+import type { FetchRequest } from './fetch-request.ts';
 import { isPacked, unpack } from './unpack.ts';
 
 export interface FetchOptions {

@@ -7,8 +7,8 @@ import { writeFile } from 'node:fs/promises';
 import { systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { fetchFiles } from './fetch-files.ts';
+import { parseFetchRequests } from './fetch-request.ts';
 import { cachedCopy } from './file-cache.ts';
-import { parseFetchRequests } from './file-wish.ts';
 
 const maxCacheBytes = 2 * 1024 ** 3;
 const terminationLog = '/dev/termination-log';

@@ -9,7 +9,7 @@
 
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { writeStoreFile } from './whole-file.ts';
+import { writeStoreFile } from './atomic-file.ts';
 
 /** The fingerprints of the credentials that may use an image, or 'everybody' for a public image. */
 export type ImageAccess = 'everybody' | ReadonlySet<string>;

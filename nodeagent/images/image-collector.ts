@@ -6,7 +6,7 @@ import { statfs } from 'node:fs/promises';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import { type ImageGcResult, collectImages } from './image-collection.ts';
+import { collectImages, type ImageGcResult } from './image-collection.ts';
 import { findImage, touchImage } from './image-store.ts';
 
 export interface CollectorOptions {

@@ -10,14 +10,14 @@ import { ApiError, hasReason } from '../../api/meta/api-error.ts';
 import { formatMebibytes } from '../../api/meta/quantity.ts';
 import { InFlightLimit } from '../../lib/in-flight-limit.ts';
 import { hasCode } from '../volumes/system-errors.ts';
-import { freeBytes, type FreeDiskSpace, noSpace, requireSpace } from './disk-space.ts';
+import { type FreeDiskSpace, freeBytes, noSpace, requireSpace } from './disk-space.ts';
 import { type Descriptor, parseManifest } from './image-manifest.ts';
 import type { ResolvedImage } from './image-resolve.ts';
 import { addBlob, blobPath, inScratch, makeBlobDirectory } from './image-store.ts';
+import type { ProgressReporter } from './progress-report.ts';
 import { type Download, downloadBlob } from './registry/download.ts';
 import type { PeerFetch } from './registry/image-peers.ts';
 import type { FoundManifest } from './registry/registry-client.ts';
-import type { ProgressReporter } from './report.ts';
 import { unpackImage } from './unpack.ts';
 
 export interface FetchOptions {

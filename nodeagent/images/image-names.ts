@@ -8,7 +8,7 @@
 import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { writeStoreFile } from './whole-file.ts';
+import { writeStoreFile } from './atomic-file.ts';
 
 /** The digest that an image name refers to, and whether the image was loaded or pulled. */
 export interface NamedImage {

@@ -5,21 +5,21 @@
  * overall timeout; each step times out when it stops receiving data.
  */
 import { mkdir } from 'node:fs/promises';
-import { type ImageName, formatReference, pinToDigest } from '../../api/kinds/tasks/image-reference.ts';
+import { formatReference, type ImageName, pinToDigest } from '../../api/kinds/tasks/image-reference.ts';
 import type { FreeDiskSpace } from './disk-space.ts';
 import { foreignBlobs } from './foreign-blobs.ts';
-import { isAllowed, makePublic, readAccess, grantPrivateAccess } from './image-access.ts';
+import { grantPrivateAccess, isAllowed, makePublic, readAccess } from './image-access.ts';
 import { fetchImage } from './image-fetch.ts';
 import { lookUpImageName, writeName } from './image-names.ts';
 import { manifestOf, type ResolvedImage, resolveImage } from './image-resolve.ts';
 import { imageAt } from './image-store.ts';
+import type { ProgressReporter } from './progress-report.ts';
 import { Connections } from './registry/connections.ts';
 import { type Credential, fingerprint } from './registry/credentials.ts';
 import type { ImagePeers } from './registry/image-peers.ts';
-import { nodeRegistryCredentials } from './registry/node-logins.ts';
+import { nodeRegistryCredentials } from './registry/node-credentials.ts';
 import { noRegistries, type Registries } from './registry/registries.ts';
 import type { FoundManifest } from './registry/registry-client.ts';
-import type { ProgressReporter } from './report.ts';
 
 export interface PullOptions {
   directory: string;

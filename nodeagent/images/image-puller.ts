@@ -6,8 +6,8 @@
  *                   └─▶ failed (ErrImagePull) ─▶ backing off (ImagePullBackOff, 10 s × 2 … 5 min) ─▶ pulling
  */
 import {
-  type ImageName,
   formatReference,
+  type ImageName,
   parseReference,
   pinToDigest,
 } from '../../api/kinds/tasks/image-reference.ts';
@@ -18,9 +18,9 @@ import { readAccess } from './image-access.ts';
 import { lookUpImageName } from './image-names.ts';
 import { ImagePulls, type PulledImage, type PullOptions } from './image-pull.ts';
 import { findImage, imageAt, type ReadyImage, touchImage } from './image-store.ts';
+import { type ProgressReporter, silentReport } from './progress-report.ts';
 import { defaultPullPolicy, type PullPolicy } from './pull-policy.ts';
 import { type Credential, credentialsFor, fingerprint } from './registry/credentials.ts';
-import { type ProgressReporter, silentReport } from './report.ts';
 
 export interface PullerOptions extends PullOptions {
   clock: Clock;

@@ -29,11 +29,11 @@ import {
 import type { Clock } from '../../lib/clock.ts';
 import { exportImage } from './archives/image-export.ts';
 import { type LoadOptions, loadImage } from './archives/image-load.ts';
+import { writeStoreFile } from './atomic-file.ts';
 import type { ImageCollector } from './image-collector.ts';
 import type { ImagePuller } from './image-puller.ts';
 import { findImage, listImages } from './image-store.ts';
-import { type ProgressReporter, silentReport } from './report.ts';
-import { writeStoreFile } from './whole-file.ts';
+import { type ProgressReporter, silentReport } from './progress-report.ts';
 
 /** A task (`namespace/task`) that uses an image, and the image reference in its spec. */
 export interface ImageUse {

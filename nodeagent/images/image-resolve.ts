@@ -12,7 +12,7 @@ import {
   parseManifest,
   sha256,
 } from './image-manifest.ts';
-import { isSupportedPlatform, compatibleManifests, unsupportedPlatformError } from './platform.ts';
+import { compatibleManifests, isSupportedPlatform, unsupportedPlatformError } from './platform.ts';
 import type { Connections } from './registry/connections.ts';
 import { type Credential, credentialsFor } from './registry/credentials.ts';
 import { endpointsOf, type Registries, registryAt } from './registry/registries.ts';

@@ -13,11 +13,11 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDigest } from '../../api/kinds/tasks/image-digest.ts';
-import { type ImageName, formatReference, parseReference } from '../../api/kinds/tasks/image-reference.ts';
+import { formatReference, type ImageName, parseReference } from '../../api/kinds/tasks/image-reference.ts';
+import { readJson, writeStoreFile } from './atomic-file.ts';
 import type { ImageConfig } from './image-config.ts';
 import { layoutIndex, ociManifest, parseManifest } from './image-manifest.ts';
 import { lookUpImageName, readNames } from './image-names.ts';
-import { readJson, writeStoreFile } from './whole-file.ts';
 
 export interface Image {
   /** The image's normalized names, sorted. */

@@ -12,11 +12,11 @@ import type { Runtime } from '../runtime/runtime.ts';
 import { type ContainerRecord, containerRecordOf, type TaskRecord } from '../task/task-record.ts';
 import type { LogArchive } from './archive/archive.ts';
 import { copiedLog, type LogOwner } from './archive/copied-log.ts';
-import type { RetainedLogs } from './kept-logs.ts';
 import { LogOffsets, type OffsetQuery } from './log-offsets.ts';
 import type { LogQuery } from './log-reader.ts';
 import { logSource } from './log-source.ts';
 import { readStarts, type StartsQuery } from './log-starts.ts';
+import type { RetainedLogs } from './retained-logs.ts';
 
 export interface LogRequestsOptions {
   runtime: Pick<Runtime, 'logRotation'>;

@@ -18,7 +18,7 @@ import { parseResolvConf, type TaskResolution } from '../dns/resolv-conf.ts';
 import { kubernetesZone } from '../dns/zone.ts';
 import { automatic } from '../flag-values.ts';
 import { familySyntax } from './ip-family.ts';
-import { L2Announcer } from './l2-announcer/answered-addresses.ts';
+import { L2Announcer } from './l2-announcer/l2-announcer.ts';
 import { NodePolicies, type NodePoliciesOptions } from './policies/node-policies.ts';
 import type { RouteMode } from './routes/decide-routes.ts';
 import { NodeRoutes } from './routes/node-routes.ts';

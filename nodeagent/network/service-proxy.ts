@@ -16,11 +16,16 @@ import { runCommand, tryCommand } from '../command.ts';
 import { Demand } from './demand.ts';
 import { allowForwarding } from './forwarding.ts';
 import { type FamilySyntax, familySyntax, ofFamily } from './ip-family.ts';
-import { type ServiceTargets, serviceTargets, conntrackFilters, staleConntrackEntries } from './kept-ways.ts';
-import { HealthCheckServers } from './l2-announcer/health-doors.ts';
+import { HealthCheckServers } from './l2-announcer/health-check-servers.ts';
 import type { ServiceData } from './service-data.ts';
 import { ensureServiceRoute } from './service-route.ts';
 import { affinitySetIds, listArguments, serviceTable, type TableFacts } from './service-table.ts';
+import {
+  conntrackFilters,
+  type ServiceTargets,
+  serviceTargets,
+  staleConntrackEntries,
+} from './stale-conntrack.ts';
 import { type ServicePortRule, servicePortRules } from './virtual-ips.ts';
 import { Waker, type WakerOptions } from './waker.ts';
 

@@ -15,8 +15,8 @@ import {
 } from '../../api/meta/certificates/certificate.ts';
 import type { NewCondition } from '../../api/meta/conditions.ts';
 import type { Renewal } from '../../client/access/certificate-renewal.ts';
+import { nodeCertificates } from '../../client/access/certificate-request.ts';
 import type { ClusterConfig } from '../../client/access/cluster-config.ts';
-import { nodeCertificates } from '../../client/access/requested-certificate.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Loop } from '../../lib/loop.ts';

@@ -8,7 +8,7 @@ import type { CpuPool } from '../cpus-and-devices/cpu-pool.ts';
 import type { DevicePool } from '../cpus-and-devices/device-pool.ts';
 import type { TaskResolution } from '../dns/resolv-conf.ts';
 import type { Fence } from '../fence/fence.ts';
-import type { RetainedLogs } from '../logs/kept-logs.ts';
+import type { RetainedLogs } from '../logs/retained-logs.ts';
 import type { NodePolicies } from '../network/policies/node-policies.ts';
 import type { TaskNetworks } from '../network/task-networks.ts';
 import type { TaskRecord } from '../task/task-record.ts';

@@ -9,8 +9,8 @@
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { Lease } from '../../api/kinds/resources.ts';
 import {
-  announcingAnnotation,
   announcerTimeoutSeconds,
+  announcingAnnotation,
   linksAnnotation,
 } from '../../api/kinds/services/load-balancer.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -19,7 +19,7 @@ import type { Client } from '../../client/client.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { Loop } from '../../lib/loop.ts';
-import type { L2Announcer } from '../network/l2-announcer/answered-addresses.ts';
+import type { L2Announcer } from '../network/l2-announcer/l2-announcer.ts';
 
 export interface NodeLeaseOptions {
   /**

@@ -16,7 +16,7 @@ import { openCpuPool } from '../cpus-and-devices/open-cpu-pool.ts';
 import { Fence, fenceDirectory } from '../fence/fence.ts';
 import { automatic } from '../flag-values.ts';
 import type { AgentFlags } from '../flags.ts';
-import { RetainedLogs } from '../logs/kept-logs.ts';
+import { RetainedLogs } from '../logs/retained-logs.ts';
 import { allAddresses } from '../network/ip-family.ts';
 import { bandwidthCapacity } from '../network/link-speed.ts';
 import { NodeNetwork } from '../network/node-network.ts';

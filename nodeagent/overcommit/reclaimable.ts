@@ -3,9 +3,9 @@
  * usage. Some tasks are excluded, as a margin for simultaneous spikes. Pure functions.
  */
 import {
-  type ForecastSafety,
   expectedUsage,
   type ForecastDecay,
+  type ForecastSafety,
   initialForecast,
   type UsageForecast,
   withObservation,

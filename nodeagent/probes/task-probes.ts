@@ -8,7 +8,7 @@ import type { Runtime } from '../runtime/runtime.ts';
 import { stopOf } from '../task/task-order.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from '../task/task-record.ts';
 import { firstHealth } from './decide-probe.ts';
-import { runHandler, type TaskAddress, type ContainerVariables } from './handler.ts';
+import { type ContainerVariables, runHandler, type TaskAddress } from './handler.ts';
 import { ProbeWorker } from './probe-worker.ts';
 
 export interface TaskProbesOptions {

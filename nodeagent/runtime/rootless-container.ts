@@ -11,7 +11,7 @@ import { basename, dirname, join } from 'node:path';
 import { tryCommand } from '../command.ts';
 import { configJson, defaultSecurity } from './oci/config-json.ts';
 import type { Mount } from './oci/device-edits.ts';
-import { type PrepareExec, runcExec } from './oci/exec-line.ts';
+import { type PrepareExec, runcExec } from './oci/exec-command-line.ts';
 import { readHostFacts } from './oci/host-facts.ts';
 import { chosenSeccomp } from './oci/seccomp-choice.ts';
 import type { ContainerSpec, ContainerStartFailure } from './runtime.ts';

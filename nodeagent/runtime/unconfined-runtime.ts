@@ -18,7 +18,7 @@ import { followLinks } from '../images/image-files.ts';
 import type { Attachment, Command } from './command.ts';
 import { startDetached } from './detached-process.ts';
 import { ExitFiles } from './exit-files.ts';
-import { plainExec } from './oci/exec-line.ts';
+import { plainExec } from './oci/exec-command-line.ts';
 import { ExecProcess } from './oci/exec-process.ts';
 import { isRunning, type ProcessId, signalProcess } from './process-id.ts';
 import {
@@ -30,9 +30,9 @@ import {
 } from './rootless-container.ts';
 import {
   type ContainerSpec,
+  type ContainerStartFailure,
   type ContainerState,
   maxOutputBytes,
-  type ContainerStartFailure,
   type Runtime,
   type Signal,
 } from './runtime.ts';

@@ -3,9 +3,9 @@ import { Command } from 'commander';
 import { loadConfigFile } from '../../client/access/kubeconfig.ts';
 import { connect } from '../../client/http-client.ts';
 import { ControllerRuntime } from '../../client/runtime.ts';
-import { runProcess, terminated } from '../../lib/process-life.ts';
+import { runProcess, terminated } from '../../lib/process-lifecycle.ts';
 import { processLogger } from '../../lib/process-logger.ts';
-import { simulatedOvercommit } from './lending.ts';
+import { simulatedOvercommit } from './overcommit.ts';
 import { simulatedHeartbeats, simulatedTasks } from './simulated-nodes.ts';
 
 const component = 'gantry-simulated-nodes';

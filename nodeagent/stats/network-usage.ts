@@ -1,6 +1,7 @@
 /** Reads the traffic counters of a process's network namespace from /proc/PID/net/dev. */
+
+import { readIfExists } from '../cgroup/cgroup-files.ts';
 import type { GroupUsage } from '../cgroup/cgroups.ts';
-import { readIfExists } from '../cgroup/group-files.ts';
 
 /**
  * Loopback and virtual interfaces, which are skipped: their external traffic is counted on the outgoing

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { procStatSync } from '../../lib/proc-stat.ts';
-import { readIfExists } from '../cgroup/group-files.ts';
+import { readIfExists } from '../cgroup/cgroup-files.ts';
 import { toolEnvironment } from '../command.ts';
 
 export interface ProcessRow {

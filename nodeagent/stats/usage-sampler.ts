@@ -14,7 +14,7 @@ import { liveCid, type TaskRecord } from '../task/task-record.ts';
 import { type DiskUsage, diskUsage } from './disk-usage.ts';
 import { machineUsage } from './machine-usage.ts';
 import { networkUsage } from './network-usage.ts';
-import { type UsageMeasurement, quantities, UsageWindow } from './usage-window.ts';
+import { quantities, type UsageMeasurement, UsageWindow } from './usage-window.ts';
 
 export interface UsageSamplerOptions {
   cgroups: Pick<Cgroups, 'usage'>;

@@ -1,5 +1,9 @@
 /** Computes a container's privileges from its own and its task's securityContext. Pure functions. */
-import { allCapabilities, capabilityName, capabilityNames } from '../../api/kinds/tasks/linux-names.ts';
+import {
+  allCapabilities,
+  capabilityName,
+  capabilityNames,
+} from '../../api/kinds/tasks/capabilities-and-signals.ts';
 import type { SeccompChoice } from '../../api/kinds/tasks/security-context.ts';
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';

@@ -5,7 +5,7 @@
  * Invariant: a container's ID is saved to disk before the container is created, so a restarted agent always
  * finds it.
  */
-import { stopSignal } from '../../api/kinds/tasks/linux-names.ts';
+import { stopSignal } from '../../api/kinds/tasks/capabilities-and-signals.ts';
 import type { Happening } from '../../client/event-recorder.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -18,10 +18,10 @@ import { firstHealth } from '../probes/decide-probe.ts';
 import { hasProbes } from '../probes/task-probes.ts';
 import type { ContainerStartFailure, Runtime } from '../runtime/runtime.ts';
 import type { TaskVolumes } from '../volumes/task-volumes.ts';
-import type { ContainerTerminator } from './container-end.ts';
-import { startErrorMessage } from './problem-words.ts';
+import type { ContainerTerminator } from './container-termination.ts';
 import type { RecordWriter } from './record-writer.ts';
 import { preparationDelayMs } from './restart-policy.ts';
+import { startErrorMessage } from './start-error-message.ts';
 import { isEnding, isEphemeral } from './task-order.ts';
 import { type ContainerRecord, containerId, containerSpec, type TaskRecord } from './task-record.ts';
 import { failedToStart, leaseExpiredFailure } from './terminations.ts';

@@ -5,9 +5,9 @@
 
 import { mayStart, mayStop, stopOf } from './task-order.ts';
 import {
+  allContainersTerminated,
   type ContainerRecord,
   containerSpec,
-  allContainersTerminated,
   killTimeMs,
   type Stop,
   type TaskRecord,

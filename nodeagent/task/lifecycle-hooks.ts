@@ -7,7 +7,7 @@
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { type Outcome, runHandler, type TaskAddress, type ContainerVariables } from '../probes/handler.ts';
+import { type ContainerVariables, type Outcome, runHandler, type TaskAddress } from '../probes/handler.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 
 export type HookName = 'postStart' | 'preStop';

@@ -8,7 +8,7 @@ import type { Happening } from '../../client/event-recorder.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { NodeFacts } from '../node/node-facts.ts';
 import { reinitializeTask } from './task-order.ts';
-import { allContainersTerminated, type SandboxLoss, liveCid, type TaskRecord } from './task-record.ts';
+import { allContainersTerminated, liveCid, type SandboxLoss, type TaskRecord } from './task-record.ts';
 
 export interface SandboxCheckOptions {
   node: Pick<NodeFacts, 'networks' | 'bootId'>;

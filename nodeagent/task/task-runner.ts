@@ -21,15 +21,15 @@ import { removeTaskDirectory, taskDirectory } from '../volumes/task-directory.ts
 import { TaskVolumes } from '../volumes/task-volumes.ts';
 import { allDone } from './all-done.ts';
 import { ClockChanges } from './clock-changes.ts';
-import { RunningContainers } from './container-care.ts';
-import { ContainerTerminator } from './container-end.ts';
 import { ContainerStart } from './container-start.ts';
+import { ContainerTerminator } from './container-termination.ts';
 import { decideTask, type Step } from './decide-task.ts';
 import { RecordWriter, type RecordWriterOptions } from './record-writer.ts';
+import { RunningContainers } from './running-containers.ts';
 import {
+  allContainersTerminated,
   type ContainerRecord,
   type Eviction,
-  allContainersTerminated,
   liveCid,
   longestEvictionSeconds,
   type TaskRecord,

@@ -17,7 +17,7 @@ import { qosClass } from './limits.ts';
 import { isInPlace } from './resize.ts';
 import { hasStarted, isEphemeral, isInit, isInitialised, isMain } from './task-order.ts';
 import type { ContainerRecord, TaskRecord, Termination } from './task-record.ts';
-import { containerSpec, allContainersTerminated, isReady } from './task-record.ts';
+import { allContainersTerminated, containerSpec, isReady } from './task-record.ts';
 
 /**
  * Builds the task's status. `node` holds the node's IP addresses. Conditions set by other components are

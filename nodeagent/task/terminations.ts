@@ -1,7 +1,7 @@
 /**
  * Builds the termination records of containers that exited, disappeared or could not start. Pure functions.
  */
-import type { ContainerState, ContainerStartFailure } from '../runtime/runtime.ts';
+import type { ContainerStartFailure, ContainerState } from '../runtime/runtime.ts';
 import type { SandboxLoss, Termination } from './task-record.ts';
 
 /** The exit code reported for a container whose command could not be run. */

@@ -12,7 +12,7 @@ import { PersistentVolume } from '../../api/kinds/resources.ts';
 import { dataMissingAnnotation, hasData, hasDataAnnotation } from '../../api/kinds/storage/volume-names.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { withApiTimeout } from './answer-in-time.ts';
+import { withApiTimeout } from './api-timeout.ts';
 import { forgetVolume, persistentDirectoryIn, recordVolume } from './stored-volumes.ts';
 import { removeFiles } from './task-directory.ts';
 

@@ -6,7 +6,7 @@ import { ConfigMap, Secret } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { Client, ObjectKey } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { withApiTimeout } from './answer-in-time.ts';
+import { withApiTimeout } from './api-timeout.ts';
 
 export type ConfigKind = 'configMap' | 'secret';
 /** The data of a ConfigMap or Secret, by key. */

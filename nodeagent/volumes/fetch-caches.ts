@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { Namespace, Task } from '../../api/kinds/resources.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { withApiTimeout } from './answer-in-time.ts';
+import { withApiTimeout } from './api-timeout.ts';
 import { removeFiles } from './task-directory.ts';
 
 export interface FetchCachesOptions {

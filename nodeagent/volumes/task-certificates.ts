@@ -9,7 +9,7 @@ import { serviceHosts, serviceSigner, taskHost } from '../../api/kinds/tasks/ser
 import type { ProjectedSource } from '../../api/kinds/tasks/task-volumes.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import { readCertificate, renewalMs, validityOf } from '../../api/meta/certificates/certificate.ts';
-import { type IssuedCertificate, requestCertificate } from '../../client/access/requested-certificate.ts';
+import { type IssuedCertificate, requestCertificate } from '../../client/access/certificate-request.ts';
 import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { TaskRecord } from '../task/task-record.ts';

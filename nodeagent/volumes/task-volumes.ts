@@ -10,7 +10,7 @@
 import { chmod, chown, type FileHandle, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { rootCertificates } from '../../api/kinds/names.ts';
-import { parseConfigPins } from '../../api/kinds/tasks/task-settings.ts';
+import { parseConfigPins } from '../../api/kinds/tasks/config-pins.ts';
 import type { Volume, VolumeMount } from '../../api/kinds/tasks/task-volumes.ts';
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import type { NodeFacts } from '../node/node-facts.ts';

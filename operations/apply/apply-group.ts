@@ -4,7 +4,7 @@ import type { Client } from '../../client/client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { type Applied, type ApplySettings, applyTogether } from './apply-objects.ts';
 import { untilServed } from './defined-kinds.ts';
-import { withManifestPosition, type DesiredObject } from './manifest-objects.ts';
+import { type DesiredObject, withManifestPosition } from './manifest-objects.ts';
 
 /** Applies all of the objects or none. An error names the file and line that caused it. */
 export async function applyManifestObjects(

@@ -14,8 +14,8 @@ import {
   clientSideManager,
   needsServer,
   type ServerSide,
-  takeOver,
   serverSideFallback,
+  takeOver,
 } from './server-side-apply.ts';
 import {
   lastAppliedAnnotation,

@@ -8,8 +8,8 @@ import type { Client } from '../../client/client.ts';
 import type { ApiResource } from '../objects/discovery.ts';
 import { schemaReader } from '../objects/documented-schema.ts';
 import { type OpenApiSchema, SchemaReader } from '../objects/openapi-schema.ts';
+import type { FieldType } from './ambiguous-scalars.ts';
 import type { Manifest } from './manifest.ts';
-import type { FieldType } from './meant-texts.ts';
 
 /** Caches the schemas, so that each API version is fetched only once. */
 export class DocumentedTypes {

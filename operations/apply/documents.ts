@@ -18,7 +18,7 @@ import {
   type YAMLMap,
 } from 'yaml';
 import { ApiError } from '../../api/meta/api-error.ts';
-import { isStringInYaml12, kubernetesYaml } from '../../api/meta/yaml-reading.ts';
+import { isStringInYaml12, kubernetesYaml } from '../../api/meta/yaml-options.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { decodeText } from '../../lib/text-encoding.ts';
 import { errorAt, type Place, SourceText } from './source-text.ts';

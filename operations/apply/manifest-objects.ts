@@ -9,10 +9,10 @@ import type { ClusterAccess } from '../objects/cluster-access.ts';
 import type { ApiResource } from '../objects/discovery.ts';
 import { shownName, shownType } from '../objects/resource-names.ts';
 import { checkName } from '../objects/target.ts';
+import { withStringScalars } from './ambiguous-scalars.ts';
 import { definedKind } from './defined-kinds.ts';
 import { DocumentedTypes } from './documented-types.ts';
 import type { Manifest } from './manifest.ts';
-import { withStringScalars } from './meant-texts.ts';
 import { errorAt } from './source-text.ts';
 
 export interface DesiredObject {

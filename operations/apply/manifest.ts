@@ -5,8 +5,8 @@
 import { isAlias, isMap, isNode, isScalar, isSeq, type Node, type Pair, Scalar } from 'yaml';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import { isJsonObject } from '../../lib/json.ts';
+import { metadataFields, withStringScalars } from './ambiguous-scalars.ts';
 import { type SourceDocument as Origin, placeOf, plainValue, readDocuments } from './documents.ts';
-import { metadataFields, withStringScalars } from './meant-texts.ts';
 import { errorAt, type Place } from './source-text.ts';
 
 /** One object of a manifest file, with its source position. */

@@ -3,7 +3,7 @@
  * at startup.
  */
 import { parse, parseDocument, stringify } from 'yaml';
-import { kubernetesYaml } from '../../api/meta/yaml-reading.ts';
+import { kubernetesYaml } from '../../api/meta/yaml-options.ts';
 
 /** Serializes a value as kubectl does, with sorted keys and unindented lists. */
 export function toYaml(value: unknown): string {

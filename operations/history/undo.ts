@@ -10,8 +10,8 @@ import { UsageError } from '../../lib/usage-error.ts';
 import {
   awaitsSettings,
   differInSettingsAlone,
-  type SettingsRestore,
   planSettingsRestore,
+  type SettingsRestore,
 } from '../jobs/job-settings.ts';
 import { isJob } from '../jobs/rollout.ts';
 import type { Located } from '../objects/object-source.ts';

@@ -5,11 +5,11 @@
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { ConfigMap, Job, type Resource, Secret } from '../../api/kinds/resources.ts';
 import {
-  parseConfigPins,
-  settingsAnnotation,
   followedConfigObjects,
   formatConfigPins,
-} from '../../api/kinds/tasks/task-settings.ts';
+  parseConfigPins,
+  settingsAnnotation,
+} from '../../api/kinds/tasks/config-pins.ts';
 import { ApiError, undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Write } from '../../client/client.ts';

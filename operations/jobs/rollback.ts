@@ -9,7 +9,7 @@ import {
   changeCauseAnnotation,
   podHashLabel,
   revisionAnnotation,
-} from '../../api/kinds/workloads/versions.ts';
+} from '../../api/kinds/workloads/revision-labels.ts';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type AnyObject, controllerOf, type KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Patch } from '../../client/client.ts';

@@ -16,7 +16,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { sleep } from '../../lib/clock.ts';
 import { type DrainForecast, forecastDrain } from '../plan/loss-plan.ts';
 import { type CordonResult, setUnschedulable } from './cordon.ts';
-import { replacementProblem } from './stand-ins.ts';
+import { replacementProblem } from './replacements.ts';
 
 export interface DrainRequest {
   node: string;

@@ -5,7 +5,7 @@ import type { KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { collectionPath, objectPath, withQuery } from '../../client/resource-path.ts';
 import { lines } from '../../lib/terminal/lines.ts';
-import { type ObjectQuery, historicalReadParameters } from './object-source.ts';
+import { historicalReadParameters, type ObjectQuery } from './object-source.ts';
 
 export interface TableColumn {
   name: string;

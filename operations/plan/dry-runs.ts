@@ -8,8 +8,8 @@ import { Namespace, PriorityClass, type Resource } from '../../api/kinds/resourc
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
 import type { Client, Draft } from '../../client/client.ts';
 import { type Applied, applyTogether } from '../apply/apply-objects.ts';
-import { withManifestPosition, type DesiredObject } from '../apply/manifest-objects.ts';
-import type { ClusterSnapshot } from '../live-cell.ts';
+import { type DesiredObject, withManifestPosition } from '../apply/manifest-objects.ts';
+import type { ClusterSnapshot } from '../cluster-snapshot.ts';
 
 type Json = Record<string, unknown>;
 

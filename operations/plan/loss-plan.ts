@@ -5,7 +5,7 @@
  */
 
 import { coversLabels } from '../../api/kinds/disruptions/pod-budget-counts.ts';
-import { whyCannotSurge } from '../../api/kinds/disruptions/stand-in.ts';
+import { whyCannotSurge } from '../../api/kinds/disruptions/surge-replacement.ts';
 import { disruptionBudget } from '../../api/kinds/jobs/job-state.ts';
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { isServing, isTerminal } from '../../api/kinds/tasks/task-phase.ts';
@@ -17,12 +17,12 @@ import { unbound } from '../../scheduler/placed-task.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
 import {
-  ifReadable,
   type ClusterSnapshot,
+  ifReadable,
   profileOfScheduler,
   readClusterSnapshot,
   waitingTasks,
-} from '../live-cell.ts';
+} from '../cluster-snapshot.ts';
 import type { WarningHandler } from '../warnings.ts';
 
 export interface LossOptions extends ProfileFlags {

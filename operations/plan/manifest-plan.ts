@@ -49,7 +49,7 @@ import {
   readClusterSnapshot,
   readNamespaces,
   waitingTasks,
-} from '../live-cell.ts';
+} from '../cluster-snapshot.ts';
 import type { WarningHandler } from '../warnings.ts';
 import { DryRuns } from './dry-runs.ts';
 import { plannedClaims } from './planned-claims.ts';

@@ -11,8 +11,8 @@ import { type Job, type Node, type Queue, Task } from '../../api/kinds/resources
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { type KubeObject, keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
+import { assignNodes } from '../../controllers/job/node-assignments.ts';
 import { pinnedToNode } from '../../controllers/job/node-fit.ts';
-import { assignNodes } from '../../controllers/job/places.ts';
 import { taskName } from '../../controllers/job/plan.ts';
 import { factsOf } from '../../controllers/job/task-facts.ts';
 import { taskDraft, templateHash } from '../../controllers/job/task-template.ts';

@@ -4,7 +4,7 @@
  * the current state after each.
  */
 
-import { isLeaving, taskSlotKey, whyCannotSurge } from '../../api/kinds/disruptions/stand-in.ts';
+import { isLeaving, taskSlotKey, whyCannotSurge } from '../../api/kinds/disruptions/surge-replacement.ts';
 import { Job, Task } from '../../api/kinds/resources.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -20,7 +20,7 @@ import {
   planMoves,
   type RebalanceOptions,
 } from '../../scheduler/rebalance/rebalance.ts';
-import { profileOfScheduler, readClusterSnapshot, waitingTasks } from '../live-cell.ts';
+import { profileOfScheduler, readClusterSnapshot, waitingTasks } from '../cluster-snapshot.ts';
 import type { WarningHandler } from '../warnings.ts';
 
 export { type ObjectiveName, objectiveNames } from '../../scheduler/rebalance/rebalance.ts';

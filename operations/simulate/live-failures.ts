@@ -8,7 +8,7 @@ import { undefinedIfNotFound } from '../../api/meta/api-error.ts';
 import type { Client } from '../../client/client.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { seededRandom } from '../../lib/random.ts';
-import { failures } from './chosen-load.ts';
+import { failures } from './select-load.ts';
 
 interface Failing {
   client: Client;

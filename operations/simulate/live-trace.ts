@@ -16,9 +16,9 @@ import { Informer } from '../../client/informer.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { parseNodes, type SimTask } from '../../scheduler/sim/trace.ts';
 import { readTextFile } from '../text-file.ts';
-import { chosenLoad, type LoadChoice } from './chosen-load.ts';
 import { failMachines } from './live-failures.ts';
 import { LiveMeter, type LiveSummary } from './live-meter.ts';
+import { chosenLoad, type LoadChoice } from './select-load.ts';
 
 export interface LiveTraceOptions extends LoadChoice {
   client: Client;

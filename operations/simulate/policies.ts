@@ -7,7 +7,7 @@ import { networkBandwidth } from '../../api/kinds/tasks/bandwidth.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { chooseProfile, type ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { type Load, loads } from '../../scheduler/sim/elastic/loads.ts';
-import { poolsOf, defaultPoolSettings } from '../../scheduler/sim/elastic/machine-kinds.ts';
+import { defaultPoolSettings, poolsOf } from '../../scheduler/sim/elastic/machine-kinds.ts';
 import {
   type LoadStudy,
   type PolicyRow,
@@ -18,12 +18,12 @@ import { parseNodes, rejectUnknownResources, type SimTask } from '../../schedule
 import { readTextFile } from '../text-file.ts';
 import {
   chosenLoad,
+  defaultHours,
   failures,
   type LoadChoice,
-  syntheticLoad,
   type NamedLoad,
-  defaultHours,
-} from './chosen-load.ts';
+  syntheticLoad,
+} from './select-load.ts';
 
 /**
  * Without a trace or a load, the comparison runs every synthetic load, and the mixed load again with machine

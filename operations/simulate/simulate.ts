@@ -15,8 +15,8 @@ import {
   rejectUnknownResources,
   type SimTask,
 } from '../../scheduler/sim/trace.ts';
-import type { TaskHistory } from '../../scheduler/sim/work.ts';
-import { profileOfScheduler, readClusterSnapshot } from '../live-cell.ts';
+import type { TaskHistory } from '../../scheduler/sim/trace-runner.ts';
+import { profileOfScheduler, readClusterSnapshot } from '../cluster-snapshot.ts';
 import { readTextFile } from '../text-file.ts';
 import type { WarningHandler } from '../warnings.ts';
 

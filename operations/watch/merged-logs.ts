@@ -24,8 +24,8 @@ import {
   type LogSource,
   logLines,
   logSources,
-  willNeverStart,
   whenStarted,
+  willNeverStart,
 } from './task-logs.ts';
 
 export interface LogSelection {

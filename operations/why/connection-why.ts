@@ -1,9 +1,9 @@
 /** Explains whether network policies allow a connection between two tasks, and which rule decides. */
 
 import {
+  type ConnectionEndpoint,
   type ConnectionVerdict,
   evaluateConnection,
-  type ConnectionEndpoint,
 } from '../../api/kinds/networking/policies/connection.ts';
 import type { Protocol } from '../../api/kinds/networking/policies/network-policy.ts';
 import { ownAddresses } from '../../api/kinds/networking/policies/peer-groups.ts';

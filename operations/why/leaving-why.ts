@@ -2,12 +2,16 @@
  * Explains, for `gantry why`, why a task is being moved off its node and what the move is waiting for. Pure
  * functions.
  */
-import { isLeaving, isMarkedLeaving, findReplacement } from '../../api/kinds/disruptions/stand-in.ts';
+import {
+  findReplacement,
+  isLeaving,
+  isMarkedLeaving,
+} from '../../api/kinds/disruptions/surge-replacement.ts';
 import type { Task } from '../../api/kinds/resources.ts';
 import { leavingCondition, whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
 import { controllerOf } from '../../api/meta/object-meta.ts';
-import type { ClusterSnapshot } from '../live-cell.ts';
+import type { ClusterSnapshot } from '../cluster-snapshot.ts';
 
 /** Returns a phrase to follow the task's name, or undefined if the task was never marked for a move. */
 export function whyLeaving(task: Task, { jobs, tasks }: ClusterSnapshot, nowMs: number): string | undefined {

@@ -4,7 +4,7 @@ import { conditionOf } from '../../api/meta/conditions.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
 import { type WhyWaiting, whyWaiting } from '../../controllers/queue/why-waiting.ts';
-import { ifReadable } from '../live-cell.ts';
+import { ifReadable } from '../cluster-snapshot.ts';
 import type { WarningHandler } from '../warnings.ts';
 import { readQueueView } from './queue-view.ts';
 

@@ -12,20 +12,20 @@ import type { Clock } from '../../lib/clock.ts';
 import type { RankedNode } from '../../scheduler/core/schedule.ts';
 import type { ProfileFlags } from '../../scheduler/profile-choice.ts';
 import { leaseNameOf, movesAfterMs } from '../../scheduler/scheduler.ts';
-import { WhatIfCluster } from '../../scheduler/what-if/forked-cell.ts';
 import { whyGangPending } from '../../scheduler/what-if/gang-why.ts';
-import {
-  estimateGangStart,
-  longestCompetingDeadlineMs,
-  type StartEstimate,
-  estimateStart,
-  formatStartEstimate,
-} from '../../scheduler/what-if/outlook.ts';
 import { type PlanInput, type PlannedTask, planTasks } from '../../scheduler/what-if/plan-tasks.ts';
 import { whyNoMachine } from '../../scheduler/what-if/pool-why.ts';
 import { whyNoUnit } from '../../scheduler/what-if/reservation-ideas.ts';
+import {
+  estimateGangStart,
+  estimateStart,
+  formatStartEstimate,
+  longestCompetingDeadlineMs,
+  type StartEstimate,
+} from '../../scheduler/what-if/start-estimate.ts';
+import { WhatIfCluster } from '../../scheduler/what-if/what-if-cluster.ts';
 import { type PendingAnalysis, whyPending } from '../../scheduler/what-if/why.ts';
-import { ifReadable, profileOfScheduler, readClusterSnapshot, waitingTasks } from '../live-cell.ts';
+import { ifReadable, profileOfScheduler, readClusterSnapshot, waitingTasks } from '../cluster-snapshot.ts';
 import type { WarningHandler } from '../warnings.ts';
 import { whyLeaving } from './leaving-why.ts';
 

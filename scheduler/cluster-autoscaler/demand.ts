@@ -3,12 +3,12 @@
  * types that can run each group.
  */
 import { hostnameLabel } from '../../api/kinds/names.ts';
-import { classKeyOf } from '../core/cell/class-key.ts';
-import type { NodeFacts } from '../core/cell/node-facts.ts';
-import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import { feasibleSlots } from '../core/schedule.ts';
+import { classKeyOf } from '../core/snapshot/class-key.ts';
+import type { NodeFacts } from '../core/snapshot/node-facts.ts';
+import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
 import { type Cover, coverOf, type Demand, isBetter, type MachineKind } from './machine-cover.ts';
-import type { PlacementSimulation } from './trial.ts';
+import type { PlacementSimulation } from './placement-simulation.ts';
 
 /** The machines that a node pool can still provision. */
 export interface Supply {

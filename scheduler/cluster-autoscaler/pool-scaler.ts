@@ -8,16 +8,16 @@
  * Invariant: each iteration leaves the copy unchanged.
  */
 import { affectsClusterAutoscaling } from '../../api/kinds/scheduling/priority-bands.ts';
-import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Profile } from '../core/profile.ts';
-import { PendingMachines } from './arrivals.ts';
-import type { ClusterCopy } from './cell-fork.ts';
-import { simulatedNode, type Supply } from './demand.ts';
-import { DrainSimulation } from './emptying.ts';
-import { type ScaleUpPlan, planScaleUp } from './growth.ts';
+import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
+import type { ClusterCopy } from './cluster-copy.ts';
+import { type Supply, simulatedNode } from './demand.ts';
+import { DrainSimulation } from './drain-simulation.ts';
+import { PendingMachines } from './pending-machines.ts';
+import { PlacementSimulation } from './placement-simulation.ts';
 import type { Pool, PoolDecision } from './pool.ts';
-import { PlacementSimulation } from './trial.ts';
-import { UnneededMachines } from './unneeded.ts';
+import { planScaleUp, type ScaleUpPlan } from './scale-up.ts';
+import { UnneededMachines } from './unneeded-machines.ts';
 
 export interface ScalingInput {
   pools: readonly Pool[];

@@ -4,7 +4,7 @@ import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import type { Node, NodePool } from '../../api/kinds/resources.ts';
 import { durationMs } from '../../lib/duration.ts';
-import { type NodeFacts, nodeFacts } from '../core/cell/node-facts.ts';
+import { type NodeFacts, nodeFacts } from '../core/snapshot/node-facts.ts';
 
 export interface Pool {
   name: string;

@@ -3,7 +3,7 @@
  * the load returns.
  */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
-import type { ClusterCopy } from './cell-fork.ts';
+import type { ClusterCopy } from './cluster-copy.ts';
 
 const windowMs = 10 * 60_000;
 const counted = ['cpu', 'memory'] as const;

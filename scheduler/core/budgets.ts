@@ -6,8 +6,8 @@
  */
 import { coversLabels } from '../../api/kinds/disruptions/pod-budget-counts.ts';
 import type { PodDisruptionBudget } from '../../api/kinds/resources.ts';
-import type { Resident } from './cell/residents.ts';
-import type { TaskIdentity } from './cell/task-identity.ts';
+import type { Resident } from './snapshot/residents.ts';
+import type { TaskIdentity } from './snapshot/task-identity.ts';
 
 export interface Budget {
   /** The desired number of concurrently running tasks of the job. */

@@ -11,12 +11,12 @@
  * Invariant: `schedule` returns the same decision as scheduleTask.
  */
 
-import { classKeyOf } from './cell/class-key.ts';
-import type { SchedulingTask } from './cell/scheduling-task.ts';
-import type { Snapshot } from './cell/snapshot.ts';
 import { EquivalenceClass } from './equivalence-class.ts';
 import type { Profile } from './profile.ts';
 import { type Decision, scheduleTask } from './schedule.ts';
+import { classKeyOf } from './snapshot/class-key.ts';
+import type { SchedulingTask } from './snapshot/scheduling-task.ts';
+import type { Snapshot } from './snapshot/snapshot.ts';
 
 /** The maximum number of cached equivalence classes. Each uses about 16 bytes per node. */
 const maxClasses = 256;

@@ -5,7 +5,7 @@
  * Invariant: a domain's sum is the total passed to `add` for its eligible nodes, and `least` is the lowest
  * sum of any domain.
  */
-import type { Topology } from './cell/topology.ts';
+import type { Topology } from './snapshot/topology.ts';
 
 export class DomainCounts {
   readonly topology: Topology;

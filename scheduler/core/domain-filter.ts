@@ -6,11 +6,11 @@
  * afterwards.
  */
 
-import type { Resident } from './cell/residents.ts';
-import type { SchedulingTask } from './cell/scheduling-task.ts';
-import type { Snapshot } from './cell/snapshot.ts';
 import type { DomainLedger } from './domain-ledger.ts';
 import type { SlotFilter } from './profile.ts';
+import type { Resident } from './snapshot/residents.ts';
+import type { SchedulingTask } from './snapshot/scheduling-task.ts';
+import type { Snapshot } from './snapshot/snapshot.ts';
 
 export class DomainFilter {
   readonly #plugin: SlotFilter;

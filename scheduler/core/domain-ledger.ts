@@ -6,10 +6,10 @@
  * recount.
  */
 
-import type { Presence } from './cell/presence.ts';
-import type { Snapshot } from './cell/snapshot.ts';
-import type { TaskIdentity } from './cell/task-identity.ts';
 import { DomainCounts } from './domain-counts.ts';
+import type { Presence } from './snapshot/identity-counts.ts';
+import type { Snapshot } from './snapshot/snapshot.ts';
+import type { TaskIdentity } from './snapshot/task-identity.ts';
 
 export interface Dimension {
   topologyKey: string;

@@ -7,22 +7,22 @@
  * read other nodes are evaluated per group of nodes in each decision.
  */
 
-import type { SchedulingTask } from './cell/scheduling-task.ts';
-import type { Snapshot } from './cell/snapshot.ts';
-import type { Topology } from './cell/topology.ts';
 import type { DomainLedger } from './domain-ledger.ts';
+import { closed, GroupRanking, type GroupRules } from './group-ranking.ts';
 import { noBounds, widen } from './normalized-score.ts';
-import { closed, GroupRanking, type GroupRules } from './part-ranking.ts';
 import type { ScoreBounds } from './plugin.ts';
 import {
-  withoutReplacedScorers,
   type SlotFilter,
   type SlotForms,
   type SlotScorer,
   tieBreakerOf,
+  withoutReplacedScorers,
 } from './profile.ts';
 import { nodeValue, type Placement, worthOfTotal } from './schedule.ts';
-import { type ScorePenalty, infeasible, type Ranking, ScoreTree } from './score-tree.ts';
+import { infeasible, type Ranking, type ScorePenalty, ScoreTree } from './score-tree.ts';
+import type { SchedulingTask } from './snapshot/scheduling-task.ts';
+import type { Snapshot } from './snapshot/snapshot.ts';
+import type { Topology } from './snapshot/topology.ts';
 
 interface FilterRule {
   plugin: SlotFilter;

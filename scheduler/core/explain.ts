@@ -3,9 +3,9 @@
  * closest and what it lacks, and a one-line summary for users.
  */
 import { formatAmount } from '../../api/meta/quantity.ts';
-import type { Snapshot } from './cell/snapshot.ts';
 import { absent, feasible, type Rejection, type Shortage } from './plugin.ts';
 import type { FilterStates, Profile } from './profile.ts';
+import type { Snapshot } from './snapshot/snapshot.ts';
 
 export interface Explanation {
   /**

@@ -6,13 +6,13 @@
 import { hostnameLabel } from '../../api/kinds/names.ts';
 import { zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
-import type { SchedulingTask } from './cell/scheduling-task.ts';
-import type { Snapshot } from './cell/snapshot.ts';
-import { selectsItself } from './cell/task-identity.ts';
-import { rackLabel } from './cell/topology.ts';
 import { admitsByAffinity } from './plugins/node-affinity.ts';
 import { admitsByTaints } from './plugins/taint-toleration.ts';
 import { clearable, type PreemptionState } from './preemption.ts';
+import type { SchedulingTask } from './snapshot/scheduling-task.ts';
+import type { Snapshot } from './snapshot/snapshot.ts';
+import { selectsItself } from './snapshot/task-identity.ts';
+import { rackLabel } from './snapshot/topology.ts';
 
 /** A topology domain: the nodes that have this value for the label. */
 export interface Domain {

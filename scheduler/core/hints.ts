@@ -3,11 +3,11 @@
  * that rejected it (kube-scheduler's QueueingHint).
  */
 import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
-import type { SchedulingTask } from './cell/scheduling-task.ts';
-import type { Snapshot } from './cell/snapshot.ts';
 import type { ClusterEvent } from './plugin.ts';
 import { clearable, type PreemptionState } from './preemption.ts';
 import type { Profile } from './profile.ts';
+import type { SchedulingTask } from './snapshot/scheduling-task.ts';
+import type { Snapshot } from './snapshot/snapshot.ts';
 
 interface HintQuery {
   event: ClusterEvent;

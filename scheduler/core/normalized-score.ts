@@ -3,8 +3,8 @@
  * NormalizeScore).
  */
 
-import type { Snapshot } from './cell/snapshot.ts';
 import { feasible, type Plugin, type ScoreBounds } from './plugin.ts';
+import type { Snapshot } from './snapshot/snapshot.ts';
 
 type Normalizing<State> = Required<Pick<Plugin<never, State>, 'scoreSlot' | 'normalize'>>;
 

@@ -12,12 +12,12 @@
  * scans all nodes for every task, which is slower but gives the same decisions.
  */
 import type { Task } from '../../api/kinds/tasks/task.ts';
-import type { NodeChange } from './cell/node-facts.ts';
-import type { SchedulingTask } from './cell/scheduling-task.ts';
-import type { Snapshot } from './cell/snapshot.ts';
-import type { TaskIdentity } from './cell/task-identity.ts';
-import type { Topology } from './cell/topology.ts';
 import type { DomainLedger } from './domain-ledger.ts';
+import type { NodeChange } from './snapshot/node-facts.ts';
+import type { SchedulingTask } from './snapshot/scheduling-task.ts';
+import type { Snapshot } from './snapshot/snapshot.ts';
+import type { TaskIdentity } from './snapshot/task-identity.ts';
+import type { Topology } from './snapshot/topology.ts';
 
 /** The filter result of a node that no filter has rejected so far. */
 export const feasible = 0;

@@ -7,19 +7,19 @@
  * cluster state.
  */
 
-import { classKeyOf } from './cell/class-key.ts';
-import type { Resident } from './cell/residents.ts';
-import type { SchedulingTask } from './cell/scheduling-task.ts';
-import type { Snapshot } from './cell/snapshot.ts';
 import { DomainFilter } from './domain-filter.ts';
 import {
-  type PreemptionCandidate,
   candidateOn,
   compareCandidates,
   hourOf,
+  type PreemptionCandidate,
   type PreemptionState,
 } from './preemption.ts';
 import type { Profile, SlotFilter } from './profile.ts';
+import { classKeyOf } from './snapshot/class-key.ts';
+import type { Resident } from './snapshot/residents.ts';
+import type { SchedulingTask } from './snapshot/scheduling-task.ts';
+import type { Snapshot } from './snapshot/snapshot.ts';
 
 export interface Preemption {
   node: string;

@@ -14,12 +14,12 @@ import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { chooseDevices, type DeviceShares, gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import { hostPortsConflict } from '../../api/kinds/tasks/task-request.ts';
 import { type Budgets, BudgetUse } from './budgets.ts';
-import type { Resident, Residents } from './cell/residents.ts';
-import type { SchedulingTask } from './cell/scheduling-task.ts';
-import type { Snapshot } from './cell/snapshot.ts';
 import type { DomainFilter } from './domain-filter.ts';
 import type { Gangs } from './gangs.ts';
 import { bytesToProvision, diskResource } from './plugins/volume-binding.ts';
+import type { Resident, Residents } from './snapshot/residents.ts';
+import type { SchedulingTask } from './snapshot/scheduling-task.ts';
+import type { Snapshot } from './snapshot/snapshot.ts';
 
 /** A set of preemption victims for one node, and their cost (see `compareCandidates`). */
 export interface PreemptionCandidate {

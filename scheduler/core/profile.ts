@@ -5,7 +5,6 @@
  * Invariant: a decision depends only on the profile's plugins, the snapshot and the task.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
-import type { SchedulingTask } from './cell/scheduling-task.ts';
 import type { Plugin } from './plugin.ts';
 import { balancedAllocation } from './plugins/balanced-allocation.ts';
 import { bestFit } from './plugins/best-fit.ts';
@@ -25,12 +24,13 @@ import { nodeReady } from './plugins/node-ready.ts';
 import { nodeResourcesFit } from './plugins/node-resources-fit.ts';
 import { nodeUnschedulable } from './plugins/node-unschedulable.ts';
 import { prioritySort } from './plugins/priority-sort.ts';
-import { reservedCapacity } from './plugins/reserved-room.ts';
+import { reservedCapacity } from './plugins/reserved-capacity.ts';
 import { schedulingGates } from './plugins/scheduling-gates.ts';
 import { stranding } from './plugins/stranding.ts';
 import { taintToleration } from './plugins/taint-toleration.ts';
 import { topologySpread } from './plugins/topology-spread.ts';
 import { volumeBinding } from './plugins/volume-binding.ts';
+import type { SchedulingTask } from './snapshot/scheduling-task.ts';
 
 export type QueueSort = Plugin & Required<Pick<Plugin, 'queueSort'>>;
 type Gate = Plugin & Required<Pick<Plugin, 'preEnqueue'>>;

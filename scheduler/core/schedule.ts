@@ -8,17 +8,17 @@
  * (node-order.ts), which is by name for the default scheduler.
  */
 
-import type { SchedulingTask } from './cell/scheduling-task.ts';
-import type { Snapshot } from './cell/snapshot.ts';
 import { type Explanation, explainRejections } from './explain.ts';
 import { absent, feasible } from './plugin.ts';
 import {
   type FilterStates,
-  withoutReplacedScorers,
   type Profile,
   tieBreakerOf,
   type WeightedScorer,
+  withoutReplacedScorers,
 } from './profile.ts';
+import type { SchedulingTask } from './snapshot/scheduling-task.ts';
+import type { Snapshot } from './snapshot/snapshot.ts';
 
 export type Decision = Placement | NoPlacement;
 

@@ -1,6 +1,5 @@
 /** Builds a scheduling profile from the options passed to the library's `taskScheduler`. */
 import type { SchedulerPlugin } from '../../client/scheduler-plugin.ts';
-import type { Snapshot } from '../core/cell/snapshot.ts';
 import type { Plugin } from '../core/plugin.ts';
 import { bestFit, type ScoredResource } from '../core/plugins/best-fit.ts';
 import { interTaskAffinity } from '../core/plugins/inter-task-affinity.ts';
@@ -11,6 +10,7 @@ import { nodeUnschedulable } from '../core/plugins/node-unschedulable.ts';
 import { prioritySort } from '../core/plugins/priority-sort.ts';
 import { topologySpread } from '../core/plugins/topology-spread.ts';
 import { type PluginEntry, Profile } from '../core/profile.ts';
+import type { Snapshot } from '../core/snapshot/snapshot.ts';
 import { isolatedPlugin } from '../user-plugins/isolated-plugin.ts';
 
 /**

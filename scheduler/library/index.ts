@@ -12,10 +12,10 @@ export type {
   PluginTask,
   SchedulerPlugin,
 } from '../../client/scheduler-plugin.ts';
+export type { Assigned, Assigned as AssignedTask, Assignment } from './assignments.ts';
 export type { Fitness } from './fitness.ts';
 export type { NodeGroup, ScalingDecision } from './node-groups.ts';
 export { offersOf } from './node-offers.ts';
-export type { Assigned, Assigned as AssignedTask, Assignment } from './port-choice.ts';
 export type { Constraint, TaskRequest } from './task-request.ts';
 export {
   type SchedulingResult,

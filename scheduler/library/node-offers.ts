@@ -4,8 +4,8 @@
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import type { Offer } from '../../client/framework/offer.ts';
-import { type NodeFacts, nodeFacts } from '../core/cell/node-facts.ts';
-import { footprintOf } from '../core/cell/scheduling-task.ts';
+import { type NodeFacts, nodeFacts } from '../core/snapshot/node-facts.ts';
+import { footprintOf } from '../core/snapshot/scheduling-task.ts';
 
 /**
  * Returns one offer per node, with the resources that `tasks` leave free. Skips nodes that are cordoned,

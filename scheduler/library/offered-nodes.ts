@@ -9,8 +9,8 @@ import { hostnameLabel } from '../../api/kinds/names.ts';
 import { addAmounts, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Offer } from '../../client/framework/offer.ts';
 import type { ClusterState } from '../cluster-state.ts';
-import type { NodeFacts } from '../core/cell/node-facts.ts';
-import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
+import type { NodeFacts } from '../core/snapshot/node-facts.ts';
+import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
 
 /** The name of the synthetic resource that counts the ports a node offers or a task needs. */
 export const portCount = 'ports';

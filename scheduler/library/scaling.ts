@@ -4,11 +4,11 @@
  */
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Offer } from '../../client/framework/offer.ts';
-import { planScaleUp } from '../cluster-autoscaler/growth.ts';
-import { PlacementSimulation } from '../cluster-autoscaler/trial.ts';
+import { PlacementSimulation } from '../cluster-autoscaler/placement-simulation.ts';
+import { planScaleUp } from '../cluster-autoscaler/scale-up.ts';
 import type { ClusterState } from '../cluster-state.ts';
-import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Profile } from '../core/profile.ts';
+import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
 import { cooldownMs, decideGroup, isOfGroup, type NodeGroup, type ScalingDecision } from './node-groups.ts';
 import { factsOfMachine, type OfferedNodes, portCount } from './offered-nodes.ts';
 

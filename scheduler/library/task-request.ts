@@ -7,7 +7,7 @@ import type { Task } from '../../api/kinds/tasks/task.ts';
 import type { Affinity, SpreadConstraint } from '../../api/kinds/tasks/task-spec.ts';
 import type { Quantities } from '../../client/framework/offer.ts';
 import { JsonMemo } from '../../lib/memo.ts';
-import { type SchedulingTask, schedulingTask } from '../core/cell/scheduling-task.ts';
+import { type SchedulingTask, schedulingTask } from '../core/snapshot/scheduling-task.ts';
 import { portCount } from './offered-nodes.ts';
 
 export interface TaskRequest {

@@ -13,16 +13,16 @@ import { type Clock, systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Batch } from '../batch.ts';
 import { ClusterState } from '../cluster-state.ts';
-import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
 import type { Explanation } from '../core/explain.ts';
+import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
 import { Decider } from '../decider.ts';
 import { type QueuedTask, SchedulingQueue } from '../queue.ts';
+import { type Assignment, assignmentsOf } from './assignments.ts';
 import { type Fitness, profileFor } from './fitness.ts';
 import { cooldownMs, type NodeGroup, type ScalingDecision } from './node-groups.ts';
 import { OfferedNodes, parseOffer } from './offered-nodes.ts';
-import { type Assignment, assignmentsOf } from './port-choice.ts';
 import { Scaling } from './scaling.ts';
-import { toSchedulingTask, type TaskRequest } from './task-request.ts';
+import { type TaskRequest, toSchedulingTask } from './task-request.ts';
 
 export interface TaskSchedulerOptions {
   /** How to choose among feasible nodes. Defaults to packing by cpu and memory. */

@@ -2,7 +2,7 @@
  * The `even` rebalancing objective: evens out node utilization by moving a task from one of the fullest nodes
  * to an emptier node.
  */
-import type { MoveSimulation, Relocation } from './moving-cell.ts';
+import type { MoveSimulation, Relocation } from './move-simulation.ts';
 import type { Objective } from './objective.ts';
 import { moveApart } from './spread.ts';
 

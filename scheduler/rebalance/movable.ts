@@ -3,7 +3,7 @@
  * functions.
  */
 
-import { isMarkedLeaving, whyCannotSurge } from '../../api/kinds/disruptions/stand-in.ts';
+import { isMarkedLeaving, whyCannotSurge } from '../../api/kinds/disruptions/surge-replacement.ts';
 import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { isServing } from '../../api/kinds/tasks/task-phase.ts';

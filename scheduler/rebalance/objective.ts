@@ -2,7 +2,7 @@
  * The interface for rebalancing objectives. Each objective finds the next moves that improve the cluster
  * toward its goal.
  */
-import type { MoveSimulation, Relocation } from './moving-cell.ts';
+import type { MoveSimulation, Relocation } from './move-simulation.ts';
 
 export interface RebalanceStep {
   /** The moves, in the order in which they have already been applied to the simulation. */

@@ -4,7 +4,7 @@
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Movable } from './movable.ts';
-import type { MoveSimulation, Relocation } from './moving-cell.ts';
+import type { MoveSimulation, Relocation } from './move-simulation.ts';
 import type { Objective, RebalanceStep } from './objective.ts';
 import { moveApart } from './spread.ts';
 

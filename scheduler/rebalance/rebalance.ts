@@ -5,17 +5,17 @@
  * Invariants: a step for one objective never undoes progress on an earlier objective, so planning terminates
  * and nothing remains to do once all moves are made. No task moves twice.
  */
-import { taskSlotKey } from '../../api/kinds/disruptions/stand-in.ts';
+import { taskSlotKey } from '../../api/kinds/disruptions/surge-replacement.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
-import { WhatIfCluster } from '../what-if/forked-cell.ts';
 import type { PlanInput } from '../what-if/plan-tasks.ts';
+import { WhatIfCluster } from '../what-if/what-if-cluster.ts';
 import { even } from './even.ts';
+import { freeCapacityFor } from './free-capacity.ts';
 import { movablesOf } from './movable.ts';
-import { MoveSimulation } from './moving-cell.ts';
+import { MoveSimulation } from './move-simulation.ts';
 import type { Objective, RebalanceStep } from './objective.ts';
 import { pack } from './pack.ts';
-import { freeCapacityFor } from './room.ts';
 import { spread } from './spread.ts';
 
 /** The rebalancing objectives, most important first. `pack` and `even` work against each other. */

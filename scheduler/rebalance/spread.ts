@@ -6,7 +6,7 @@ import { hostnameLabel } from '../../api/kinds/names.ts';
 import { zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { keyOf } from '../../api/meta/object-meta.ts';
 import type { Movable } from './movable.ts';
-import type { MoveSimulation, Relocation } from './moving-cell.ts';
+import type { MoveSimulation, Relocation } from './move-simulation.ts';
 import type { Objective, RebalanceStep } from './objective.ts';
 
 /** The topology levels to spread over. Zones take precedence over nodes. */

@@ -2,7 +2,7 @@
  * Renders simulation samples as an SVG chart or a CSV table: utilization, fragmentation, and the numbers of
  * running and pending tasks.
  */
-import type { Sample } from './cell-meter.ts';
+import type { Sample } from './cluster-meter.ts';
 
 const width = 900;
 const panelHeight = 240;

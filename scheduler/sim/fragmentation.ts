@@ -2,8 +2,8 @@
  * Computes expected GPU fragmentation (see expected-fragmentation.ts) for the GPU study's cluster, in which
  * tasks can require specific GPU models.
  */
-import { ExpectedFragmentation, typicalShares } from '../core/cell/expected-fragmentation.ts';
-import { type GpuCluster, type GpuShape, maxGpus } from './gpu-cell.ts';
+import { ExpectedFragmentation, typicalShares } from '../core/snapshot/expected-fragmentation.ts';
+import { type GpuCluster, type GpuShape, maxGpus } from './gpu-cluster.ts';
 
 export class Fragmentation {
   readonly #shares: readonly (readonly [GpuShape, number])[];

@@ -5,7 +5,7 @@
  */
 import type { Random } from '../../lib/random.ts';
 import { Fragmentation } from './fragmentation.ts';
-import { type GpuCluster, type GpuShape, isShared, kindOf, maxGpus, wholeGpu } from './gpu-cell.ts';
+import { type GpuCluster, type GpuShape, isShared, kindOf, maxGpus, wholeGpu } from './gpu-cluster.ts';
 
 export interface GpuPolicy {
   readonly name: string;

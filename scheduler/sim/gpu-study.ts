@@ -7,8 +7,8 @@
  * scoring every node with about a thirtieth of the work.
  */
 import { type Random, shuffled } from '../../lib/random.ts';
-import { DecisionHash } from '../core/cell/decision-hash.ts';
-import { GpuCluster, type GpuNode, type GpuShape, isShared } from './gpu-cell.ts';
+import { DecisionHash } from '../core/snapshot/decision-hash.ts';
+import { GpuCluster, type GpuNode, type GpuShape, isShared } from './gpu-cluster.ts';
 import type { GpuPolicy } from './gpu-policies.ts';
 
 export interface GpuStudyResult {

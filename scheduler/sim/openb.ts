@@ -3,7 +3,7 @@
  * study. Tasks with equal requests share one shape object.
  */
 import { countOf, parseCsv } from './csv.ts';
-import type { GpuNode, GpuShape } from './gpu-cell.ts';
+import type { GpuNode, GpuShape } from './gpu-cluster.ts';
 
 /** Parses an openb node list. Throws ApiError BadRequest with the number of the invalid line. */
 export function openbNodes(text: string, name: string): GpuNode[] {

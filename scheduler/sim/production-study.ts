@@ -7,10 +7,10 @@ import { defaultScheduler } from '../../api/kinds/names.ts';
 import { Node, Task } from '../../api/kinds/resources.ts';
 import { gpuMilli, wholeDevice } from '../../api/kinds/tasks/devices.ts';
 import { ClusterState } from '../cluster-state.ts';
-import { type SchedulingTask, schedulingTask } from '../core/cell/scheduling-task.ts';
 import { ClassIndex } from '../core/class-index.ts';
 import { Profile } from '../core/profile.ts';
-import type { GpuNode, GpuShape } from './gpu-cell.ts';
+import { type SchedulingTask, schedulingTask } from '../core/snapshot/scheduling-task.ts';
+import type { GpuNode, GpuShape } from './gpu-cluster.ts';
 import type { GpuScheduler } from './gpu-study.ts';
 
 const modelLabel = 'gpu-model';

@@ -2,11 +2,11 @@
  * Replays a trace through the real scheduler (cluster state, queue and decider) on a simulated clock.
  * Deterministic: the same nodes and tasks give the same result and decision hash.
  */
-import { type ClusterObjects, objectsOf } from '../cell-objects.ts';
+import { type ClusterObjects, objectsOf } from '../cluster-objects.ts';
 import { Profile } from '../core/profile.ts';
-import { ClusterMeter, type Sample } from './cell-meter.ts';
+import { ClusterMeter, type Sample } from './cluster-meter.ts';
 import type { SimTask } from './trace.ts';
-import { type TaskHistory, TraceRunner } from './work.ts';
+import { type TaskHistory, TraceRunner } from './trace-runner.ts';
 
 export interface SimResult {
   fates: TaskHistory[];

@@ -4,9 +4,9 @@
  * returns an invalid result is disabled: it no longer filters or scores, and `onFailure` is called.
  */
 import type { PluginAmounts, PluginNode } from '../../client/scheduler-plugin.ts';
-import type { SchedulingTask } from '../core/cell/scheduling-task.ts';
-import type { Snapshot } from '../core/cell/snapshot.ts';
 import { feasible, type Plugin } from '../core/plugin.ts';
+import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
+import type { Snapshot } from '../core/snapshot/snapshot.ts';
 import { type PluginDescription, type PluginSandbox, sandboxErrorMessage } from './plugin-sandbox.ts';
 
 export interface PluginFailure {

@@ -2,7 +2,7 @@
  * Types for the changes that would make a pending task schedulable. An Idea is an untested change, and a
  * Counterfactual is an idea that worked when simulated on a copy of the cluster.
  */
-import type { Assumption } from './forked-cell.ts';
+import type { Assumption } from './what-if-cluster.ts';
 
 /**
  * A one-word category for a suggested change, such as `uncordon`. Plugins choose the categories of their own

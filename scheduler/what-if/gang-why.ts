@@ -5,10 +5,10 @@
  */
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import type { Counterfactual, Idea } from './counterfactual.ts';
-import { WhatIfCluster } from './forked-cell.ts';
 import { nodeIdeas, oneMoreLike } from './node-ideas.ts';
 import { type PlanInput, planTasks } from './plan-tasks.ts';
 import { demandIdeas } from './task-ideas.ts';
+import { WhatIfCluster } from './what-if-cluster.ts';
 import type { PendingAnalysis } from './why.ts';
 
 /** The maximum number of changes to simulate. Each requires scheduling the whole gang. */

@@ -8,8 +8,8 @@ import type { Node, Task } from '../../api/kinds/resources.ts';
 import { isConditionTrue } from '../../api/meta/conditions.ts';
 import { stateTaintPrefix } from '../core/plugins/taint-toleration.ts';
 import type { Idea } from './counterfactual.ts';
-import type { WhatIfCluster } from './forked-cell.ts';
 import { reservationIdeas } from './reservation-ideas.ts';
+import type { WhatIfCluster } from './what-if-cluster.ts';
 
 export function nodeIdeas(cell: WhatIfCluster, task: Task): Idea[] {
   return [

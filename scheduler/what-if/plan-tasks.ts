@@ -6,7 +6,7 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import { splitKey } from '../../api/meta/object-meta.ts';
 import type { Batch } from '../batch.ts';
-import { type ClusterObjects, objectsOf } from '../cell-objects.ts';
+import { type ClusterObjects, objectsOf } from '../cluster-objects.ts';
 import type { Explanation } from '../core/explain.ts';
 import { Profile } from '../core/profile.ts';
 import { SchedulerCore } from '../scheduler-core.ts';

@@ -8,8 +8,8 @@ import { templateNode } from '../../api/kinds/autoscaling/pool-template.ts';
 import type { NodePool, Task } from '../../api/kinds/resources.ts';
 import { affectsClusterAutoscaling } from '../../api/kinds/scheduling/priority-bands.ts';
 import { outageOf } from '../cluster-autoscaler/pool.ts';
-import { formatNameList } from './few-names.ts';
-import { WhatIfCluster } from './forked-cell.ts';
+import { formatNameList } from './name-list.ts';
+import { WhatIfCluster } from './what-if-cluster.ts';
 
 /** Returns a one-sentence autoscaling status for the task, or undefined if the cluster has no node pools. */
 export function whyNoMachine(

@@ -13,7 +13,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { formatAmount } from '../../api/meta/quantity.ts';
 import type { Idea } from './counterfactual.ts';
-import type { WhatIfCluster } from './forked-cell.ts';
+import type { WhatIfCluster } from './what-if-cluster.ts';
 
 export function reservationIdeas({ tasks }: WhatIfCluster, task: Task): Idea[] {
   const reservations = new Map<string, Task[]>();

@@ -5,7 +5,7 @@ import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import { formatAmount, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { Idea } from './counterfactual.ts';
-import type { Assumption, WhatIfCluster } from './forked-cell.ts';
+import type { Assumption, WhatIfCluster } from './what-if-cluster.ts';
 
 type Spec = Task['spec'];
 

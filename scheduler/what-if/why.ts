@@ -6,10 +6,10 @@
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Explanation } from '../core/explain.ts';
 import type { Counterfactual, Idea, IdeaKind } from './counterfactual.ts';
-import type { WhatIfCluster } from './forked-cell.ts';
-import { overcommitIdeas } from './lending-ideas.ts';
 import { nodeIdeas } from './node-ideas.ts';
+import { overcommitIdeas } from './overcommit-ideas.ts';
 import { demandIdeas, requestIdeas } from './task-ideas.ts';
+import type { WhatIfCluster } from './what-if-cluster.ts';
 
 export type PendingAnalysis =
   /** The task fits on this node now, so its scheduler has not processed it yet or is not running. */

@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { Job, Node, Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
-import { type CommandLine, commandLine, type CommandResult } from './command-line.ts';
+import { type CommandLine, type CommandResult, commandLine } from './command-line.ts';
 
 let line: CommandLine;
 beforeAll(async () => {

@@ -2,8 +2,9 @@
  * Returns the revision of the latest write to an API object. The store's own revision is unsuitable, because
  * writing metrics also advances it.
  */
-import { scanPrefix } from '../../api/server/objects/all-under.ts';
+
 import { progressKey, registryPrefix } from '../../api/server/objects/keys.ts';
+import { scanPrefix } from '../../api/server/objects/scan-prefix.ts';
 import type { Store } from '../../api/store/store.ts';
 
 export async function lastWrite(store: Store): Promise<number> {

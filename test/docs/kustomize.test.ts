@@ -11,7 +11,7 @@ import { parseAllDocuments } from 'yaml';
 import { builtinKinds } from '../../api/kinds/registry.ts';
 import { ApiDocuments } from '../../api/server/discovery/api-documents.ts';
 import { KindTable } from '../../api/server/objects/kind-table.ts';
-import { supportedKubectlBinaries, supportedKubectl } from '../kit/kubectl.ts';
+import { supportedKubectl, supportedKubectlBinaries } from '../kit/kubectl.ts';
 import { needs } from '../kit/prerequisites.ts';
 
 const manifests = `

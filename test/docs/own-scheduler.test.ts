@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { ControllerRuntime, Node, Task } from '../../client/index.ts';
 import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
-import { airyScheduler } from '../../docs/examples/own-scheduler.ts';
+import { airyScheduler } from '../../docs/examples/custom-scheduler.ts';
 
 let cluster: TestCluster;
 let runtime: ControllerRuntime;

@@ -9,7 +9,7 @@ import type { Task } from '../../api/kinds/resources.ts';
 import { sleep, systemClock } from '../../lib/clock.ts';
 import { eventually } from '../kit/eventually.ts';
 import { LocalCluster } from './local-cluster.ts';
-import { TerminalSession } from './person-at-terminal.ts';
+import { TerminalSession } from './terminal-session.ts';
 
 const gantryCommand = resolve(import.meta.dirname, '../../gantry');
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-exec-'));

@@ -23,10 +23,10 @@ import {
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { eventually, patience } from '../kit/eventually.ts';
-import { supportedKubectlBinaries, supportedKubectl } from '../kit/kubectl.ts';
+import { supportedKubectl, supportedKubectlBinaries } from '../kit/kubectl.ts';
 import { needs } from '../kit/prerequisites.ts';
 import { LocalCluster } from './local-cluster.ts';
-import { TerminalSession } from './person-at-terminal.ts';
+import { TerminalSession } from './terminal-session.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'gantry-kubectl-streams-'));
 const source = join(scratch, 'blob');

@@ -2,8 +2,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Framework, Namespace, Node, Reservation, Task } from '../../api/kinds/resources.ts';
 import type { Resource } from '../../client/mesos/messages.ts';
-import type { ResponseStream, MesosResponse, MesosRequest } from '../../mesos/http/answer.ts';
-import { encodeResources } from '../../mesos/reservations/reserved-room.ts';
+import type { MesosRequest, MesosResponse, ResponseStream } from '../../mesos/http/response.ts';
+import { encodeResources } from '../../mesos/reservations/reserved-resources.ts';
 import { executorName } from '../../mesos/tasks/executor-draft.ts';
 import { MesosCluster, type TestScheduler } from './mesos-cluster.ts';
 

@@ -17,7 +17,7 @@ import { onClock, type TestCluster, testCluster } from '../../cluster/testing/te
 import { silentLogger } from '../../lib/logger.ts';
 import { seededRandom } from '../../lib/random.ts';
 import type { RoleAccess } from '../../mesos/http/acls.ts';
-import type { ResponseStream, MesosResponse } from '../../mesos/http/answer.ts';
+import type { MesosResponse, ResponseStream } from '../../mesos/http/response.ts';
 import { MesosService, type MesosServiceOptions } from '../../mesos/mesos-service.ts';
 
 export class MesosCluster {

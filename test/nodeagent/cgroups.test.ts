@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { VirtualClock } from '../../lib/clock.ts';
+import { hasSwapAccounting } from '../../nodeagent/cgroup/cgroup-files.ts';
+import type { CreateGroup } from '../../nodeagent/cgroup/cgroup-tools.ts';
 import { CgroupsV1, settingsV1 } from '../../nodeagent/cgroup/cgroups-v1.ts';
 import { CgroupsV2, cpuWeight, settingsV2 } from '../../nodeagent/cgroup/cgroups-v2.ts';
-import { hasSwapAccounting } from '../../nodeagent/cgroup/group-files.ts';
-import type { CreateGroup } from '../../nodeagent/cgroup/group-tools.ts';
 import { patience } from '../kit/eventually.ts';
 
 const limits = { cpuMilli: 300, cpuShares: 1024, memoryBytes: 1048576, pids: 16 };

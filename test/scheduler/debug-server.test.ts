@@ -1,7 +1,7 @@
 /** Tests the scheduler's debug server: metrics, health and recent decisions. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { type DebugServer, serveDebug } from '../../scheduler/debug-server.ts';
-import { SchedulerCluster } from './scheduler-cell.ts';
+import { SchedulerCluster } from './scheduler-cluster.ts';
 
 let cell: SchedulerCluster;
 let debug: DebugServer | undefined;

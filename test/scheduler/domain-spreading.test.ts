@@ -1,11 +1,11 @@
 /** Tests spreading a job's tasks over racks and zones, so that the loss of one domain affects few of them. */
 import { describe, expect, it } from 'vitest';
 import { zoneLabel } from '../../api/kinds/nodes/node-labels.ts';
-import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
-import { rackLabel } from '../../scheduler/core/cell/topology.ts';
 import { ClassIndex } from '../../scheduler/core/class-index.ts';
 import { rankNodes } from '../../scheduler/core/schedule.ts';
-import { CoreCluster, type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
+import { schedulingTask } from '../../scheduler/core/snapshot/scheduling-task.ts';
+import { rackLabel } from '../../scheduler/core/snapshot/topology.ts';
+import { CoreCluster, nodeOf, type TestNodeOptions, type TestTaskOptions, taskOf } from './core-cluster.ts';
 
 const at = (zone: string, rack: string): TestNodeOptions => ({
   labels: { [zoneLabel]: zone, [rackLabel]: rack },

@@ -4,13 +4,13 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/resources.ts';
 import { VirtualClock } from '../../lib/clock.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
-import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { mayBecomeSchedulable } from '../../scheduler/core/hints.ts';
 import { Profile } from '../../scheduler/core/profile.ts';
+import { schedulingTask } from '../../scheduler/core/snapshot/scheduling-task.ts';
 import { Decider } from '../../scheduler/decider.ts';
 import { SchedulingQueue } from '../../scheduler/queue.ts';
-import { nodeOf, taskOf } from './cell.ts';
-import { SchedulerCluster } from './scheduler-cell.ts';
+import { nodeOf, taskOf } from './core-cluster.ts';
+import { SchedulerCluster } from './scheduler-cluster.ts';
 
 const rackLabel = 'topology.kubernetes.io/rack';
 

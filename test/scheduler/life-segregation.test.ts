@@ -1,10 +1,10 @@
 /** Tests placing services and batch tasks on different nodes while capacity allows. */
 import { describe, expect, it } from 'vitest';
-import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { ClassIndex } from '../../scheduler/core/class-index.ts';
 import { Profile, segregatingPlugins } from '../../scheduler/core/profile.ts';
 import { scheduleTask } from '../../scheduler/core/schedule.ts';
-import { CoreCluster, type TestNodeOptions, type TestTaskOptions, taskOf } from './cell.ts';
+import { schedulingTask } from '../../scheduler/core/snapshot/scheduling-task.ts';
+import { CoreCluster, type TestNodeOptions, type TestTaskOptions, taskOf } from './core-cluster.ts';
 
 const service: TestTaskOptions = { restartPolicy: 'Always', requests: { cpu: '500m' } };
 const batch: TestTaskOptions = { restartPolicy: 'Never', requests: { cpu: '500m' } };

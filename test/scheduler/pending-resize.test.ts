@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { footprintOf } from '../../scheduler/core/cell/scheduling-task.ts';
+import { footprintOf } from '../../scheduler/core/snapshot/scheduling-task.ts';
 import { container, task } from '../kit/nodeagent-objects.ts';
 
 const bound = (conditions: object[]) =>

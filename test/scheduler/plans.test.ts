@@ -9,7 +9,7 @@ import { mapConcurrently } from '../../api/server/transactions/concurrency.ts';
 import { type Allocation, readAllocation, sumOf } from '../../api/server/writes/allocation.ts';
 import type { Store, StoreEvent } from '../../api/store/store.ts';
 import type { Plan } from '../../client/client.ts';
-import { SchedulerCluster } from './scheduler-cell.ts';
+import { SchedulerCluster } from './scheduler-cluster.ts';
 
 let cell: SchedulerCluster;
 beforeEach(async () => {

@@ -3,13 +3,13 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { VirtualClock } from '../../lib/clock.ts';
-import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { feasible } from '../../scheduler/core/plugin.ts';
 import { PreemptionIndex } from '../../scheduler/core/preemption-index.ts';
 import { scheduleTask } from '../../scheduler/core/schedule.ts';
+import { schedulingTask } from '../../scheduler/core/snapshot/scheduling-task.ts';
 import { Decider } from '../../scheduler/decider.ts';
 import { SchedulingQueue } from '../../scheduler/queue.ts';
-import { CoreCluster, taskOf } from './cell.ts';
+import { CoreCluster, taskOf } from './core-cluster.ts';
 
 const namesOf = (victims: readonly { key: string }[]): string[] =>
   victims.map(({ key }) => key.replace('default/', '')).sort();

@@ -5,13 +5,13 @@ import { bandOf } from '../../api/kinds/scheduling/priority-bands.ts';
 import { VirtualClock } from '../../lib/clock.ts';
 import type { Batch, Displacement } from '../../scheduler/batch.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
-import { type SchedulingTask, schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { mayBecomeSchedulable } from '../../scheduler/core/hints.ts';
 import { Profile } from '../../scheduler/core/profile.ts';
 import { scheduleTask } from '../../scheduler/core/schedule.ts';
+import { type SchedulingTask, schedulingTask } from '../../scheduler/core/snapshot/scheduling-task.ts';
 import { Decider } from '../../scheduler/decider.ts';
 import { SchedulingQueue } from '../../scheduler/queue.ts';
-import { type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
+import { nodeOf, type TestNodeOptions, type TestTaskOptions, taskOf } from './core-cluster.ts';
 import { anyRelations } from './related-tasks.ts';
 
 type Step =

@@ -4,11 +4,11 @@
  */
 import { describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../lib/clock.ts';
-import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import type { ClusterEvent } from '../../scheduler/core/plugin.ts';
 import { prioritySort } from '../../scheduler/core/plugins/priority-sort.ts';
+import { schedulingTask } from '../../scheduler/core/snapshot/scheduling-task.ts';
 import { type QueuedTask, SchedulingQueue } from '../../scheduler/queue.ts';
-import { type TestTaskOptions, taskOf } from './cell.ts';
+import { type TestTaskOptions, taskOf } from './core-cluster.ts';
 
 const released: ClusterEvent = { type: 'TaskReleased', slot: 0 };
 const added: ClusterEvent = { type: 'NodeAdded', slot: 0 };

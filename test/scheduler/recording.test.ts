@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Profile, spreadingPlugins } from '../../scheduler/core/profile.ts';
 import { recorded, replay } from '../../scheduler/recording.ts';
-import { nodeOf, taskOf } from './cell.ts';
-import { SchedulerCluster } from './scheduler-cell.ts';
+import { nodeOf, taskOf } from './core-cluster.ts';
+import { SchedulerCluster } from './scheduler-cluster.ts';
 
 const profile = new Profile();
 const small = { allocatable: { cpu: '4', memory: '8Gi', pods: '10' } };

@@ -1,6 +1,6 @@
 /** Generators of tasks with inter-task affinity and spread constraints, for the property tests. */
 import fc from 'fast-check';
-import type { TestTaskOptions } from './cell.ts';
+import type { TestTaskOptions } from './core-cluster.ts';
 
 const app = (value: string) => ({ matchLabels: { app: value } });
 const anyApp = fc.constantFrom('a', 'b');

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { Job, PriorityClass, type Task } from '../../api/kinds/resources.ts';
 import { SchedulerCore } from '../../scheduler/scheduler-core.ts';
-import { type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
+import { nodeOf, type TestNodeOptions, type TestTaskOptions, taskOf } from './core-cluster.ts';
 
 const small: TestNodeOptions = { allocatable: { cpu: '2', memory: '4Gi', pods: '1000' } };
 const cpu = (amount: string, priority = 0): TestTaskOptions => ({ requests: { cpu: amount }, priority });

@@ -7,7 +7,7 @@ import type { ResourceList } from '../../api/meta/quantity.ts';
 import type { Client } from '../../client/client.ts';
 import { type TestCluster, testCluster } from '../../cluster/testing/test-cluster.ts';
 import { Scheduler } from '../../scheduler/scheduler.ts';
-import { type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
+import { nodeOf, type TestNodeOptions, type TestTaskOptions, taskOf } from './core-cluster.ts';
 
 const user = { name: 'system:gantry-scheduler', groups: ['system:gantry', 'system:authenticated'] };
 

@@ -9,12 +9,12 @@ import { expect, it } from 'vitest';
 import type { Task } from '../../api/kinds/tasks/task.ts';
 import { VirtualClock } from '../../lib/clock.ts';
 import { ClusterState } from '../../scheduler/cluster-state.ts';
-import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { mayBecomeSchedulable } from '../../scheduler/core/hints.ts';
 import { Profile } from '../../scheduler/core/profile.ts';
+import { schedulingTask } from '../../scheduler/core/snapshot/scheduling-task.ts';
 import { Decider } from '../../scheduler/decider.ts';
 import { SchedulingQueue } from '../../scheduler/queue.ts';
-import { type TestNodeOptions, nodeOf, taskOf } from './cell.ts';
+import { nodeOf, type TestNodeOptions, taskOf } from './core-cluster.ts';
 
 const directory = join(import.meta.dirname, 'transcripts');
 const resources = ['cpu', 'memory', 'pods', 'ephemeral-storage', 'example.com/gpu'];

@@ -9,12 +9,12 @@ import {
   localProvisioner,
   provisionedByAnnotation,
 } from '../../api/kinds/storage/volume-names.ts';
-import { schedulingTask } from '../../scheduler/core/cell/scheduling-task.ts';
 import { ClassIndex } from '../../scheduler/core/class-index.ts';
 import { PreemptionIndex } from '../../scheduler/core/preemption-index.ts';
-import { WhatIfCluster } from '../../scheduler/what-if/forked-cell.ts';
-import { CoreCluster, type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from './cell.ts';
-import { SchedulerCluster } from './scheduler-cell.ts';
+import { schedulingTask } from '../../scheduler/core/snapshot/scheduling-task.ts';
+import { WhatIfCluster } from '../../scheduler/what-if/what-if-cluster.ts';
+import { CoreCluster, nodeOf, type TestNodeOptions, type TestTaskOptions, taskOf } from './core-cluster.ts';
+import { SchedulerCluster } from './scheduler-cluster.ts';
 
 const disk = (amount: string): TestNodeOptions => ({
   allocatable: { cpu: '4', pods: '10', 'ephemeral-storage': amount },

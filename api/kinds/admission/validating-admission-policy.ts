@@ -12,10 +12,10 @@ import { names } from '../names.ts';
 import {
   closedObject,
   conditionsShape,
-  opaqueObject,
   list,
   objectShape,
   oneOf,
+  opaqueObject,
   optional,
   text,
   withDefault,

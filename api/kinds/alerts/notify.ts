@@ -4,7 +4,7 @@
  */
 import type { Static } from 'typebox';
 import { closedObject, count, list, oneOf, optional, text, time, withDefault } from '../shapes.ts';
-import { alertTypes } from './alarm-types.ts';
+import { alertTypes } from './alert-types.ts';
 
 const secretName = (use: string) =>
   optional(text(`The name of a Secret in the same namespace. ${use}`, { minLength: 1, maxLength: 253 }));

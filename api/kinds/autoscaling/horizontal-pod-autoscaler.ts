@@ -9,7 +9,7 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 import { forbidden, requiredValue } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { kindShape } from '../protobuf/message-shape.ts';
+import { kindShape } from '../protobuf/message-schema.ts';
 import {
   type MetricSpec,
   type MetricStatus,
@@ -19,7 +19,7 @@ import {
   type TargetReference,
 } from './metrics.ts';
 import { behaviorCauses } from './scaling-behavior.ts';
-import { type ScalingBehavior, withBehaviorDefaults } from './scaling-rules.ts';
+import { type ScalingBehavior, withBehaviorDefaults } from './scaling-defaults.ts';
 
 export type HorizontalPodAutoscaler = KubeObject & {
   spec: {

@@ -5,7 +5,7 @@
 import type { Cause } from '../../meta/api-error.ts';
 import { requiredValue } from '../causes.ts';
 import { closedObject, count, list, oneOf, optional, quantity } from '../shapes.ts';
-import type { ScalingBehavior, ScalingRules } from './scaling-rules.ts';
+import type { ScalingBehavior, ScalingRules } from './scaling-defaults.ts';
 
 const policyShape = closedObject({
   type: oneOf(

@@ -4,8 +4,8 @@
  */
 import type { Cause } from '../../meta/api-error.ts';
 import { formatAmount, resourceAmounts } from '../../meta/quantity.ts';
+import { sizedResources } from './apply-recommendation.ts';
 import type { JobResources } from './job-sizing.ts';
-import { sizedResources } from './sized-tasks.ts';
 
 type Bounds = Pick<JobResources, 'min' | 'max'>;
 

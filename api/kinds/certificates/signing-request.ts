@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Condition } from '../../meta/conditions.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
-import { messageKind, cellOrNone } from '../stored-only/message-kind.ts';
+import { cellOrNone, messageKind } from '../stored-only/message-kind.ts';
 
 export type SigningRequest = KubeObject & {
   spec: {

@@ -9,8 +9,8 @@
 import { messageOf } from '../../../lib/errors.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import {
-  type CelProgram,
   type CelCompileOptions,
+  type CelProgram,
   compileCel,
   optionalOf,
   type ValueSize,

@@ -10,7 +10,7 @@ import { desiredConcurrency } from '../jobs/job-state.ts';
 import type { Task } from '../tasks/task.ts';
 import { isServing, isTerminal } from '../tasks/task-phase.ts';
 import type { PodDisruptionBudget } from './pod-disruption-budget.ts';
-import { tasksWithReadyReplacement } from './stand-in.ts';
+import { tasksWithReadyReplacement } from './surge-replacement.ts';
 
 export interface PodBudgetCounts {
   currentHealthy: number;

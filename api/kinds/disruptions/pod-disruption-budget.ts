@@ -13,10 +13,10 @@ import {
   conditionsShape,
   count,
   intOrPercent,
-  opaqueObject,
   labelSelectorShape,
   objectShape,
   oneOf,
+  opaqueObject,
   optional,
   withDefault,
 } from '../shapes.ts';

@@ -4,14 +4,14 @@ import { type Cause, causeIf } from '../../meta/api-error.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { backendsCell, certificateCell } from '../services/way-in-columns.ts';
+import { backendsCell, certificateCell } from '../services/ingress-columns.ts';
 import {
   closedObject,
   count,
-  opaqueObject,
   list,
   objectShape,
   oneOf,
+  opaqueObject,
   optional,
   stringMap,
   text,
@@ -25,10 +25,10 @@ import {
   hostname,
   kind,
   objectName,
+  pendingConditions,
   portNumber,
   secretReference,
   sectionName,
-  pendingConditions,
 } from './reference-shapes.ts';
 
 const routeKinds = (description: string) =>

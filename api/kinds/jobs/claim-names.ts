@@ -3,7 +3,7 @@
  * this file without loading the Job schema.
  */
 import type { Volume } from '../tasks/task-volumes.ts';
-import type { Identity } from './task-identity.ts';
+import type { Identity } from './stable-identity.ts';
 
 export function claimNameOf(volume: string, task: string): string {
   return `${volume}-${task}`;

@@ -13,12 +13,11 @@ import { dnsLabelError, labelValueError, qualifiedNameError } from '../../meta/n
 import { notificationsShape, notifyShape } from '../alerts/notify.ts';
 import { notifyCauses } from '../alerts/notify-rules.ts';
 import { recommendationShape, resourcesShape } from '../autoscaling/job-sizing.ts';
-import { withBehaviorDefaults } from '../autoscaling/scaling-rules.ts';
+import { withBehaviorDefaults } from '../autoscaling/scaling-defaults.ts';
 import { sizingCauses, sizingWarnings } from '../autoscaling/sizing-rules.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
-import { names, defaultRunPolicy } from '../names.ts';
+import { defaultRunPolicy, names } from '../names.ts';
 import {
-  withComputedDefault,
   closedObject,
   conditionsShape,
   count,
@@ -30,6 +29,7 @@ import {
   quantities,
   text,
   time,
+  withComputedDefault,
   withDefault,
 } from '../shapes.ts';
 import { rateWarnings } from '../tasks/bandwidth.ts';
@@ -47,13 +47,13 @@ import {
   reservationLabel,
 } from './job-labels.ts';
 import { scaleCauses, scaleShape, scaleStatusShape, scaleWarnings } from './job-scale.ts';
-import { isFinished, isWorkQueue, readiness, defaultBackoffLimit, desiredTaskCount } from './job-state.ts';
+import { defaultBackoffLimit, desiredTaskCount, isFinished, isWorkQueue, readiness } from './job-state.ts';
 import { typeCauses } from './job-types.ts';
 import { templateShape, templatesOf, updateCauses, updateShape } from './job-update.ts';
-import { identityCauses, identityShape } from './task-identity.ts';
+import { identityCauses, identityShape } from './stable-identity.ts';
 
 export { jobNameLabel, maxJobNameLength, taskIndexLabel, templateHashLabel } from './job-labels.ts';
-export { isFinished, desiredTaskCount as wantedTasks };
+export { desiredTaskCount as wantedTasks, isFinished };
 
 const disruptionShape = closedObject(
   {

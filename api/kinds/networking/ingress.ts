@@ -9,8 +9,8 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 import { requiredValue } from '../causes.ts';
 import { certificateStatusAnnotation } from '../certificates/certificate-names.ts';
 import { names } from '../names.ts';
-import { backendsCell, certificateCell, problemsCell } from '../services/way-in-columns.ts';
-import { messageKind, cellOrNone } from '../stored-only/message-kind.ts';
+import { backendsCell, certificateCell, problemsCell } from '../services/ingress-columns.ts';
+import { cellOrNone, messageKind } from '../stored-only/message-kind.ts';
 import { ingressClassAnnotation } from './ingress-names.ts';
 
 export interface IngressBackend {

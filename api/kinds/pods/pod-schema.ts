@@ -7,7 +7,6 @@ import type { Condition } from '../../meta/conditions.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
 import { absentMeans, objectShape, withDefault } from '../shapes.ts';
-import { unsupportedVolumeTypes } from '../tasks/foreign-volumes.ts';
 import {
   type ContainerStatus,
   type TaskSpec,
@@ -15,6 +14,7 @@ import {
   taskSpecShape,
   taskStatusShape,
 } from '../tasks/task-schema.ts';
+import { unsupportedVolumeTypes } from '../tasks/unsupported-volumes.ts';
 
 export interface Pod extends KubeObject {
   spec: Omit<TaskSpec, 'job' | 'index' | 'attempt' | 'runPolicy'> & {

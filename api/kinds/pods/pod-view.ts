@@ -11,9 +11,9 @@ import type { View } from '../define-kind.ts';
 import { apiVersionOf, names, podAnnotation } from '../names.ts';
 import { withApiAccess, withoutApiAccess } from './api-access.ts';
 import { withContainerDefaults, withoutContainerDefaults } from './container-defaults.ts';
-import { computeDifference, applyDifference } from './difference.ts';
+import { applyDifference, computeDifference } from './difference.ts';
 import { shownOwners, storedOwners } from './pod-owner.ts';
-import { unsupportedPodVolumeTypes, taskOnlyFields, taskSpecSchema } from './pod-schema.ts';
+import { taskOnlyFields, taskSpecSchema, unsupportedPodVolumeTypes } from './pod-schema.ts';
 import { podStatus, taskStatus } from './pod-status.ts';
 
 type Json = Record<string, unknown>;

@@ -16,9 +16,9 @@ import { addedGateCauses, validateTemplateSpec } from '../tasks/task-spec.ts';
 import { specWarnings } from '../tasks/task-warnings.ts';
 import { podColumns } from './pod-columns.ts';
 import { defaultPodSpec } from './pod-defaults.ts';
-import { fieldsWithoutEffect, forbiddenFieldCauses } from './pod-refusals.ts';
 import { type Pod, podSchema } from './pod-schema.ts';
-import { withoutPodViewDefaults, withPodViewDefaults, asTaskSpec, podView } from './pod-view.ts';
+import { asTaskSpec, podView, withoutPodViewDefaults, withPodViewDefaults } from './pod-view.ts';
+import { fieldsWithoutEffect, forbiddenFieldCauses } from './unsupported-fields.ts';
 
 /** The cast is safe because the Task strategy reads only fields that are the same in a Task and a Pod. */
 const { strategy } = taskKind as KindDefinition<Pod>;

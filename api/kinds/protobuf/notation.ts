@@ -1,6 +1,6 @@
 /**
  * Parses a compact notation for Kubernetes protobuf messages. The API server uses it to decode request bodies
- * (api/server/protobuf), and simple kinds derive their schema from it (message-shape.ts).
+ * (api/server/protobuf), and simple kinds derive their schema from it (message-schema.ts).
  *
  * A field is written as its number, JSON name and type (text by default), with these markers:
  *   T[]      a list of T

@@ -8,7 +8,7 @@ import type { KubeObject } from '../../meta/object-meta.ts';
 import { parseQuantity, type ResourceList } from '../../meta/quantity.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { kindShape } from '../protobuf/message-shape.ts';
+import { kindShape } from '../protobuf/message-schema.ts';
 
 export interface LimitRangeItem {
   type: string;

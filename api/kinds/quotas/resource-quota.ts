@@ -7,7 +7,7 @@ import type { ResourceList } from '../../meta/quantity.ts';
 import { unsupported } from '../causes.ts';
 import { ageColumn, type Column, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { kindShape } from '../protobuf/message-shape.ts';
+import { kindShape } from '../protobuf/message-schema.ts';
 
 export interface QuotaScope {
   scopeName: string;

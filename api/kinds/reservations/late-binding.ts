@@ -5,7 +5,7 @@
 
 import { gpuMilli } from '../tasks/devices.ts';
 import { claimKeysOf } from '../tasks/task-references.ts';
-import { taskRequests, requestsDynamicPort } from '../tasks/task-request.ts';
+import { requestsDynamicPort, taskRequests } from '../tasks/task-request.ts';
 import type { Task } from '../tasks/task-schema.ts';
 import { reservationFor } from './reservation-units.ts';
 

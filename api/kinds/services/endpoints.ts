@@ -9,7 +9,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { kindShape } from '../protobuf/message-shape.ts';
+import { kindShape } from '../protobuf/message-schema.ts';
 
 export interface EndpointAddress {
   ip: string;

@@ -4,7 +4,7 @@
  * requires more than permission to write Services.
  *
  * Invariant: external IPs take effect only with the condition below, which the API server sets if the writer
- * may use all of them (api/server/admission/external-addresses.ts). Earlier versions stored them for any
+ * may use all of them (api/server/admission/external-ips.ts). Earlier versions stored them for any
  * user, because they had no effect.
  */
 

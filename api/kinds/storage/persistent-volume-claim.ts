@@ -13,11 +13,11 @@ import { names } from '../names.ts';
 import {
   closedObject,
   conditionsShape,
-  opaqueObject,
   labelSelectorShape,
   list,
   objectShape,
   oneOf,
+  opaqueObject,
   optional,
   quantities,
   stringMap,

@@ -13,19 +13,19 @@ import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   closedObject,
-  opaqueObject,
   list,
   objectReferenceShape,
   objectShape,
   oneOf,
+  opaqueObject,
   optional,
   quantities,
   text,
   time,
   withDefault,
 } from '../shapes.ts';
-import { unsupportedVolumeTypes } from '../tasks/foreign-volumes.ts';
 import { nodeSelectorTermsShape } from '../tasks/task-affinity.ts';
+import { unsupportedVolumeTypes } from '../tasks/unsupported-volumes.ts';
 import { accessModesShape, shortModes, storageCauses, volumeModeShape } from './persistent-volume-claim.ts';
 import { nodeOfVolume, volumeProtection } from './volume-names.ts';
 

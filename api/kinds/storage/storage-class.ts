@@ -6,10 +6,10 @@ import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
 import {
   flag,
-  opaqueObject,
   list,
   objectShape,
   oneOf,
+  opaqueObject,
   optional,
   stringMap,
   text,

@@ -5,7 +5,7 @@
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { names } from '../names.ts';
-import { messageKind, cellOrNone } from './message-kind.ts';
+import { cellOrNone, messageKind } from './message-kind.ts';
 
 interface FlowSchema extends KubeObject {
   spec: {

@@ -12,7 +12,7 @@ import {
   type Strategy,
 } from '../define-kind.ts';
 import type { KindNames } from '../names.ts';
-import { kindShape } from '../protobuf/message-shape.ts';
+import { kindShape } from '../protobuf/message-schema.ts';
 
 interface MessageKind<T extends KubeObject> extends Strategy<T> {
   description: string;

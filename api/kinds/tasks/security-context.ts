@@ -5,7 +5,7 @@
 import Type, { type Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { choice, closedObject, count, flag, oneOf, optional, text } from '../shapes.ts';
-import { allCapabilities, capabilityName, capabilityNames } from './linux-names.ts';
+import { allCapabilities, capabilityName, capabilityNames } from './capabilities-and-signals.ts';
 
 const seccompShape = closedObject(
   {

@@ -9,7 +9,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import { dnsLabelError } from '../../meta/names.ts';
 import { forbidden, requiredValue } from '../causes.ts';
 import { closedObject, count, list, oneOf, optional, text, withDefault } from '../shapes.ts';
-import { stopSignal } from './linux-names.ts';
+import { stopSignal } from './capabilities-and-signals.ts';
 
 export const portReference = Type.Unsafe<number | string>({
   anyOf: [{ type: 'integer', minimum: 1, maximum: 65535 }, { type: 'string' }],

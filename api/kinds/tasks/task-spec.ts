@@ -34,14 +34,14 @@ import {
   validateContainer,
   validateInitContainer,
 } from './task-container.ts';
+import { taskNameFields, validateTaskNames } from './task-dns.ts';
 import type { ResourceFieldRef } from './task-downward.ts';
-import { taskNameFields, validateTaskNames } from './task-names.ts';
 import {
-  hostPortsConflict,
   hostPortKey,
+  hostPortsConflict,
   isNodePort,
-  taskRequests,
   requestsDynamicPort,
+  taskRequests,
 } from './task-request.ts';
 import { validateContainerFiles, validateVolumes, volumeShape } from './task-volumes.ts';
 import { type SpreadConstraint, spreadConstraintsShape, validateSpread } from './topology-spread.ts';

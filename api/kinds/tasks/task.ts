@@ -12,10 +12,10 @@ import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names, podAnnotation } from '../names.ts';
 import { rateWarnings } from './bandwidth.ts';
 import {
-  preserveReadinessGates,
-  preserveLeavingCondition,
   commonSpec,
   immutableSpec,
+  preserveLeavingCondition,
+  preserveReadinessGates,
 } from './task-changes.ts';
 import { validateEphemeral } from './task-ephemeral.ts';
 import { isTerminal, type TaskPhase, taskPhases, taskTransitions, whyNotRunning } from './task-phase.ts';

@@ -8,7 +8,7 @@ import type { Cause } from '../../meta/api-error.ts';
 import { controllerOf } from '../../meta/object-meta.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { names } from '../names.ts';
-import { count, opaqueObject, objectShape, optional } from '../shapes.ts';
+import { count, objectShape, opaqueObject, optional } from '../shapes.ts';
 
 const description = 'A ControllerRevision is a revision of a workload, retained for rollback.';
 

@@ -11,11 +11,11 @@ import { names } from '../names.ts';
 import { closedObject, count, intOrPercent, objectShape, optional, withDefault } from '../shapes.ts';
 import { availabilityFields, conditionsOfWorkload, podColumnsOf, updateTypeShape } from './columns.ts';
 import {
-  restartPolicyCauses,
   defaultPodTemplate,
   type PodTemplate,
   podTemplateCauses,
   podTemplateShape,
+  restartPolicyCauses,
   selectorCauses,
   selectorShape,
 } from './pod-template.ts';

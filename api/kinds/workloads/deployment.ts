@@ -19,11 +19,11 @@ import {
 } from '../shapes.ts';
 import { availabilityFields, conditionsOfWorkload, podColumnsOf } from './columns.ts';
 import {
-  restartPolicyCauses,
   defaultPodTemplate,
   type PodTemplate,
   podTemplateCauses,
   podTemplateShape,
+  restartPolicyCauses,
   selectorCauses,
   selectorShape,
 } from './pod-template.ts';

@@ -4,7 +4,7 @@ import type { TObject, TSchema } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';
 import { type LabelSelector, matchesLabels, requirementsOf } from '../../meta/label-selector.ts';
 import { withClaims } from '../jobs/claim-names.ts';
-import type { Identity } from '../jobs/task-identity.ts';
+import type { Identity } from '../jobs/stable-identity.ts';
 import { defaultPodSpec } from '../pods/pod-defaults.ts';
 import { type Pod, podSchema } from '../pods/pod-schema.ts';
 import { asTaskSpec } from '../pods/pod-view.ts';

@@ -10,11 +10,11 @@ import { names } from '../names.ts';
 import { closedObject, objectShape } from '../shapes.ts';
 import { podColumnsOf } from './columns.ts';
 import {
-  restartPolicyCauses,
   defaultPodTemplate,
   type PodTemplate,
   podTemplateCauses,
   podTemplateShape,
+  restartPolicyCauses,
   selectorCauses,
   selectorShape,
 } from './pod-template.ts';

@@ -7,12 +7,12 @@ import { names } from '../names.ts';
 import { atomic, closedObject, objectShape, optional, stringMap } from '../shapes.ts';
 import { containerColumns, selectorColumn } from './columns.ts';
 import {
-  restartPolicyCauses,
   defaultPodTemplate,
   labelCauses,
   type PodTemplate,
   podTemplateCauses,
   podTemplateShape,
+  restartPolicyCauses,
 } from './pod-template.ts';
 import {
   type ReplicaStatus,

@@ -11,8 +11,8 @@ import { dnsLabelError } from '../../meta/names.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { forbidden, unsupported } from '../causes.ts';
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
-import { claimRetentionFields, claimTemplateCauses, type Identity } from '../jobs/task-identity.ts';
-import { names, runPolicyAnnotation, defaultRunPolicy } from '../names.ts';
+import { claimRetentionFields, claimTemplateCauses, type Identity } from '../jobs/stable-identity.ts';
+import { defaultRunPolicy, names, runPolicyAnnotation } from '../names.ts';
 import {
   closedObject,
   count,
@@ -29,10 +29,10 @@ import { claimSpecShape, claimStatusShape } from '../storage/persistent-volume-c
 import { runPolicies } from '../tasks/run-policy.ts';
 import { availabilityFields, conditionsOfWorkload, podColumnsOf, updateTypeShape } from './columns.ts';
 import {
-  restartPolicyCauses,
   defaultPodTemplate,
   type PodTemplate,
   podTemplateShape,
+  restartPolicyCauses,
   selectorCauses,
   selectorShape,
   templateCauses,

@@ -3,7 +3,7 @@
  * it for TLS, and the reference must be permitted (same namespace or a ReferenceGrant).
  */
 import { gatewayController } from '../../kinds/gateways/gateway-names.ts';
-import { certificatesNamedBy } from '../../kinds/gateways/granted.ts';
+import { certificatesNamedBy } from '../../kinds/gateways/reference-checks.ts';
 import { names } from '../../kinds/names.ts';
 import type { Gateway, GatewayClass, ReferenceGrant } from '../../kinds/resources.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';

@@ -6,10 +6,10 @@
 
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';
 import { systemNamespace } from '../../kinds/names.ts';
+import { parseConfigPins } from '../../kinds/tasks/config-pins.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal, type TaskPhase } from '../../kinds/tasks/task-phase.ts';
 import { taskReferences } from '../../kinds/tasks/task-references.ts';
-import { parseConfigPins } from '../../kinds/tasks/task-settings.ts';
 import type { KindTable } from '../objects/kind-table.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 

@@ -5,9 +5,9 @@
 
 import { type KindNames, names } from '../../kinds/names.ts';
 import {
+  builtInIngressClass,
   defaultIngressClassAnnotation,
   ingressClassAnnotation,
-  builtInIngressClass,
 } from '../../kinds/networking/ingress-names.ts';
 import type { Ingress } from '../../kinds/resources.ts';
 import type { PersistentVolumeClaim } from '../../kinds/storage/persistent-volume-claim.ts';

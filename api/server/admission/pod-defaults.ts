@@ -5,7 +5,7 @@
 
 import { defaultAccount, hostnameLabel, names, taskNetworksCondition } from '../../kinds/names.ts';
 import type { Node } from '../../kinds/nodes/node.ts';
-import { withUnsupportedFieldGates } from '../../kinds/pods/pod-refusals.ts';
+import { withUnsupportedFieldGates } from '../../kinds/pods/unsupported-fields.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';

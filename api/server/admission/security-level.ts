@@ -7,7 +7,7 @@
  * require a task to explicitly disable privilege escalation or set a seccomp profile, because both are the
  * defaults in Gantry.
  */
-import { capabilityName } from '../../kinds/tasks/linux-names.ts';
+import { capabilityName } from '../../kinds/tasks/capabilities-and-signals.ts';
 import type { TaskSpec } from '../../kinds/tasks/task.ts';
 import type { Container } from '../../kinds/tasks/task-spec.ts';
 import type { Cause } from '../../meta/api-error.ts';

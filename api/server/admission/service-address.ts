@@ -21,7 +21,7 @@ import type { AnyObject } from '../../meta/object-meta.ts';
 import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { invalidError } from '../schema/field-errors.ts';
-import { admitExternalAddresses } from './external-addresses.ts';
+import { admitExternalAddresses } from './external-ips.ts';
 import { needsNodePortAllocation, withNodePorts } from './node-ports.ts';
 
 /**

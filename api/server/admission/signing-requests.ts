@@ -3,11 +3,11 @@
  * permission on the signer to approve or sign a request.
  */
 import {
-  privilegedGroups,
   forbiddenGroup,
   kubernetesSigners,
-  verifiedHosts,
+  privilegedGroups,
   setVerifiedHosts,
+  verifiedHosts,
 } from '../../kinds/certificates/signers.ts';
 import type { SigningRequest } from '../../kinds/certificates/signing-request.ts';
 import { names } from '../../kinds/names.ts';

@@ -18,7 +18,7 @@ import { decodeJson, maxBodyBytes } from '../http/decode-body.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
 import { PortSocket } from '../streams/port-socket.ts';
 import { WebSocketStream } from '../streams/web-socket-stream.ts';
-import { pickServiceBackend, openPort, type TaskAccess } from './task-ports.ts';
+import { openPort, pickServiceBackend, type TaskAccess } from './task-ports.ts';
 
 const maxShownBytes = 1000;
 

@@ -16,10 +16,10 @@ import type { AggregatedOpenApi } from '../discovery/openapi-v2-json.ts';
 import { sameJson } from '../objects/object-bytes.ts';
 import { ensureObject } from '../reconcilers/bootstrap.ts';
 import type { Change } from '../writes/proposal.ts';
+import { aggregatedResources } from './aggregated-resources.ts';
 import { checkServer, localCondition, readOpenApi } from './availability.ts';
-import { aggregatedResources } from './foreign-kinds.ts';
 import { publishFrontProxy } from './front-proxy.ts';
-import { readService } from './pass-on.ts';
+import { readService } from './proxy.ts';
 
 const intervalMs = 30_000;
 /** The Kubernetes label that marks APIServices that the API server creates automatically. */

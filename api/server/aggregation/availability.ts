@@ -13,8 +13,8 @@ import type { Backend } from '../call.ts';
 import type { AggregatedOpenApi } from '../discovery/openapi-v2-json.ts';
 import { decodeJson, maxBodyBytes } from '../http/decode-body.ts';
 import { componentNames, groupNames } from '../user.ts';
-import { type ResourceList, resourceListOf } from './foreign-kinds.ts';
-import { proxyToAggregatedServer } from './pass-on.ts';
+import { type ResourceList, resourceListOf } from './aggregated-resources.ts';
+import { proxyToAggregatedServer } from './proxy.ts';
 
 const timeoutMs = 5000;
 const self = { name: componentNames.apiServer, groups: [groupNames.masters, groupNames.authenticated] };

@@ -6,7 +6,7 @@
 import type { BackupEntry } from '../../meta/backup-file.ts';
 import type { Store } from '../../store/store.ts';
 import { versionPrefix } from '../objects/keys.ts';
-import { readVersion, historyRetentionSeconds } from '../writes/versions.ts';
+import { historyRetentionSeconds, readVersion } from '../writes/versions.ts';
 
 const bytesAtOnce = 512 * 1024;
 const putsAtOnce = 100;

@@ -28,7 +28,6 @@ import {
   type AllocationRecord,
   allocationWrite,
   diskResource,
-  whyNotFitting,
   type NodeSpace,
   type PlannedRecord,
   readAllocation,
@@ -36,10 +35,11 @@ import {
   type TaskAllocation,
   takenBy,
   taskAllocation,
+  whyNotFitting,
   withDevices,
 } from '../writes/allocation.ts';
-import { withAllocatedPorts } from '../writes/allotted-ports.ts';
-import { takenWithUnit, unitFor } from '../writes/unit-room.ts';
+import { withAllocatedPorts } from '../writes/host-port-allocation.ts';
+import { takenWithUnit, unitFor } from '../writes/reservation-units.ts';
 import { ClaimPlan, ClaimSnapshots, type TaskClaims } from './bind-claims.ts';
 
 export interface BindRequest {

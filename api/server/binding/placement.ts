@@ -12,7 +12,7 @@ import type { Call } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { conflict } from '../objects/object-lifecycle.ts';
 import type { Placement } from '../writes/allocated-writes.ts';
-import { whyNotFitting, sumOf, taskAllocation } from '../writes/allocation.ts';
+import { sumOf, taskAllocation, whyNotFitting } from '../writes/allocation.ts';
 import { nodeSupplyOf } from './bind-transaction.ts';
 
 /**

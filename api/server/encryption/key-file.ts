@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { open, readFile, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { ApiError } from '../../meta/api-error.ts';
-import { keyBytes, type SecretKey, secretKey } from './sealed-value.ts';
+import { keyBytes, type SecretKey, secretKey } from './encrypted-value.ts';
 
 const head =
   '# Keys that the Secrets of this cluster are encrypted with. Whoever loses this file loses the Secrets.\n';

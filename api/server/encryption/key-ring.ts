@@ -5,8 +5,8 @@
  * Invariant: a key is written to the key file before it encrypts anything.
  */
 import { type Clock, systemClock } from '../../../lib/clock.ts';
+import { newSecretKey, type SecretKey } from './encrypted-value.ts';
 import { readKeyFile, writeKeyFile } from './key-file.ts';
-import { newSecretKey, type SecretKey } from './sealed-value.ts';
 
 /** Fetches the encryption keys of all reachable API servers. Unreachable servers are skipped. */
 export type FetchPeerKeys = () => Promise<readonly SecretKey[]>;

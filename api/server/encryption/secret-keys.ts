@@ -10,14 +10,14 @@ import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import { names, systemNamespace } from '../../kinds/names.ts';
 import { ApiError } from '../../meta/api-error.ts';
-import { encryptionKeyIdOf } from '../../meta/sealing-key.ts';
+import { encryptionKeyIdOf } from '../../meta/encryption-header.ts';
 import type { KeyValue } from '../../store/store.ts';
-import { scanPrefix } from '../objects/all-under.ts';
 import { apiServerPrefix, storeKey } from '../objects/keys.ts';
+import { scanPrefix } from '../objects/scan-prefix.ts';
+import { type EncryptedStore, secretPrefixes } from './encrypted-store.ts';
+import type { SecretKey } from './encrypted-value.ts';
 import { parseKeys } from './key-file.ts';
 import type { KeyRing } from './key-ring.ts';
-import { type EncryptedStore, secretPrefixes } from './sealed-store.ts';
-import type { SecretKey } from './sealed-value.ts';
 
 export const secretKeysPath = '/secret-keys';
 const intervalMs = 3_600_000;

@@ -5,7 +5,7 @@
  * Invariant: the parser never receives text that would take more than a fraction of a second to parse.
  */
 import { ApiError } from '../../meta/api-error.ts';
-import { octals } from '../../meta/yaml-reading.ts';
+import { octals } from '../../meta/yaml-options.ts';
 import { decodeJson, maxDepth } from './decode-body.ts';
 
 export const yamlMediaType = 'application/yaml';

@@ -12,13 +12,13 @@ import type { Validity } from '../../meta/certificates/certificate.ts';
 import { ClientConnections, certificateOf } from '../../meta/certificates/client-connections.ts';
 import { groupNames } from '../user.ts';
 import { SharedChunks } from './chunked-coding.ts';
-import { peerValidity, clientCertificateProblem } from './client-certificate.ts';
+import { clientCertificateProblem, peerValidity } from './client-certificate.ts';
 import { ConnectionTable } from './connection-table.ts';
 import { maxBodyBytes } from './decode-body.ts';
-import { ResponseWriter } from './patient-writer.ts';
 import type { ApiRequest, ApiResponse } from './request.ts';
+import { ResponseWriter } from './response-writer.ts';
 import { extractProtocolToken } from './token-protocol.ts';
-import { UpgradeHandler, type StreamLimits } from './upgrade.ts';
+import { type StreamLimits, UpgradeHandler } from './upgrade.ts';
 
 export interface ListenOptions {
   /** Addresses to bind; the same port on each. */

@@ -4,8 +4,8 @@
  */
 
 import type { ClientCertificate } from '../../meta/certificates/client-connections.ts';
-import type { MessageBoundary } from '../streams/message-answer.ts';
 import type { AgentSide } from '../streams/transport.ts';
+import type { MessageBoundary } from '../streams/websocket-response.ts';
 import type { User } from '../user.ts';
 
 export interface ApiRequest {

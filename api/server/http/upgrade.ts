@@ -14,7 +14,6 @@ import { keepAlive } from '../../../lib/keep-alive.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { maxFrameBytes, socketOptions } from '../../meta/streams/stream-channels.ts';
 import { upgradeErrorResponse } from '../../meta/streams/stream-requests.ts';
-import { negotiateFraming, sendResponseMessages } from '../streams/message-answer.ts';
 import { type RelayOptions, relay } from '../streams/relay.ts';
 import { SpdyChannels } from '../streams/spdy-channels.ts';
 import { SpdyPorts } from '../streams/spdy-ports.ts';
@@ -22,6 +21,7 @@ import { SpdySession } from '../streams/spdy-session.ts';
 import type { SpdyStream } from '../streams/spdy-stream.ts';
 import type { AgentSide } from '../streams/transport.ts';
 import { WebSocketStream } from '../streams/web-socket-stream.ts';
+import { negotiateFraming, sendResponseMessages } from '../streams/websocket-response.ts';
 import type { ApiRequest, ApiResponse } from './request.ts';
 
 export interface Upgrade {

@@ -5,7 +5,7 @@ import type { JournalEntry } from '../../kinds/history/journal-entry.ts';
 import { queueLabel } from '../../kinds/jobs/job-labels.ts';
 import { names } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
-import { accountedResources } from '../../kinds/tasks/task-account.ts';
+import { accountedResources } from '../../kinds/tasks/task-accounting.ts';
 import { isTerminal, leavingCondition } from '../../kinds/tasks/task-phase.ts';
 import { conditionOf } from '../../meta/conditions.ts';
 import { type AnyObject, timestamp } from '../../meta/object-meta.ts';

@@ -8,15 +8,15 @@
 import { Loop } from '../../../lib/loop.ts';
 import { type MeasurementScope, measurementScopes } from '../../kinds/history/measurements.ts';
 import type { Backend } from '../call.ts';
-import { scanPrefix } from '../objects/all-under.ts';
 import { progressKey } from '../objects/keys.ts';
+import { scanPrefix } from '../objects/scan-prefix.ts';
 import { Expiry } from '../transactions/expiry.ts';
 import type { WriteStore } from '../transactions/transaction-batcher.ts';
 import {
   type Block,
   decodeBlock,
-  encodeBlock,
   downsample,
+  encodeBlock,
   type Measured,
   type Sample,
   withSample,

@@ -4,8 +4,8 @@
  */
 import type { MeasurementScope } from '../../kinds/history/measurements.ts';
 import type { Store } from '../../store/store.ts';
-import { scanPrefix } from '../objects/all-under.ts';
 import { measurementPrefix } from '../objects/keys.ts';
+import { scanPrefix } from '../objects/scan-prefix.ts';
 import { keyTime } from './journal.ts';
 import { type Block, decodeBlock, type Measured } from './measured-block.ts';
 

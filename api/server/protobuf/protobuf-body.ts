@@ -8,7 +8,7 @@
  */
 
 import type { JsonObject } from '../../../lib/json.ts';
-import { kindMessages } from '../../kinds/protobuf/message-shape.ts';
+import { kindMessages } from '../../kinds/protobuf/message-schema.ts';
 import { type FieldRule, readMessages, type ScalarType } from '../../kinds/protobuf/notation.ts';
 import { ApiError } from '../../meta/api-error.ts';
 import { microTimestamp, timestamp } from '../../meta/object-meta.ts';

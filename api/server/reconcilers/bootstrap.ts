@@ -6,7 +6,7 @@
 import { rangeText } from '../../../lib/ip-address.ts';
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';
 import type { AnyKind } from '../../kinds/define-kind.ts';
-import { gatewayController, builtInGatewayClass } from '../../kinds/gateways/gateway-names.ts';
+import { builtInGatewayClass, gatewayController } from '../../kinds/gateways/gateway-names.ts';
 import {
   apiVersionOf,
   defaultNamespace,
@@ -15,9 +15,9 @@ import {
   systemNamespace,
 } from '../../kinds/names.ts';
 import {
+  builtInIngressClass,
   defaultIngressClassAnnotation,
   ingressController,
-  builtInIngressClass,
 } from '../../kinds/networking/ingress-names.ts';
 import { defaultServiceCidrName } from '../../kinds/networking/service-addresses.ts';
 import { bands, systemClasses } from '../../kinds/scheduling/priority-bands.ts';
@@ -30,10 +30,10 @@ import { hasReason } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../meta/object-meta.ts';
 import {
   autoUpdateAnnotation,
-  defaultRoleBinding,
-  defaultRoles,
   clusterInfoBinding,
   clusterInfoRole,
+  defaultRoleBinding,
+  defaultRoles,
 } from '../access/default-roles.ts';
 import type { Backend } from '../call.ts';
 import { stampObject } from '../objects/object-lifecycle.ts';

@@ -8,9 +8,9 @@ import { Ajv, type ValidateFunction } from 'ajv';
 import { formats, isKnownFormat } from '../../kinds/formats.ts';
 import type { Cause } from '../../meta/api-error.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
+import { passesFastValidation } from './fast-validation.ts';
 import { causesOf } from './field-errors.ts';
 import { isQuantitySchema, type JsonSchema, mapSharedSchema } from './json-schema.ts';
-import { passesFastValidation } from './plain-check.ts';
 import { type EmptyValueMode, withDefaults } from './schema-defaults.ts';
 import { pruneUnknownFields, type UnknownField, unknownFields } from './unknown-fields.ts';
 

@@ -10,7 +10,6 @@
 import type { Duplex } from 'node:stream';
 import type { Clock, Timer } from '../../../lib/clock.ts';
 import {
-  spdyProtocolError,
   encodeGoAway,
   encodePing,
   encodeReset,
@@ -20,6 +19,7 @@ import {
   resetStatus,
   type SpdyFrame,
   SpdyFrames,
+  spdyProtocolError,
 } from '../../meta/streams/spdy-frames.ts';
 import { SpdyHeaderWriter } from '../../meta/streams/spdy-header-writer.ts';
 import { HeaderReader } from './spdy-headers.ts';

@@ -10,7 +10,7 @@ import { ApiError } from '../../meta/api-error.ts';
 import type { Compare, Operation, Transaction, TransactionResult } from '../../store/store.ts';
 import { checkTransaction } from '../../store/transaction-check.ts';
 import { isSharedKey } from '../objects/keys.ts';
-import { fitTransaction } from './fitted.ts';
+import { fitTransaction } from './fit-transaction.ts';
 import { ownFailure, type WriteStore } from './transaction-batcher.ts';
 
 interface Waiting {

@@ -3,7 +3,7 @@
  * conflict and retry; serialized, each succeeds on its first attempt.
  */
 import type { Clock } from '../../../lib/clock.ts';
-import { isStoreUnavailable, notSentError, maxQueuedMs } from './silent-store.ts';
+import { isStoreUnavailable, maxQueuedMs, notSentError } from './store-unavailable.ts';
 
 export class KeyedLock {
   readonly #clock: Clock;

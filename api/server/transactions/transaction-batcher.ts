@@ -18,7 +18,7 @@ import type {
   Transaction,
   TransactionResult,
 } from '../../store/store.ts';
-import { isStoreUnavailable, notSentError, maxQueuedMs } from './silent-store.ts';
+import { isStoreUnavailable, maxQueuedMs, notSentError } from './store-unavailable.ts';
 
 /** The store interface that writers use. `transact` may go directly to the store or through a batcher. */
 export type WriteStore = Pick<Store, 'get' | 'transact'>;

@@ -6,10 +6,10 @@ import { names, podAnnotation } from '../../kinds/names.ts';
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 import { generatedName } from '../../meta/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';
-import { populateServiceAccountSecret } from '../admission/account-secrets.ts';
 import { admit } from '../admission/admission.ts';
 import { defaultServiceAccount } from '../admission/pod-defaults.ts';
 import { type Review, reviewOf } from '../admission/reviews/review.ts';
+import { populateServiceAccountSecret } from '../admission/service-account-secrets.ts';
 import { needsAllocation } from '../admission/service-address.ts';
 import { authorOf } from '../apply/field-manager.ts';
 import { type Track, trackerOf } from '../apply/tracking.ts';
@@ -27,7 +27,7 @@ import {
   validateObject,
   warningsOf,
 } from '../objects/object-validation.ts';
-import { objectResponse } from '../responses/answer.ts';
+import { objectResponse } from '../responses/object-response.ts';
 import { isTakenClaim } from '../writes/claims.ts';
 import { jsonBody } from './body.ts';
 

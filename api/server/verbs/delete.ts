@@ -22,7 +22,7 @@ import {
   notFound,
   stampObject,
 } from '../objects/object-lifecycle.ts';
-import { listResponse, objectResponse } from '../responses/answer.ts';
+import { listResponse, objectResponse } from '../responses/object-response.ts';
 import { mapConcurrently } from '../transactions/concurrency.ts';
 import { componentNames, nodeNameOf } from '../user.ts';
 import { parseSelection, selects, selectsConverted } from '../watch/selection.ts';

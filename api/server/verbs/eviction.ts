@@ -12,10 +12,10 @@ import { anyKind } from '../../kinds/define-kind.ts';
 import {
   isLeaving,
   moveReasonAnnotation,
-  surgeAnnotation,
   replacementFirst,
+  surgeAnnotation,
   whyCannotSurge,
-} from '../../kinds/disruptions/stand-in.ts';
+} from '../../kinds/disruptions/surge-replacement.ts';
 import type { Job } from '../../kinds/jobs/job.ts';
 import { names } from '../../kinds/names.ts';
 import { type Task, taskKind as taskDefinition } from '../../kinds/tasks/task.ts';

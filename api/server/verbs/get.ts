@@ -17,11 +17,11 @@ import type { ApiResponse } from '../http/request.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { kindId, storeKey } from '../objects/keys.ts';
 import { notFound } from '../objects/object-lifecycle.ts';
-import { objectResponse } from '../responses/answer.ts';
+import { objectResponse } from '../responses/object-response.ts';
 import { isIngressProxy, nodeNameOf } from '../user.ts';
 import { tooLargeVersion } from '../watch/watch-cache.ts';
+import { configAtRevision } from '../writes/config-history.ts';
 import { formerRevisionError, historyStartTime, readOf } from '../writes/former-namespaces.ts';
-import { configAtRevision } from '../writes/past-settings.ts';
 
 export async function getObject(call: Call): Promise<ApiResponse> {
   return objectResponse(call, await readObject(call));

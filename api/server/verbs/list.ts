@@ -12,10 +12,10 @@ import { forbiddenOption, readParameters } from '../http/parameters.ts';
 import type { ApiResponse } from '../http/request.ts';
 import { CachedObject } from '../objects/cached-object.ts';
 import { kindPrefix } from '../objects/keys.ts';
-import { listResponse } from '../responses/answer.ts';
-import { ExpiredPage } from '../responses/status-answer.ts';
-import { selected } from '../watch/selected.ts';
+import { listResponse } from '../responses/object-response.ts';
+import { ExpiredPage } from '../responses/status-response.ts';
 import { parseSelection, type Selection, selects, selectsAll, selectsConverted } from '../watch/selection.ts';
+import { selected } from '../watch/selector-cache.ts';
 import { decodeContinue, encodeContinue } from './continue-token.ts';
 import { asReadError, rejectFormerRevision } from './get.ts';
 

@@ -13,8 +13,8 @@ import { ApiError } from '../../meta/api-error.ts';
 import { agentAddress } from '../agents/agent-address.ts';
 import {
   agentClient,
-  pickServiceBackend,
   openPort,
+  pickServiceBackend,
   portOfTask,
   type TaskPort,
 } from '../agents/task-ports.ts';

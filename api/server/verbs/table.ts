@@ -1,7 +1,7 @@
 /** The dispatch table from verb and subresource to handler, shared by all kinds. */
 import { names } from '../../kinds/names.ts';
 import type { Verb } from '../access/authorize.ts';
-import { withConnectAdmission, withPostAdmission } from '../admission/reviews/parts.ts';
+import { withConnectAdmission, withPostAdmission } from '../admission/reviews/subresources.ts';
 import type { Call, VerbFunction } from '../call.ts';
 import { kindId } from '../objects/keys.ts';
 import { applyObject, applyOr, applyScale } from './apply.ts';
@@ -17,7 +17,7 @@ import { bindTask } from './plan.ts';
 import { proxyToNode, proxyToService, proxyToTask } from './proxy.ts';
 import { patchResize, updateResize } from './resize.ts';
 import { getScale, noteDemand, patchScale, updateScale } from './scale.ts';
-import { streamMessages, sendMessage, taskAttach, taskExec, taskPortForward } from './stream.ts';
+import { sendMessage, streamMessages, taskAttach, taskExec, taskPortForward } from './stream.ts';
 import { createToken } from './token.ts';
 import { patchObject, updateObject } from './update.ts';
 import { watchObjects } from './watch.ts';

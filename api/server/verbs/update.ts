@@ -16,9 +16,9 @@ import { writeParameters } from '../http/parameters.ts';
 import type { ApiResponse } from '../http/request.ts';
 import type { CachedObject } from '../objects/cached-object.ts';
 import {
+  bumpGeneration,
   carryServerFields,
   checkPreconditions,
-  bumpGeneration,
   deletionCauses,
   isDoneDeleting,
   withStatusOf,
@@ -32,7 +32,7 @@ import {
   warningsOf,
 } from '../objects/object-validation.ts';
 import { applyPatch } from '../patch/patch.ts';
-import { objectResponse } from '../responses/answer.ts';
+import { objectResponse } from '../responses/object-response.ts';
 import { keepEmptyFields } from '../schema/empty-fields.ts';
 import { invalidError } from '../schema/field-errors.ts';
 import { copyOf } from '../schema/json-schema.ts';

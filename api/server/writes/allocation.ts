@@ -4,14 +4,14 @@
  * therefore lists exactly the bound tasks that have not terminated (guarantees R6 and R8).
  */
 
-import { reservationOf, requestsOutsideUnit } from '../../kinds/reservations/reservation-units.ts';
+import { requestsOutsideUnit, reservationOf } from '../../kinds/reservations/reservation-units.ts';
 import { asReclaimedRequests } from '../../kinds/scheduling/reclaimed-resources.ts';
 import {
   chooseDevices,
+  chosenDeviceShares,
   type DeviceShares,
   freeDeviceCapacity,
   gpuMilli,
-  chosenDeviceShares,
 } from '../../kinds/tasks/devices.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
 import { isTerminal } from '../../kinds/tasks/task-phase.ts';
@@ -19,7 +19,7 @@ import { hostPortsConflict, taskHostPorts, taskRequests } from '../../kinds/task
 import { addAmounts, formatAmount, type ResourceAmounts } from '../../meta/quantity.ts';
 import type { Compare, KeyValue, Operation } from '../../store/store.ts';
 import { allocationKey } from '../objects/keys.ts';
-import { addTasksInUnits } from './unit-room.ts';
+import { addTasksInUnits } from './reservation-units.ts';
 
 export interface Allocation {
   /** The allocation of each task, keyed by `namespace/name`. */

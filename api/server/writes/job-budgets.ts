@@ -3,7 +3,7 @@
  * disruption-guard.ts protects the result against concurrent disruptions.
  */
 import { anyKind } from '../../kinds/define-kind.ts';
-import { tasksWithReadyReplacement } from '../../kinds/disruptions/stand-in.ts';
+import { tasksWithReadyReplacement } from '../../kinds/disruptions/surge-replacement.ts';
 import { disruptionBudget } from '../../kinds/jobs/job-state.ts';
 import { names } from '../../kinds/names.ts';
 import type { Job, Task } from '../../kinds/resources.ts';

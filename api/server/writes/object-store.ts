@@ -15,7 +15,7 @@ import { encodeObject, withRevision } from '../objects/object-bytes.ts';
 import { conflict, notFound, qualified } from '../objects/object-lifecycle.ts';
 import type { VersionConverter } from '../objects/version-converter.ts';
 import type { Expiry } from '../transactions/expiry.ts';
-import { fitTransaction } from '../transactions/fitted.ts';
+import { fitTransaction } from '../transactions/fit-transaction.ts';
 import { type Lock, noLock } from '../transactions/keyed-lock.ts';
 import type { WriteStore } from '../transactions/transaction-batcher.ts';
 import type { User } from '../user.ts';
@@ -28,7 +28,7 @@ import { claimChange, rejectTakenClaims } from './claims.ts';
 import type { Guard } from './disruption-guard.ts';
 import { type Change, type Decision, isNoOp, type Proposal, propose, proposeOnCached } from './proposal.ts';
 import type { SizedWrite, StorageLimits } from './storage-limits.ts';
-import { type Author, type ObjectChange, historyRetentionSeconds, versionOperation } from './versions.ts';
+import { type Author, historyRetentionSeconds, type ObjectChange, versionOperation } from './versions.ts';
 
 export interface Changed {
   type: 'unchanged' | 'changed' | 'removed';

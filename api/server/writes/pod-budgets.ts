@@ -5,7 +5,7 @@
  */
 import { anyKind } from '../../kinds/define-kind.ts';
 import { coversLabels, podBudgetCounts } from '../../kinds/disruptions/pod-budget-counts.ts';
-import { tasksWithReadyReplacement } from '../../kinds/disruptions/stand-in.ts';
+import { tasksWithReadyReplacement } from '../../kinds/disruptions/surge-replacement.ts';
 import { names } from '../../kinds/names.ts';
 import type { PodDisruptionBudget, Task } from '../../kinds/resources.ts';
 import { taskKind } from '../../kinds/tasks/task.ts';
@@ -14,7 +14,7 @@ import { ApiError } from '../../meta/api-error.ts';
 import { splitKey } from '../../meta/object-meta.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
 import type { Disruption, DisruptionBudget } from './disruption.ts';
-import { owningWorkloadOf } from './task-keepers.ts';
+import { owningWorkloadOf } from './task-owners.ts';
 
 const selectableTask = anyKind(taskKind);
 

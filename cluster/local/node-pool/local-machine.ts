@@ -20,9 +20,9 @@ import { isAlive, signal } from '../../host/process-identity.ts';
 import { readComponents } from '../../supervisor.ts';
 import { ensureCertificates, kubeconfigOf, nodePki } from '../certificates.ts';
 import { type ClusterHome, type ClusterRecord, type NodeRecord, readRecord } from '../cluster-home.ts';
+import { agentArgs, nodeCgroup, nodeDirectory, nodeRunDirectory } from '../components.ts';
 import { withMachineLock } from '../machine-lock.ts';
 import { ensureNamespace, removeNamespace } from '../network.ts';
-import { agentArgs, nodeCgroup, nodeDirectory, nodeRunDirectory } from '../parts.ts';
 import { planNode } from '../plan.ts';
 import { ensureRoutes } from '../routes.ts';
 

@@ -7,10 +7,10 @@ import { loadClusterConfig } from '../../../client/access/kubeconfig.ts';
 import { connect } from '../../../client/http-client.ts';
 import type { MachineRequest } from '../../../controllers/node-pool/provider/request.ts';
 import { systemClock } from '../../../lib/clock.ts';
-import { runProcess } from '../../../lib/process-life.ts';
+import { runProcess } from '../../../lib/process-lifecycle.ts';
 import { createSimulatedMachine } from '../../../nodeagent/simulated/simulated-nodes.ts';
 import { clusterHome, readRecord } from '../cluster-home.ts';
-import { provisionMachine, deprovisionMachine } from './local-machine.ts';
+import { deprovisionMachine, provisionMachine } from './local-machine.ts';
 
 const [name = '', gantryHome = ''] = process.argv.slice(2);
 const home = clusterHome(name, { home: '', gantryHome, isRoot: process.getuid?.() === 0 });

@@ -3,7 +3,7 @@ import { systemNamespace } from '../../../api/kinds/names.ts';
 import { Secret } from '../../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import type { Client } from '../../../client/client.ts';
-import { decodeSecretValues } from './secret-texts.ts';
+import { decodeSecretValues } from './secret-values.ts';
 
 export interface Mail {
   to: readonly string[];

@@ -21,7 +21,7 @@ import { isWritten } from '../../ignoring-changes.ts';
 import { sanitizeOutput } from '../../node-pool/provider/request.ts';
 import { outgoing, outgoingCachedKinds } from '../../outgoing/outgoing.ts';
 import type { AlertingObject } from '../decide.ts';
-import { afterAttempt, decideDelivery, type DeliveryResult } from './decide.ts';
+import { afterAttempt, type DeliveryResult, decideDelivery } from './decide.ts';
 import { buildAlertMessage, type ObjectNotification } from './message.ts';
 import { type Send, send as sendToReceiver } from './send.ts';
 

@@ -6,9 +6,9 @@ import { timestamp } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 import type { Outgoing } from '../../outgoing/outgoing.ts';
 import { sendMail } from './mail.ts';
-import type { AlertPayload, AlertMessage } from './message.ts';
+import type { AlertMessage, AlertPayload } from './message.ts';
 import { post } from './post.ts';
-import { decodeSecretValues } from './secret-texts.ts';
+import { decodeSecretValues } from './secret-values.ts';
 
 export interface SendContext {
   /** The namespace in which the receiver's Secrets are looked up. */

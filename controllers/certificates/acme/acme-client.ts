@@ -8,7 +8,7 @@ import { ApiError } from '../../../api/meta/api-error.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { isHttpsUrl } from '../../../lib/https-url.ts';
 import { type ProviderFetch, ProviderUnavailableError, providerFetch } from '../../../lib/provider-fetch.ts';
-import { type AcmeProblem, AcmeError } from './refusal.ts';
+import { AcmeError, type AcmeProblem } from './acme-error.ts';
 
 export interface AcmeOptions {
   /** The URL of the ACME directory. */

@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import { type Clock, sleep } from '../../../lib/clock.ts';
 import type { AcmeClient, AcmeResponse } from './acme-client.ts';
-import { type AcmeProblem, AcmeError } from './refusal.ts';
+import { AcmeError, type AcmeProblem } from './acme-error.ts';
 
 export type ChallengeType = 'http-01' | 'dns-01';
 

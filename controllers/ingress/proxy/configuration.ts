@@ -5,11 +5,11 @@
  */
 import { broken, forbidden, type Retry, type Routes, refused, type Server, unavailable } from '../routes.ts';
 import { ingressFrontend, portFrontends } from './frontends.ts';
+import { healthCheckOptions } from './health-checks.ts';
+import { type ProxyLayout, type ProxyPaths, pathsIn } from './layout.ts';
 import { metricsScript, metricsSections } from './metrics.ts';
-import { type ProxyPaths, type ProxyLayout, pathsIn } from './place.ts';
 import { planScript } from './plan-script.ts';
 import { planText, targetText } from './plan-text.ts';
-import { healthCheckOptions } from './watched-servers.ts';
 
 /** HAProxy limits a crt-list line to 64 KiB, so a certificate with many hosts is split over several lines. */
 const hostsInLine = 200;

@@ -9,13 +9,13 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Certificate, Routes, Server } from '../routes.ts';
 import {
   certificateLines,
-  tcpBackendSuffix,
   pathMapEntries,
   planTexts,
   serverOptions,
+  tcpBackendSuffix,
 } from './configuration.ts';
-import type { ProxyPaths } from './place.ts';
-import { isHealthChecked } from './watched-servers.ts';
+import { isHealthChecked } from './health-checks.ts';
+import type { ProxyPaths } from './layout.ts';
 
 /** The state of the running HAProxy process. */
 export interface RunningState extends Routes {

@@ -12,10 +12,10 @@ import { type Clock, sleep } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import type { Routes } from '../routes.ts';
 import { filesFor, spareBackends } from './configuration.ts';
-import { type SendCommand, firstErrorLine, linesOf } from './control-socket.ts';
-import { decideChanges, stateAfterReload, type RunningState } from './decide-changes.ts';
-import { type ProxyPaths, type ProxyLayout, pathsIn } from './place.ts';
-import { withStandbys } from './watched-servers.ts';
+import { firstErrorLine, linesOf, type SendCommand } from './control-socket.ts';
+import { decideChanges, type RunningState, stateAfterReload } from './decide-changes.ts';
+import { withStandbys } from './health-checks.ts';
+import { type ProxyLayout, type ProxyPaths, pathsIn } from './layout.ts';
 
 export interface DriverOptions {
   place: ProxyLayout;

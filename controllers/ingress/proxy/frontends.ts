@@ -3,8 +3,8 @@
  * The text is fixed except for the port numbers. Pure functions.
  */
 import { fallback, type PortProtocol, refused } from '../routes.ts';
+import { binds, type ProxyLayout, type ProxyPaths, pathsIn } from './layout.ts';
 import { rulesTable } from './metrics.ts';
-import { binds, type ProxyPaths, type ProxyLayout, pathsIn } from './place.ts';
 
 /** Returns the frontend for Ingresses, which serves all hosts on the standard HTTP and HTTPS ports. */
 export const ingressFrontend = (layout: ProxyLayout, paths = pathsIn(layout)): string => `frontend ingress

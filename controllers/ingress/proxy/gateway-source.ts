@@ -1,5 +1,5 @@
 /** Provides the routes of a single Gateway to its proxy. */
-import { certificatesNamedBy } from '../../../api/kinds/gateways/granted.ts';
+import { certificatesNamedBy } from '../../../api/kinds/gateways/reference-checks.ts';
 import {
   Gateway,
   GatewayClass,
@@ -11,9 +11,9 @@ import {
   TLSRoute,
 } from '../../../api/kinds/resources.ts';
 import { Informer } from '../../../client/informer.ts';
+import { servedGateways } from '../../gateway/cluster-state.ts';
 import { decideGateway } from '../../gateway/decide-gateway.ts';
-import { servedGateways } from '../../gateway/world.ts';
-import type { InformerDependencies, RouteSource } from './follower.ts';
+import type { InformerDependencies, RouteSource } from './route-syncer.ts';
 
 /**
  * Returns the route source for the Gateway whose `namespace/name` is `key`. It has no routes while the

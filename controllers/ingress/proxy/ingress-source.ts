@@ -2,7 +2,7 @@
 import { Ingress, IngressClass } from '../../../api/kinds/resources.ts';
 import { Informer } from '../../../client/informer.ts';
 import { decideRoutes, secretsOf, servedIngresses } from '../decide-routes.ts';
-import type { InformerDependencies, RouteSource } from './follower.ts';
+import type { InformerDependencies, RouteSource } from './route-syncer.ts';
 
 export function ingressSource(dependencies: InformerDependencies): RouteSource {
   const ingresses = new Informer({ ...dependencies, resource: Ingress });

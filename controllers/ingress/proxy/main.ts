@@ -6,14 +6,14 @@
 import { loadClusterConfig } from '../../../client/access/kubeconfig.ts';
 import { connect } from '../../../client/http-client.ts';
 import { systemClock as clock } from '../../../lib/clock.ts';
-import { runProcess, terminated } from '../../../lib/process-life.ts';
+import { runProcess, terminated } from '../../../lib/process-lifecycle.ts';
 import { stderrLogger as logger } from '../../../lib/stderr-logger.ts';
 import { createCommandSender } from './control-socket.ts';
 import { Driver } from './driver.ts';
-import { RouteSyncer } from './follower.ts';
 import { gatewaySource } from './gateway-source.ts';
 import { ingressSource } from './ingress-source.ts';
-import { taskProxyLayout } from './place.ts';
+import { taskProxyLayout } from './layout.ts';
+import { RouteSyncer } from './route-syncer.ts';
 import { selfSigned } from './self-signed.ts';
 
 runProcess(async () => {

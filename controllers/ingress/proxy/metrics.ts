@@ -3,7 +3,7 @@
  * metrics per backend and server, and `/metrics/routes` serves counters per route rule. Has no side effects.
  */
 import { metricsSecretKey } from '../metrics-token.ts';
-import { binds, type ProxyLayout } from './place.ts';
+import { binds, type ProxyLayout } from './layout.ts';
 
 /**
  * The stick table that counts requests by rule name (see ../routes.ts). An entry expires after a day without

@@ -7,13 +7,13 @@
  * misinterpreted by the script, in a map file or on the control socket.
  */
 import type {
-  RequestModifiers,
+  CorsPolicy,
   Header,
   HeaderChanges,
   PathRewrite,
   Plan,
   Redirect,
-  CorsPolicy,
+  RequestModifiers,
 } from '../plans.ts';
 
 /** Serializes a plan. `nameOf` maps a backend to its name in the running HAProxy process. */

@@ -3,7 +3,7 @@
  * result. Pure functions.
  */
 import { parseRanges, sizeOfRanges } from '../../../api/kinds/jobs/index-ranges.ts';
-import { isWorkQueue, desiredTaskCount } from '../../../api/kinds/jobs/job-state.ts';
+import { desiredTaskCount, isWorkQueue } from '../../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../../api/kinds/resources.ts';
 import type { Outcome } from '../plan.ts';
 import { failuresOf, type RetryPolicy, slotsOf } from '../slots.ts';

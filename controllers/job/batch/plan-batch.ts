@@ -8,9 +8,9 @@
  */
 import {
   admittedTasks,
-  jobDeadlineMs,
-  isWorkQueue,
   desiredTaskCount,
+  isWorkQueue,
+  jobDeadlineMs,
 } from '../../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../../api/kinds/resources.ts';
 import { deleteActiveTasks, remove, removeLost } from '../deletions.ts';

@@ -1,8 +1,8 @@
 /** Lists the entries of `gantry timeline`, newest first. */
 
 import type { TimelineEntry } from '../../../api/kinds/history/journal-entry.ts';
-import { addressOf } from '../address.ts';
-import { Table } from '../parts.tsx';
+import { Table } from '../components.tsx';
+import { addressOf } from '../routing.ts';
 import { timeText } from '../time-text.ts';
 import type { Range } from './range.ts';
 

@@ -1,8 +1,8 @@
 /** The login form, and the name of the logged-in user in the navigation bar. */
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { sendRequest, RequestError } from '../answer.ts';
 import { usePolled } from '../polled.ts';
+import { RequestError, sendRequest } from '../request.ts';
 import { currentKey, storeKey } from './key.ts';
 import { beginLogin, logOut } from './provider.ts';
 

@@ -2,7 +2,7 @@
  * The browser's side of an OpenID Connect login (dashboard/server/login-routes.ts). The login state and the
  * refresh token are in session storage, so they are discarded when the tab closes.
  */
-import { sendRequest } from '../answer.ts';
+import { sendRequest } from '../request.ts';
 import { currentKey, storeKey } from './key.ts';
 
 interface Tokens {

@@ -5,10 +5,10 @@
 import { useRef, useState } from 'preact/hooks';
 import type { MeasuredSeries, Measurements } from '../../../api/kinds/history/measurements.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
-import { addressOf } from '../address.ts';
 import { percent } from '../bars.tsx';
 import { nodeState } from '../figures.ts';
 import { usePolled } from '../polled.ts';
+import { addressOf } from '../routing.ts';
 import { type Fill, fills, partOf, racksOf } from './node-places.ts';
 
 /** Requests only the latest sample of each node. */

@@ -3,9 +3,9 @@ import type { Node, Task } from '../../../api/kinds/resources.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
 import { Actions } from '../actions.tsx';
 import { UtilizationBar } from '../bars.tsx';
+import { Loaded, Table, TaskName } from '../components.tsx';
 import { type NodeMetrics, nodeUtilization, requestsText } from '../figures.ts';
-import { HistoryView } from '../history/past.tsx';
-import { Loaded, Table, TaskName } from '../parts.tsx';
+import { HistoryView } from '../history/history.tsx';
 import { usePolled, usePolledList } from '../polled.ts';
 
 export function NodePage({ name }: { name: string }) {

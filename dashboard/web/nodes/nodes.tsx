@@ -1,11 +1,11 @@
 /** The nodes page: the state and utilization of every node. */
 import type { Node } from '../../../api/kinds/resources.ts';
 import { type ResourceAmounts, resourceAmounts } from '../../../api/meta/quantity.ts';
-import { addressOf } from '../address.ts';
-import { UtilizationBar, percent } from '../bars.tsx';
+import { percent, UtilizationBar } from '../bars.tsx';
+import { Loaded } from '../components.tsx';
 import { type NodeMetrics, nodeState } from '../figures.ts';
-import { Loaded } from '../parts.tsx';
 import { usePolledList } from '../polled.ts';
+import { addressOf } from '../routing.ts';
 import { NodeMap } from './node-map.tsx';
 import { placeLabels } from './node-places.ts';
 

@@ -5,7 +5,7 @@ import { normalReference } from '../../../api/kinds/tasks/image-reference.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { runCommand } from '../../command.ts';
 import { ociManifest } from '../image-manifest.ts';
-import { blobPath, findImage, inScratch, imageSizeBytes } from '../image-store.ts';
+import { blobPath, findImage, imageSizeBytes, inScratch } from '../image-store.ts';
 import { linkLayout } from '../oci-layout.ts';
 import { timeoutFor } from '../unpack.ts';
 

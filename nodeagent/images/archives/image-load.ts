@@ -11,10 +11,10 @@ import { makePublic } from '../image-access.ts';
 import { maxManifestBytes } from '../image-manifest.ts';
 import { writeName } from '../image-names.ts';
 import { type Image, inScratch, listImages, moveBlobs } from '../image-store.ts';
-import { type ProgressReporter, silentReport } from '../report.ts';
+import { type ProgressReporter, silentReport } from '../progress-report.ts';
 import { timeoutFor, unpackImage } from '../unpack.ts';
 import { type ArchivedImage, archiveContents } from './archive.ts';
-import { decompressArchive } from './archive-form.ts';
+import { decompressArchive } from './archive-decompression.ts';
 
 export interface LoadOptions {
   /** Overrides the image's name. Only valid for an archive with a single image. */

@@ -5,7 +5,7 @@
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from '../../../lib/logger.ts';
-import { readJson, writeStoreFile } from '../whole-file.ts';
+import { readJson, writeStoreFile } from '../atomic-file.ts';
 import { loadImage } from './image-load.ts';
 
 /** The digests of preloaded images, keyed by the archive's `<file name> <size> <mtime>`. */

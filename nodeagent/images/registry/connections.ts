@@ -13,7 +13,7 @@ import {
 import { Agent, request as httpsRequest } from 'node:https';
 import { createSecureContext } from 'node:tls';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import { systemCaCertificates } from '../../../client/access/machine-certificates.ts';
+import { systemCaCertificates } from '../../../client/access/system-cas.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { isLoopback } from '../../../lib/ip-address.ts';
 import { type HostSettings, type Registries, settingsFor } from './registries.ts';

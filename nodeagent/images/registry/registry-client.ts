@@ -12,8 +12,8 @@ import { readBody } from '../../../client/transport/bounded-body.ts';
 import { digestAs, manifestTypes, maxManifestBytes, sha256 } from '../image-manifest.ts';
 import type { Connections, Exchange } from './connections.ts';
 import type { Credential } from './credentials.ts';
-import { registryError } from './refusal.ts';
 import type { Endpoint } from './registries.ts';
+import { registryError } from './registry-error.ts';
 import { answerChallenge } from './registry-login.ts';
 
 /** A repository on a registry or mirror, with the credentials to access it. */

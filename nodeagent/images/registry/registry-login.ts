@@ -9,7 +9,7 @@ import { ApiError } from '../../../api/meta/api-error.ts';
 import { readBody } from '../../../client/transport/bounded-body.ts';
 import type { Connections, Exchange } from './connections.ts';
 import type { Credential } from './credentials.ts';
-import { registryError } from './refusal.ts';
+import { registryError } from './registry-error.ts';
 
 export interface RegistryAuthRequest {
   /** The URL of the registry that sent the challenge. */

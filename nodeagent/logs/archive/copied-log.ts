@@ -8,7 +8,7 @@ import { ApiError } from '../../../api/meta/api-error.ts';
 import { type LogEntry, type LogFormat, LogLines } from '../log-lines.ts';
 import { type LogQuery, printLog } from '../log-reader.ts';
 import type { LogArchive } from './archive.ts';
-import type { LogChunk } from './new-pieces.ts';
+import type { LogChunk } from './log-chunks.ts';
 
 /** Identifies the container that a log belongs to. The names were validated when the task was created. */
 export interface LogOwner {

@@ -9,12 +9,12 @@ import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';
 import type { TaskRecord } from '../../task/task-record.ts';
-import type { RetainedLogs } from '../kept-logs.ts';
 import { type LogPaths, logPaths } from '../log-files.ts';
 import type { LogFormat } from '../log-lines.ts';
+import type { RetainedLogs } from '../retained-logs.ts';
 import type { LogArchive } from './archive.ts';
 import { copyName, type LogOwner } from './copied-log.ts';
-import { logStart, uncopiedChunks, type LogChunk, type LogCheckpoint } from './new-pieces.ts';
+import { type LogCheckpoint, type LogChunk, logStart, uncopiedChunks } from './log-chunks.ts';
 
 /** Identifies the log of one run of a container. */
 export interface CopiedLog {

@@ -9,8 +9,8 @@ import { ApiError } from '../../../api/meta/api-error.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { type LogEntry, type LogFormat, LogLines } from '../log-lines.ts';
+import type { LogChunk } from './log-chunks.ts';
 import type { CopiedLog, LogDestination } from './log-copier.ts';
-import type { LogChunk } from './new-pieces.ts';
 
 export interface OtlpOptions {
   url: URL;

@@ -6,7 +6,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { type Direction, isolationOf } from '../../../api/kinds/networking/policies/isolation.ts';
-import { type ConnectionAttempt, allowedBy } from '../../../api/kinds/networking/policies/judge.ts';
+import { allowedBy, type ConnectionAttempt } from '../../../api/kinds/networking/policies/rule-match.ts';
 import type { Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { type Clock, sleep, systemClock } from '../../../lib/clock.ts';

@@ -11,19 +11,19 @@ import { Loop } from '../../../lib/loop.ts';
 import { runCommand, tryCommand } from '../../command.ts';
 import { allowForwarding } from '../forwarding.ts';
 import { type FamilySyntax, familySyntax, ofFamily, syntaxByFamily } from '../ip-family.ts';
-import { interNodeTable, interNodeTableName, tunnelPort } from './crossing-table.ts';
 import {
   decideNodeRoutes,
   type KernelRoute,
   type KernelTunnel,
+  type NodeRoute,
   ownProtocol,
   type RouteMode,
   routeChanges,
   tunnelChanges,
   tunnelDevices,
   tunnelMac,
-  type NodeRoute,
 } from './decide-routes.ts';
+import { interNodeTable, interNodeTableName, tunnelPort } from './inter-node-table.ts';
 import type { RangeData } from './range-data.ts';
 
 export interface NodeRoutesOptions {

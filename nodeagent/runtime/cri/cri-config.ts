@@ -3,7 +3,7 @@
 import { basename, dirname, join } from 'node:path';
 import type { ContainerEdits } from '../../cpus-and-devices/cdi-spec.ts';
 import { type ContainerLimits, cpuPeriodMicros, cpuQuotaMicros } from '../../task/limits.ts';
-import { maskedPathsOf, nodeMounts, readonlyPaths, defaultSecurity } from '../oci/config-json.ts';
+import { defaultSecurity, maskedPathsOf, nodeMounts, readonlyPaths } from '../oci/config-json.ts';
 import type { HostFacts } from '../oci/host-facts.ts';
 import type { ContainerSpec } from '../runtime.ts';
 import {

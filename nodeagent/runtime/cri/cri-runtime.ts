@@ -29,9 +29,9 @@ import { signalProcess } from '../process-id.ts';
 import {
   type AttachStreamOptions,
   type ContainerSpec,
+  type ContainerStartFailure,
   type ContainerState,
   maxOutputBytes,
-  type ContainerStartFailure,
   type Runtime,
   type Signal,
 } from '../runtime.ts';
@@ -41,7 +41,7 @@ import { Engine } from './engine.ts';
 import { EngineCommand } from './engine-command.ts';
 import { EngineImages } from './engine-images.ts';
 import { engineIdOf, pidIn, writtenFiles } from './engine-processes.ts';
-import { withProcessKill, endSession, topLevelProcesses, findExecProcess } from './entrants.ts';
+import { endSession, findExecProcess, topLevelProcesses, withProcessKill } from './exec-processes.ts';
 import { TaskSandboxes } from './task-sandboxes.ts';
 
 export interface CriRuntimeOptions {

@@ -17,7 +17,7 @@ import { toolEnvironment, tryCommand } from '../../command.ts';
 import { type Command, couldNotRun, type ExecEnd } from '../command.ts';
 import { identify } from '../process-id.ts';
 import { killSession } from '../process-session.ts';
-import type { ExecCommandLine, PrepareExec } from './exec-line.ts';
+import type { ExecCommandLine, PrepareExec } from './exec-command-line.ts';
 
 const killed = 137;
 const pollMs = 10;

@@ -1,7 +1,7 @@
 /** Detects the limits that the host and the agent's own privileges place on containers. */
 import { access, readFile } from 'node:fs/promises';
-import { capabilityNames } from '../../../api/kinds/tasks/linux-names.ts';
-import { hasSwapAccounting } from '../../cgroup/group-files.ts';
+import { capabilityNames } from '../../../api/kinds/tasks/capabilities-and-signals.ts';
+import { hasSwapAccounting } from '../../cgroup/cgroup-files.ts';
 import type { ContainerRoot } from '../runtime.ts';
 import { findPrivatePaths, hostMounts } from './node-files.ts';
 import type { PrivateFileScan } from './private-file-scan.ts';

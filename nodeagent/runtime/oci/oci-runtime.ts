@@ -25,19 +25,19 @@ import { identify, isRunning, type ProcessId, signalProcess } from '../process-i
 import {
   type AttachStreamOptions,
   type ContainerSpec,
+  type ContainerStartFailure,
   type ContainerState,
   maxOutputBytes,
-  type ContainerStartFailure,
   type Runtime,
   type Signal,
 } from '../runtime.ts';
-import { attachBy } from './attach-line.ts';
-import { configJson, linuxResources, defaultSecurity } from './config-json.ts';
+import { attachBy } from './attach-command.ts';
+import { configJson, defaultSecurity, linuxResources } from './config-json.ts';
 import { createUnderConmon } from './conmon.ts';
 import { chownStdioPipes } from './container-streams.ts';
 import { deviceParts } from './device-edits.ts';
+import { runcExec } from './exec-command-line.ts';
 import { readExecFifo } from './exec-fifo.ts';
-import { runcExec } from './exec-line.ts';
 import { ExecProcess } from './exec-process.ts';
 import { type HostFacts, readHostFacts, withPrivatePaths } from './host-facts.ts';
 import { imageVolumes } from './image-volumes.ts';

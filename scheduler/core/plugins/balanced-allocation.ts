@@ -4,7 +4,7 @@
  * between the two percentages after placement, or 0 if either resource would be full.
  */
 import type { Plugin } from '../plugin.ts';
-import { type ScoredResource, describeUtilization } from './best-fit.ts';
+import { describeUtilization, type ScoredResource } from './best-fit.ts';
 
 interface ScoreState {
   cpu: ScoredResource;

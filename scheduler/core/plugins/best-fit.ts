@@ -4,9 +4,9 @@
  * any other requested resource. The unrounded score also breaks ties between nodes with the same total score.
  */
 
-import type { SchedulingTask } from '../cell/scheduling-task.ts';
-import type { ResourceColumns, Snapshot } from '../cell/snapshot.ts';
 import type { Plugin } from '../plugin.ts';
+import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
+import type { ResourceColumns, Snapshot } from '../snapshot/snapshot.ts';
 
 /** A resource that is scored, and the amount that the task requests. */
 export interface ScoredResource {

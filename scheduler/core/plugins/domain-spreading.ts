@@ -6,11 +6,11 @@
  */
 
 import { zoneLabel } from '../../../api/kinds/nodes/node-labels.ts';
-import type { SchedulingTask } from '../cell/scheduling-task.ts';
-import type { Snapshot } from '../cell/snapshot.ts';
-import type { Tally } from '../cell/tally.ts';
-import { rackLabel, type Topology } from '../cell/topology.ts';
 import type { Plugin } from '../plugin.ts';
+import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
+import type { Snapshot } from '../snapshot/snapshot.ts';
+import type { Tally } from '../snapshot/tally.ts';
+import { rackLabel, type Topology } from '../snapshot/topology.ts';
 
 interface Level {
   topology: Topology;

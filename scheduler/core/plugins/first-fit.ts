@@ -7,10 +7,10 @@
  * and only to batch tasks, because services can be moved when a machine is removed.
  */
 import { timestamp } from '../../../api/meta/object-meta.ts';
-import { notStarted } from '../cell/residents.ts';
-import type { SchedulingTask } from '../cell/scheduling-task.ts';
-import type { Snapshot } from '../cell/snapshot.ts';
 import type { Plugin } from '../plugin.ts';
+import { notStarted } from '../snapshot/residents.ts';
+import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
+import type { Snapshot } from '../snapshot/snapshot.ts';
 import { bestFit, type ScoredResource } from './best-fit.ts';
 
 export const firstFit = {

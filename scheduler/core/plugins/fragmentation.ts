@@ -10,11 +10,11 @@
  * a tighter fit (docs/design/0005).
  */
 import { chooseDevices, gpuMilli, wholeDevice } from '../../../api/kinds/tasks/devices.ts';
-import { ExpectedFragmentation, type TypicalTask } from '../cell/expected-fragmentation.ts';
-import type { GpuDemand } from '../cell/gpu-demand.ts';
-import type { SchedulingTask } from '../cell/scheduling-task.ts';
-import type { ResourceColumns, Snapshot } from '../cell/snapshot.ts';
 import type { Plugin } from '../plugin.ts';
+import { ExpectedFragmentation, type TypicalTask } from '../snapshot/expected-fragmentation.ts';
+import type { GpuDemand } from '../snapshot/gpu-demand.ts';
+import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
+import type { ResourceColumns, Snapshot } from '../snapshot/snapshot.ts';
 import { bestFit, type ScoredResource } from './best-fit.ts';
 import { admitsByAffinity } from './node-affinity.ts';
 

@@ -6,18 +6,18 @@
  * topology label. Otherwise the first task could never be scheduled.
  */
 
-import type { SchedulingTask } from '../cell/scheduling-task.ts';
-import type { Snapshot } from '../cell/snapshot.ts';
+import { type Dimension, DomainLedger } from '../domain-ledger.ts';
+import { fillNormalized } from '../normalized-score.ts';
+import { feasible, type Plugin, type Relaxation } from '../plugin.ts';
+import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
+import type { Snapshot } from '../snapshot/snapshot.ts';
 import {
   type AffinityTerm,
   type PlacedTaskTerm,
   selects,
   selectsItself,
   type TaskIdentity,
-} from '../cell/task-identity.ts';
-import { type Dimension, DomainLedger } from '../domain-ledger.ts';
-import { fillNormalized } from '../normalized-score.ts';
-import { feasible, type Plugin, type Relaxation } from '../plugin.ts';
+} from '../snapshot/task-identity.ts';
 
 interface FilterState {
   /**

@@ -4,8 +4,8 @@
  * and a node with none scores 100.
  */
 
-import type { Tally } from '../cell/tally.ts';
 import type { Plugin } from '../plugin.ts';
+import type { Tally } from '../snapshot/tally.ts';
 
 export const jobSpreading = {
   name: 'JobSpreading',

@@ -4,7 +4,7 @@
  * requested resource. This is the opposite of BestFit, and a profile uses only one of the two.
  */
 import type { Plugin } from '../plugin.ts';
-import { bestFit, type ScoredResource, describeUtilization } from './best-fit.ts';
+import { bestFit, describeUtilization, type ScoredResource } from './best-fit.ts';
 
 export const leastAllocated = {
   name: 'LeastAllocated',

@@ -4,9 +4,9 @@
  * the same type as this task. An empty node scores a neutral 50.
  */
 
-import type { SchedulingTask } from '../cell/scheduling-task.ts';
-import type { Snapshot } from '../cell/snapshot.ts';
 import type { Plugin } from '../plugin.ts';
+import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
+import type { Snapshot } from '../snapshot/snapshot.ts';
 
 /** Whether the task being scheduled is a long-running service. */
 type ScoreState = Pick<SchedulingTask, 'livesLong'>;

@@ -3,9 +3,9 @@ import { matchesNodeTerms } from '../../../api/kinds/nodes/node-match.ts';
 import type { Task } from '../../../api/kinds/tasks/task.ts';
 import type { NodeSelectorTerm } from '../../../api/kinds/tasks/task-spec.ts';
 import { matchesLabels, type Requirement, requirementsOf } from '../../../api/meta/label-selector.ts';
-import type { SchedulingTask } from '../cell/scheduling-task.ts';
-import type { Snapshot } from '../cell/snapshot.ts';
 import { feasible, type Plugin, type Relaxation } from '../plugin.ts';
+import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
+import type { Snapshot } from '../snapshot/snapshot.ts';
 
 /** The fields of a task that node affinity needs. */
 type NodeConstraints = Pick<SchedulingTask, 'nodeSelector' | 'nodeAffinity'>;

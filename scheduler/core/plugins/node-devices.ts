@@ -3,8 +3,8 @@
  * and a request for whole GPUs needs that many unshared GPUs. NodeResourcesFit checks the node's total.
  */
 import { chooseDevices, gpuMilli, wholeDevice } from '../../../api/kinds/tasks/devices.ts';
-import type { Snapshot } from '../cell/snapshot.ts';
 import { feasible, type Plugin } from '../plugin.ts';
+import type { Snapshot } from '../snapshot/snapshot.ts';
 
 export const nodeDevices = {
   name: 'NodeDevices',

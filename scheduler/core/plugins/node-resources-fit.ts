@@ -3,9 +3,9 @@
  * resources and pods.
  */
 
-import type { SchedulingTask } from '../cell/scheduling-task.ts';
-import type { ResourceColumns, Snapshot } from '../cell/snapshot.ts';
 import { feasible, type Plugin, type Rejection } from '../plugin.ts';
+import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
+import type { ResourceColumns, Snapshot } from '../snapshot/snapshot.ts';
 
 export interface Need {
   resource: string;

@@ -3,8 +3,8 @@
  * for example to pack extended resources while spreading CPU.
  */
 import { ApiError } from '../../../api/meta/api-error.ts';
-import type { ResourceColumns } from '../cell/snapshot.ts';
 import type { Plugin } from '../plugin.ts';
+import type { ResourceColumns } from '../snapshot/snapshot.ts';
 
 /** A point on the scoring curve. `utilization` is a percentage and `score` is between 0 and 100. */
 export interface ShapePoint {

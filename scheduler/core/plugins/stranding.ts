@@ -4,7 +4,7 @@
  * that would be free in excess of the scarcest resource. Combined with BestFit, this gives the hybrid score.
  */
 import type { Plugin } from '../plugin.ts';
-import { bestFit, type ScoredResource, describeUtilization } from './best-fit.ts';
+import { bestFit, describeUtilization, type ScoredResource } from './best-fit.ts';
 
 export const stranding = {
   name: 'Stranding',

@@ -6,9 +6,9 @@
 import type { Taint } from '../../../api/kinds/nodes/node.ts';
 import { tolerates } from '../../../api/kinds/nodes/node-match.ts';
 import type { Toleration } from '../../../api/kinds/tasks/task-spec.ts';
-import type { SchedulingTask } from '../cell/scheduling-task.ts';
-import type { Snapshot } from '../cell/snapshot.ts';
 import { feasible, type Plugin } from '../plugin.ts';
+import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
+import type { Snapshot } from '../snapshot/snapshot.ts';
 
 /** The prefix of taints that reflect a node's condition, as opposed to dedicating it to certain workloads. */
 export const stateTaintPrefix = 'node.kubernetes.io/';

@@ -5,12 +5,12 @@
  * fewer matching tasks.
  */
 import type { Task } from '../../../api/kinds/tasks/task.ts';
-import type { SchedulingTask } from '../cell/scheduling-task.ts';
-import type { Snapshot } from '../cell/snapshot.ts';
-import { type SpreadRule, selects, selectsItself, type TaskIdentity } from '../cell/task-identity.ts';
 import { type Dimension, DomainLedger } from '../domain-ledger.ts';
 import { fillNormalized } from '../normalized-score.ts';
 import { feasible, type Plugin, type Relaxation } from '../plugin.ts';
+import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
+import type { Snapshot } from '../snapshot/snapshot.ts';
+import { type SpreadRule, selects, selectsItself, type TaskIdentity } from '../snapshot/task-identity.ts';
 import { admitsByAffinity } from './node-affinity.ts';
 import { admitsByTaints } from './taint-toleration.ts';
 

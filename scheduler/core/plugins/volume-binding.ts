@@ -5,9 +5,9 @@
  * VolumeRestrictions.
  */
 
-import type { SchedulingTask } from '../cell/scheduling-task.ts';
-import type { ResourceColumns, Snapshot } from '../cell/snapshot.ts';
 import { feasible, type Plugin, type Rejection } from '../plugin.ts';
+import type { SchedulingTask } from '../snapshot/scheduling-task.ts';
+import type { ResourceColumns, Snapshot } from '../snapshot/snapshot.ts';
 
 interface FilterState {
   /** Why one of the task's claims cannot be used on any node at present. */

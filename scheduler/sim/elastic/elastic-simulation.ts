@@ -7,20 +7,20 @@
  * Deterministic: the same trace, policy and seed give the same result.
  */
 
-import { updateJoinTimeEstimate, machinesToRequest } from '../../../api/kinds/autoscaling/pool-arrivals.ts';
+import { machinesToRequest, updateJoinTimeEstimate } from '../../../api/kinds/autoscaling/pool-join-time.ts';
 import { hostnameLabel } from '../../../api/kinds/names.ts';
 import { poolLabel } from '../../../api/kinds/nodes/node-labels.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { type Random, seededRandom } from '../../../lib/random.ts';
-import { ClusterCopy } from '../../cluster-autoscaler/cell-fork.ts';
+import { ClusterCopy } from '../../cluster-autoscaler/cluster-copy.ts';
 import type { Pool } from '../../cluster-autoscaler/pool.ts';
 import { membersOf } from '../../cluster-autoscaler/pool-scaler.ts';
-import { nodeFacts } from '../../core/cell/node-facts.ts';
 import type { Profile } from '../../core/profile.ts';
+import { nodeFacts } from '../../core/snapshot/node-facts.ts';
 import { Heap } from '../../heap.ts';
 import type { SimTask } from '../trace.ts';
-import { type TaskHistory, TraceRunner } from '../work.ts';
+import { type TaskHistory, TraceRunner } from '../trace-runner.ts';
 import type { ScalingPolicy } from './scaling-policy.ts';
 
 /** The configuration of a simulated node pool. */

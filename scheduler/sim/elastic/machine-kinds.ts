@@ -4,7 +4,7 @@
  */
 import { hostnameLabel } from '../../../api/kinds/names.ts';
 import type { Node } from '../../../api/kinds/resources.ts';
-import { nodeFacts } from '../../core/cell/node-facts.ts';
+import { nodeFacts } from '../../core/snapshot/node-facts.ts';
 import type { SimPool } from './elastic-simulation.ts';
 
 /** The default settings of a NodePool. */

@@ -9,11 +9,11 @@
  *   disruption documentation).
  */
 import type { Task } from '../../../api/kinds/resources.ts';
-import type { ClusterCopy } from '../../cluster-autoscaler/cell-fork.ts';
-import { DrainSimulation, type DrainRules } from '../../cluster-autoscaler/emptying.ts';
+import type { ClusterCopy } from '../../cluster-autoscaler/cluster-copy.ts';
+import { type DrainRules, DrainSimulation } from '../../cluster-autoscaler/drain-simulation.ts';
+import { PlacementSimulation } from '../../cluster-autoscaler/placement-simulation.ts';
 import type { Pool, PoolDecision } from '../../cluster-autoscaler/pool.ts';
-import { type ScalingInput, membersOf, PoolScaler } from '../../cluster-autoscaler/pool-scaler.ts';
-import { PlacementSimulation } from '../../cluster-autoscaler/trial.ts';
+import { membersOf, PoolScaler, type ScalingInput } from '../../cluster-autoscaler/pool-scaler.ts';
 import type { Profile } from '../../core/profile.ts';
 import { decideGroup } from '../../library/node-groups.ts';
 import type { ScalingPolicy } from './scaling-policy.ts';

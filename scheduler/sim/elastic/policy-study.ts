@@ -6,16 +6,16 @@
 import type { Task } from '../../../api/kinds/resources.ts';
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
-import type { ClusterCopy } from '../../cluster-autoscaler/cell-fork.ts';
+import type { ClusterCopy } from '../../cluster-autoscaler/cluster-copy.ts';
 import { PoolScaler } from '../../cluster-autoscaler/pool-scaler.ts';
-import { nodeFacts } from '../../core/cell/node-facts.ts';
 import { Profile } from '../../core/profile.ts';
+import { nodeFacts } from '../../core/snapshot/node-facts.ts';
 import { quantile } from '../quantile.ts';
 import type { SimTask } from '../trace.ts';
-import type { TaskHistory } from '../work.ts';
+import type { TaskHistory } from '../trace-runner.ts';
 import { type ElasticOptions, type ElasticResult, simulateElastic } from './elastic-simulation.ts';
-import { fits, leastMachineSeconds } from './foresight.ts';
-import { knownEndsMachineSeconds } from './known-ends.ts';
+import { knownEndsMachineSeconds } from './known-durations.ts';
+import { fits, leastMachineSeconds } from './lower-bound.ts';
 import { ClusterAutoscalerPolicy, FenzoPolicy, KarpenterPolicy } from './peer-policies.ts';
 import type { ScalingPolicy } from './scaling-policy.ts';
 

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { KubectlServer, kubectls } from '../../kit/kubectl.ts';
-import { formatMatrix, failedCells, runMatrix } from '../../kit/kubectl-matrix.ts';
+import { failedCells, formatMatrix, runMatrix } from '../../kit/kubectl-matrix.ts';
 import { kubectlRows } from './kubectl-rows.ts';
 
 let server: KubectlServer;

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { KubectlServer, supportedKubectlBinaries, supportedKubectl } from '../../kit/kubectl.ts';
+import { KubectlServer, supportedKubectl, supportedKubectlBinaries } from '../../kit/kubectl.ts';
 import { needs } from '../../kit/prerequisites.ts';
 
 const job = (name: string, spec: object = {}, container: object = {}) => ({

@@ -10,7 +10,7 @@ import { TestEtcd } from '../../kit/etcd.ts';
 import { leastMs } from '../../kit/time-spent.ts';
 import { put, write } from './backend.ts';
 import { checkHistory, recordClients } from './history-checker.ts';
-import { eventually, missingOrDuplicateRevisions, withReadRetries } from './patience.ts';
+import { eventually, missingOrDuplicateRevisions, withReadRetries } from './wait-helpers.ts';
 import { WatchRecorder } from './watch-recorder.ts';
 
 describe('the etcd store on three members', () => {

@@ -16,7 +16,7 @@ import { freePorts } from '../../kit/free-port.ts';
 import { leastMs } from '../../kit/time-spent.ts';
 import { compareAndPut, put, write } from './backend.ts';
 import { checkHistory, recordClients } from './history-checker.ts';
-import { eventually, missingOrDuplicateRevisions, withReadRetries, untilExists } from './patience.ts';
+import { eventually, missingOrDuplicateRevisions, untilExists, withReadRetries } from './wait-helpers.ts';
 import { WatchRecorder } from './watch-recorder.ts';
 
 let etcd: TestEtcd;

@@ -12,7 +12,7 @@ import { silentLogger } from '../../../lib/logger.ts';
 import { TestEtcd } from '../../kit/etcd.ts';
 import { FaultProxy } from '../../kit/fault-proxy.ts';
 import { put, write } from './backend.ts';
-import { eventually } from './patience.ts';
+import { eventually } from './wait-helpers.ts';
 import { WatchRecorder } from './watch-recorder.ts';
 
 const open = (endpoint: string): EtcdStore =>

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { readCertificate, renewalMs, validityOf } from '../../../api/meta/certificates/certificate.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
 import { renewCertificate } from '../../../client/access/certificate-renewal.ts';
-import { nodeCertificates } from '../../../client/access/requested-certificate.ts';
+import { nodeCertificates } from '../../../client/access/certificate-request.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { ControlPlane } from '../../controllers/control-plane.ts';

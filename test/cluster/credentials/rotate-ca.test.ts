@@ -11,15 +11,11 @@ import { ConfigMap, Node, Secret } from '../../../api/kinds/resources.ts';
 import { certificatesIn } from '../../../api/meta/certificates/certificate.ts';
 import { isTrustedBy } from '../../../api/meta/certificates/trust.ts';
 import { issueCertificate } from '../../../api/server/access/pki.ts';
+import { createRequest, nodeCertificates, serverCaSpec } from '../../../client/access/certificate-request.ts';
 import { readCredentialsRecord } from '../../../client/access/credentials-record.ts';
 import { createJoinToken } from '../../../client/access/join-tokens.ts';
 import { loadClusterConfig } from '../../../client/access/kubeconfig.ts';
 import { mergeContext } from '../../../client/access/kubeconfig-file.ts';
-import {
-  createRequest,
-  nodeCertificates,
-  serverCaSpec,
-} from '../../../client/access/requested-certificate.ts';
 import type { Client } from '../../../client/client.ts';
 import { readKeyPair } from '../../../cluster/certificates.ts';
 import { renewAdmin } from '../../../cluster/credentials/renew-admin.ts';
@@ -27,13 +23,13 @@ import { finishCaRotation, rotateCa } from '../../../cluster/credentials/rotate-
 import type { RotationContext } from '../../../cluster/credentials/rotation-progress.ts';
 import { followOnce } from '../../../cluster/credentials/server-rotation.ts';
 import { writeJson } from '../../../cluster/host/json-file.ts';
-import { publishClusterName } from '../../../cluster/install/announcement.ts';
+import { publishClusterName } from '../../../cluster/install/join-info.ts';
 import { ensureOwnCertificates } from '../../../cluster/install/machine-certificates.ts';
+import { signingCaPath } from '../../../cluster/install/machine-components.ts';
 import { createMachineHome, type MachineHome, machineHome } from '../../../cluster/install/machine-home.ts';
-import { signingCaPath } from '../../../cluster/install/machine-parts.ts';
 import { writeIdentity } from '../../../cluster/install/node-identity.ts';
 import { publishMember } from '../../../cluster/install/store-directory.ts';
-import { issue, parseRequest } from '../../../controllers/certificate-signer/authority.ts';
+import { issue, parseRequest } from '../../../controllers/certificate-signer/signing.ts';
 import { type Clock, systemClock } from '../../../lib/clock.ts';
 import { silentLogger as logger } from '../../../lib/logger.ts';
 import { Loop } from '../../../lib/loop.ts';

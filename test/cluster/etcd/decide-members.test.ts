@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { learnersToPromote, type KnownMember } from '../../../api/store/etcd-members.ts';
+import { type KnownMember, learnersToPromote } from '../../../api/store/etcd-members.ts';
 import { decideJoining } from '../../../cluster/etcd/decide-members.ts';
 
 const member = (name: string, isLearner = false): KnownMember => ({

@@ -4,14 +4,14 @@
  */
 import { describe, expect, it } from 'vitest';
 import { ipv6RangeAnnotation, serviceRangeAnnotation } from '../../../api/kinds/services/service-labels.ts';
+import { agentArgs, machineComponents } from '../../../cluster/install/machine-components.ts';
 import type { ServerFlags } from '../../../cluster/install/machine-flags.ts';
 import {
+  defaultDirectories,
   type MachineRecord,
   machineHome,
-  defaultDirectories,
 } from '../../../cluster/install/machine-home.ts';
-import { agentArgs, machineComponents } from '../../../cluster/install/machine-parts.ts';
-import { planServer, checkIpFamilies } from '../../../cluster/install/plan-machine.ts';
+import { checkIpFamilies, planServer } from '../../../cluster/install/plan-machine.ts';
 import { unitText } from '../../../cluster/install/systemd-unit.ts';
 import { parseFlags } from '../../../nodeagent/flags.ts';
 

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { ReservedPorts } from '../../../cluster/host/ports.ts';
 import { type ClusterRecord, clusterHome } from '../../../cluster/local/cluster-home.ts';
-import { componentsOf } from '../../../cluster/local/parts.ts';
+import { componentsOf } from '../../../cluster/local/components.ts';
 import { type Plan, planCluster, wholeNumber } from '../../../cluster/local/plan.ts';
 import { freePorts } from '../../kit/free-port.ts';
 

@@ -12,8 +12,8 @@ import type { SigningRequest } from '../../../api/kinds/certificates/signing-req
 import { CertificateSigningRequest } from '../../../api/kinds/resources.ts';
 import { createCertificateAuthority } from '../../../api/server/access/pki.ts';
 import {
-  requestExpiryMs,
   certificateLifetimeSeconds,
+  requestExpiryMs,
 } from '../../../controllers/certificate-signer/decide.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';

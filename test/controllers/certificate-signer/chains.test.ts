@@ -14,7 +14,7 @@ import {
 } from '../../../api/server/access/pki.ts';
 import { kubeconfigOf, writeKubeconfig } from '../../../client/access/kubeconfig-file.ts';
 import { connect } from '../../../client/http-client.ts';
-import { issue, parseRequest } from '../../../controllers/certificate-signer/authority.ts';
+import { issue, parseRequest } from '../../../controllers/certificate-signer/signing.ts';
 import { TestServer } from '../../api/server/test-server.ts';
 
 let directory: string;

@@ -11,7 +11,7 @@ import { AcmeServer } from '../../kit/acme-server.ts';
 import { eventually, patience } from '../../kit/eventually.ts';
 import { needs, program } from '../../kit/prerequisites.ts';
 import { ControlPlane } from '../control-plane.ts';
-import { reportProxy, startIngressProxy } from './way-in.ts';
+import { reportProxy, startIngressProxy } from './ingress-proxy.ts';
 
 const namespace = 'default';
 const customerKey = 'zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W';

@@ -5,9 +5,9 @@ import { validityOf } from '../../../api/meta/certificates/certificate.ts';
 import { createCertificateAuthority, issueCertificate } from '../../../api/server/access/pki.ts';
 import { type Attempt, attemptKey, pauseAfter } from '../../../controllers/certificates/attempt.ts';
 import { decideCertificate, renewalOf } from '../../../controllers/certificates/decide.ts';
+import { desiredCertificate } from '../../../controllers/certificates/desired-certificate.ts';
 import { parseAcmeSettings } from '../../../controllers/certificates/settings.ts';
-import { formatCertificateStatuses } from '../../../controllers/certificates/standing.ts';
-import { desiredCertificate } from '../../../controllers/certificates/wanted-certificate.ts';
+import { formatCertificateStatuses } from '../../../controllers/certificates/status-annotation.ts';
 import { ingress } from '../ingress/objects.ts';
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];

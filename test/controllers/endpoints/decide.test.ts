@@ -8,7 +8,10 @@ import {
 } from '../../../api/kinds/services/service-labels.ts';
 import { ownerReference } from '../../../api/meta/object-meta.ts';
 import { type Action, decideEndpoints, maxEndpointsPerSlice } from '../../../controllers/endpoints/decide.ts';
-import { desiredEndpointGroups, desiredJobEndpointGroups } from '../../../controllers/endpoints/wanted.ts';
+import {
+  desiredEndpointGroups,
+  desiredJobEndpointGroups,
+} from '../../../controllers/endpoints/desired-endpoints.ts';
 
 interface TaskFacts {
   ready?: boolean;

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import type { KubeObject, OwnerReference } from '../../../api/meta/object-meta.ts';
 import {
+  blockingFinalizer,
   decideChild,
   decideOwner,
   foregroundFinalizer,
-  blockingFinalizer,
   type OwnerState,
   orphanFinalizer,
   withoutFinalizer,

@@ -3,9 +3,9 @@
  * conformance tests.
  */
 import { describe, expect, it } from 'vitest';
+import type { GatewayClusterState } from '../../../controllers/gateway/cluster-state.ts';
 import { decideGateway } from '../../../controllers/gateway/decide-gateway.ts';
 import { isServed } from '../../../controllers/gateway/listeners.ts';
-import type { GatewayClusterState } from '../../../controllers/gateway/world.ts';
 import { secretFor } from '../ingress/objects.ts';
 import {
   gateway,

@@ -19,7 +19,7 @@ import type {
 } from '../../../api/kinds/resources.ts';
 import type { AnyObject } from '../../../api/meta/object-meta.ts';
 import { compileSchema } from '../../../api/server/schema/schema.ts';
-import type { GatewayClusterState } from '../../../controllers/gateway/world.ts';
+import type { GatewayClusterState } from '../../../controllers/gateway/cluster-state.ts';
 import { service, slice } from '../ingress/objects.ts';
 
 let age = 0;

@@ -7,7 +7,7 @@ import { createAuthenticator } from '../../../api/server/access/authenticate.ts'
 import { type ApiServer, createApiServer } from '../../../api/server/server.ts';
 import { openMemoryStore } from '../../../api/store/memory-store.ts';
 import type { Client } from '../../../client/client.ts';
-import { desiredCertificate } from '../../../controllers/certificates/wanted-certificate.ts';
+import { desiredCertificate } from '../../../controllers/certificates/desired-certificate.ts';
 import { decideGateway } from '../../../controllers/gateway/decide-gateway.ts';
 import { decideRoutes } from '../../../controllers/ingress/decide-routes.ts';
 import { VirtualClock } from '../../../lib/clock.ts';

@@ -13,7 +13,7 @@ import {
 } from '../../../api/kinds/resources.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
-import { blockingPolicies } from '../../../controllers/ingress/kept-out.ts';
+import { blockingPolicies } from '../../../controllers/ingress/blocking-policies.ts';
 import { ingressController } from '../../../controllers/ingress/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 

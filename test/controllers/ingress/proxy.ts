@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createCommandSender } from '../../../controllers/ingress/proxy/control-socket.ts';
 import { Driver } from '../../../controllers/ingress/proxy/driver.ts';
-import { type ProxyLayout, pathsIn } from '../../../controllers/ingress/proxy/place.ts';
+import { type ProxyLayout, pathsIn } from '../../../controllers/ingress/proxy/layout.ts';
 import { selfSigned } from '../../../controllers/ingress/proxy/self-signed.ts';
 import type { Routes } from '../../../controllers/ingress/routes.ts';
 import { systemClock as clock } from '../../../lib/clock.ts';

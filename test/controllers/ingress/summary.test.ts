@@ -1,6 +1,6 @@
 /** Tests the columns that `gantry get` shows for Ingresses and Gateways. */
 import { expect, it } from 'vitest';
-import { backendsCell, certificateCell, problemsCell } from '../../../api/kinds/services/way-in-columns.ts';
+import { backendsCell, certificateCell, problemsCell } from '../../../api/kinds/services/ingress-columns.ts';
 import type { KubeObject } from '../../../api/meta/object-meta.ts';
 import { decideGateway } from '../../../controllers/gateway/decide-gateway.ts';
 import { decideRoutes } from '../../../controllers/ingress/decide-routes.ts';

@@ -13,7 +13,7 @@ import {
   Secret,
   Task,
 } from '../../../api/kinds/resources.ts';
-import { parseConfigPins, settingsAnnotation } from '../../../api/kinds/tasks/task-settings.ts';
+import { parseConfigPins, settingsAnnotation } from '../../../api/kinds/tasks/config-pins.ts';
 import { ApiError, hasReason } from '../../../api/meta/api-error.ts';
 import { followSettings, RecentSettings } from '../../../controllers/job/follow-settings.ts';
 import { planSettingsRestore } from '../../../operations/jobs/job-settings.ts';

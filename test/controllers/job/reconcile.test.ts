@@ -8,7 +8,7 @@ import { interceptClient } from '../../../client/client-interceptor.ts';
 import type { ReconcileContext } from '../../../client/controller.ts';
 import { type Fault, FaultyClient } from '../../../client/testing/index.ts';
 import { reconcileJob } from '../../../controllers/job/reconcile.ts';
-import { ReconcilePacer } from '../../../controllers/job/turn-pacer.ts';
+import { ReconcilePacer } from '../../../controllers/job/reconcile-pacer.ts';
 import { type Clock, sleep, systemClock, VirtualClock } from '../../../lib/clock.ts';
 import { patience } from '../../kit/eventually.ts';
 import { ControlPlane } from '../control-plane.ts';

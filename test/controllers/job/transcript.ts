@@ -19,7 +19,7 @@
  */
 
 import type { Job, Node } from '../../../api/kinds/resources.ts';
-import { kstatusTypes } from '../../../controllers/job/standing.ts';
+import { kstatusTypes } from '../../../controllers/job/kstatus.ts';
 import { newJob, templateOf, World } from './world.ts';
 
 export function runTranscript(text: string): string {

@@ -4,7 +4,7 @@
  * has not finished only gets a deletionTimestamp, and any other task is removed immediately.
  */
 
-import { isLeaving, whyCannotSurge } from '../../../api/kinds/disruptions/stand-in.ts';
+import { isLeaving, whyCannotSurge } from '../../../api/kinds/disruptions/surge-replacement.ts';
 import { promotedTemplateAnnotation } from '../../../api/kinds/jobs/job-labels.ts';
 import type { Job, Node, Task } from '../../../api/kinds/resources.ts';
 import {

@@ -6,9 +6,9 @@ import { beforeEach, expect, it, vi } from 'vitest';
 import { ConfigMap, EndpointSlice, Event, Lease, Node, Service } from '../../../api/kinds/resources.ts';
 import {
   announcingNodeAnnotation,
-  withLoadBalancerAddresses,
   pendingCondition,
   poolRecord,
+  withLoadBalancerAddresses,
 } from '../../../api/kinds/services/load-balancer.ts';
 import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';

@@ -1,7 +1,7 @@
 /** Tests overdue machines, which take much longer to join than earlier machines of their pool did. */
 import { beforeEach, expect, test } from 'vitest';
-import { updateJoinTimeEstimate } from '../../../api/kinds/autoscaling/pool-arrivals.ts';
-import { requeueDelayMs } from '../../../controllers/node-pool/next-look.ts';
+import { updateJoinTimeEstimate } from '../../../api/kinds/autoscaling/pool-join-time.ts';
+import { requeueDelayMs } from '../../../controllers/node-pool/requeue-delay.ts';
 import { newPool, PoolWorld } from './world.ts';
 
 let world: PoolWorld;

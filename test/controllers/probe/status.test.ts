@@ -1,7 +1,7 @@
 /** Tests what a Probe's status retains from earlier results. */
 import { expect, test } from 'vitest';
 import type { Probe } from '../../../api/kinds/resources.ts';
-import type { CheckResult } from '../../../controllers/probe/ask.ts';
+import type { CheckResult } from '../../../controllers/probe/check.ts';
 import { type ProbeStatus, statusAfterCheck } from '../../../controllers/probe/status.ts';
 
 test('the certificate expiry is retained until the spec changes or a check succeeds without a certificate', () => {

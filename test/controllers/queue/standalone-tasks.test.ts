@@ -12,7 +12,7 @@ import { jobController } from '../../../controllers/job/reconcile.ts';
 import { queueController } from '../../../controllers/queue/reconcile.ts';
 import { reservationController } from '../../../controllers/reservation/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { SchedulerCluster } from '../../scheduler/scheduler-cell.ts';
+import { SchedulerCluster } from '../../scheduler/scheduler-cluster.ts';
 
 const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };
 

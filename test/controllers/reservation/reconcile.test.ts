@@ -6,7 +6,7 @@ import { timestamp } from '../../../api/meta/object-meta.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { reservationController } from '../../../controllers/reservation/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { SchedulerCluster } from '../../scheduler/scheduler-cell.ts';
+import { SchedulerCluster } from '../../scheduler/scheduler-cluster.ts';
 
 const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };
 const key = { namespace: 'default', name: 'night' };

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import type { Job } from '../../../api/kinds/resources.ts';
 import { ObjectCache } from '../../../client/object-cache.ts';
-import { UsageTracker } from '../../../controllers/vertical-autoscaler/memory.ts';
 import { recommend } from '../../../controllers/vertical-autoscaler/recommend.ts';
+import { UsageTracker } from '../../../controllers/vertical-autoscaler/usage-tracker.ts';
 import { SizedJob } from './sized-job.ts';
 
 const auto = { mode: 'Auto' } as const;

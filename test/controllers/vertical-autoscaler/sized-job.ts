@@ -2,15 +2,16 @@
  * Simulates a job whose tasks report the usage that a test specifies, and runs the vertical autoscaler's
  * logic on it with a simulated clock.
  */
+
+import { sizedSpec } from '../../../api/kinds/autoscaling/apply-recommendation.ts';
 import type { JobResources } from '../../../api/kinds/autoscaling/job-sizing.ts';
-import { sizedSpec } from '../../../api/kinds/autoscaling/sized-tasks.ts';
 import type { Job, Task } from '../../../api/kinds/resources.ts';
 import { timestamp } from '../../../api/meta/object-meta.ts';
 import { formatBytes, type ResourceAmounts, resourceAmounts } from '../../../api/meta/quantity.ts';
 import { ObjectCache } from '../../../client/object-cache.ts';
 import { decideSizes } from '../../../controllers/vertical-autoscaler/decide.ts';
-import { UsageTracker } from '../../../controllers/vertical-autoscaler/memory.ts';
 import { recommend } from '../../../controllers/vertical-autoscaler/recommend.ts';
+import { UsageTracker } from '../../../controllers/vertical-autoscaler/usage-tracker.ts';
 
 const mebibyte = 1024 ** 2;
 const minute = 60_000;

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import type { HttpServer } from '../../../client/transport/http-server.ts';
-import { serveClusterDashboard } from '../../../dashboard/server/beside-api-server.ts';
+import { serveClusterDashboard } from '../../../dashboard/server/cluster-dashboard.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { providerFetch } from '../../../lib/provider-fetch.ts';
 import { ApiServerProcess } from '../../kit/api-server-process.ts';

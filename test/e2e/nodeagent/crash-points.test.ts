@@ -16,7 +16,7 @@ import { connect, type HttpClient } from '../../../client/http-client.ts';
 import { writeJson } from '../../../cluster/host/json-file.ts';
 import { isAlive, signal } from '../../../cluster/host/process-identity.ts';
 import { clusterHome } from '../../../cluster/local/cluster-home.ts';
-import { componentsOf } from '../../../cluster/local/parts.ts';
+import { componentsOf } from '../../../cluster/local/components.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { LocalCluster } from '../local-cluster.ts';
 import { nodeTraces } from '../node-traces.ts';

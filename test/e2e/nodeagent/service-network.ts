@@ -9,7 +9,7 @@ import type { Client } from '../../../client/client.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { runCommand, tryCommand } from '../../../nodeagent/command.ts';
-import { L2Announcer } from '../../../nodeagent/network/l2-announcer/answered-addresses.ts';
+import { L2Announcer } from '../../../nodeagent/network/l2-announcer/l2-announcer.ts';
 import type { ServiceData } from '../../../nodeagent/network/service-data.ts';
 import { ServiceProxy } from '../../../nodeagent/network/service-proxy.ts';
 import { refuseServiceAddresses } from '../../../nodeagent/network/service-route.ts';

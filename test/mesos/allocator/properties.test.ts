@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Random, seededRandom } from '../../../lib/random.ts';
-import type { OfferedResources } from '../../../mesos/allocator/offered-room.ts';
-import { amountsOf, AllocatorFixture } from './mesos-cell.ts';
+import type { OfferedResources } from '../../../mesos/allocator/offered-resources.ts';
+import { AllocatorFixture, amountsOf } from './allocator-fixture.ts';
 
 const seeds = Array.from({ length: 10 }, (_, seed) => seed);
 const roles = ['*', 'research', 'research/crawl', 'web', 'web/shop', 'batch'];

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { amountsOf, AllocatorFixture } from './mesos-cell.ts';
+import { AllocatorFixture, amountsOf } from './allocator-fixture.ts';
 
 const interval = 1000;
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ShareTree } from '../../../mesos/allocator/share-tree.ts';
-import { amountsOf } from './mesos-cell.ts';
+import { amountsOf } from './allocator-fixture.ts';
 
 /**
  * Matches one role in a test case. In `a 5/5, b*2 6/6 (3)`, role b has weight 2, uses 6 CPUs and 6 MiB, and

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Client } from '../../../client/client.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { requestAuthenticator, parseCredentials, parseListenAddress } from '../../../mesos/http/access.ts';
+import { parseCredentials, parseListenAddress, requestAuthenticator } from '../../../mesos/http/access.ts';
 import { addressInfo, hostAndPort } from '../../../mesos/http/address.ts';
 import { serveMesos } from '../../../mesos/serve.ts';
 

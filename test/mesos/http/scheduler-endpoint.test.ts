@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../../client/client.ts';
 import { RecordReader } from '../../../client/mesos/record-io.ts';
 import { decodeMessage, encodeMessage } from '../../../client/mesos/wire.ts';
-import type { ResponseStream, MesosRequest } from '../../../mesos/http/answer.ts';
+import type { MesosRequest, ResponseStream } from '../../../mesos/http/response.ts';
 import { MesosCluster, type TestScheduler } from '../mesos-cluster.ts';
 
 const path = '/api/v1/scheduler';

@@ -4,10 +4,10 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { requestAuthenticator } from '../../../mesos/http/access.ts';
 import {
   type Connection,
-  type MesosResponse,
-  type MesosRequest,
   MesosHttpError,
-} from '../../../mesos/http/answer.ts';
+  type MesosRequest,
+  type MesosResponse,
+} from '../../../mesos/http/response.ts';
 import { listen, type MesosServer } from '../../../mesos/http/server.ts';
 import { eventually } from '../../kit/eventually.ts';
 import { send, testAuthority } from '../../kit/test-authority.ts';

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Framework, Node, Queue, Task } from '../../../api/kinds/resources.ts';
 import { RecordReader } from '../../../client/mesos/record-io.ts';
 import { decodeMessage, encodeMessage } from '../../../client/mesos/wire.ts';
-import type { ResponseStream, MesosResponse } from '../../../mesos/http/answer.ts';
+import type { MesosResponse, ResponseStream } from '../../../mesos/http/response.ts';
 import { MesosCluster, type TestScheduler } from '../mesos-cluster.ts';
 
 let mesos: MesosCluster;

@@ -6,7 +6,7 @@ import { decodeMessage, encodeMessage } from '../../../client/mesos/wire.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { reservationController } from '../../../controllers/reservation/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { SchedulerCluster } from '../../scheduler/scheduler-cell.ts';
+import { SchedulerCluster } from '../../scheduler/scheduler-cluster.ts';
 import { MesosCluster, type TestScheduler, taskInfo } from '../mesos-cluster.ts';
 
 let mesos: MesosCluster;

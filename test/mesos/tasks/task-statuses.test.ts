@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
 import type { TaskInfo, TaskStatus } from '../../../client/mesos/messages.ts';
 import { groupDraft, taskDraft } from '../../../mesos/tasks/task-draft.ts';
-import { needsTermination, lastStatusesOf, statusesOf } from '../../../mesos/tasks/task-statuses.ts';
+import { lastStatusesOf, needsTermination, statusesOf } from '../../../mesos/tasks/task-statuses.ts';
 import { info, launch, stored } from './tasks.ts';
 
 const startTime = '2026-01-01T00:00:01Z';

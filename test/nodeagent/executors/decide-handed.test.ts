@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import type { Task } from '../../../api/kinds/resources.ts';
 import {
   decideHanded,
-  executorArrivalTimeoutMs,
   type ExecutorsState,
+  executorArrivalTimeoutMs,
 } from '../../../nodeagent/executors/decide-handed.ts';
 import {
   type HandedTask,

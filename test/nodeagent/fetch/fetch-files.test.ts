@@ -9,8 +9,8 @@ import { deflateRawSync, gzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { fetchFiles } from '../../../nodeagent/fetch/fetch-files.ts';
+import { parseFetchRequests } from '../../../nodeagent/fetch/fetch-request.ts';
 import { cachedCopy } from '../../../nodeagent/fetch/file-cache.ts';
-import { parseFetchRequests } from '../../../nodeagent/fetch/file-wish.ts';
 
 const files = new Map<string, Buffer>();
 const asked: string[] = [];

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { externalAddressesCondition } from '../../../api/kinds/services/external-addresses.ts';
-import { serviceTargets, staleConntrackEntries } from '../../../nodeagent/network/kept-ways.ts';
 import { affinitySetIds, serviceTable } from '../../../nodeagent/network/service-table.ts';
+import { serviceTargets, staleConntrackEntries } from '../../../nodeagent/network/stale-conntrack.ts';
 import { servicePortRules, type VirtualIpInput } from '../../../nodeagent/network/virtual-ips.ts';
 import { service, slice } from '../dns/names.ts';
 

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import {
+  type Margin,
   marginAfterEviction,
   marginAfterTime,
-  type Margin,
   newMargin,
 } from '../../../nodeagent/overcommit/margin.ts';
 

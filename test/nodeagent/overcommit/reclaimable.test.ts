@@ -5,11 +5,11 @@ import {
 } from '../../../api/kinds/autoscaling/usage-forecast.ts';
 import {
   type Forecasts,
-  updatedForecasts,
-  zeroAmounts,
   type Owner,
   reclaimable,
   told,
+  updatedForecasts,
+  zeroAmounts,
 } from '../../../nodeagent/overcommit/reclaimable.ts';
 
 const gibibyte = 1024 ** 3;

@@ -7,7 +7,7 @@ import { ControllerRuntime } from '../../../client/runtime.ts';
 import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
 import { silentLogger } from '../../../lib/logger.ts';
 import { decideSimulated } from '../../../nodeagent/simulated/decide.ts';
-import { simulatedOvercommit } from '../../../nodeagent/simulated/lending.ts';
+import { simulatedOvercommit } from '../../../nodeagent/simulated/overcommit.ts';
 import {
   createSimulatedNodes,
   simulatedHeartbeats,

@@ -27,8 +27,8 @@ import { channel, encodeFrame, encodeSize, exitCodeOf } from '../../../api/meta/
 import { ChannelSocket } from '../../../client/transport/channel-socket.ts';
 import { sleep, systemClock } from '../../../lib/clock.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { attachBy } from '../../../nodeagent/runtime/oci/attach-line.ts';
-import type { PrepareExec } from '../../../nodeagent/runtime/oci/exec-line.ts';
+import { attachBy } from '../../../nodeagent/runtime/oci/attach-command.ts';
+import type { PrepareExec } from '../../../nodeagent/runtime/oci/exec-command-line.ts';
 import { ExecProcess } from '../../../nodeagent/runtime/oci/exec-process.ts';
 import { StreamServer } from '../../../nodeagent/streams/stream-server.ts';
 import { eventually } from '../../kit/eventually.ts';

@@ -3,7 +3,7 @@ import { PodDisruptionBudget, Task } from '../../../api/kinds/resources.ts';
 import { keyOf } from '../../../api/meta/object-meta.ts';
 import { printLossPlan } from '../../../cli/plan/plan.ts';
 import { planLoss } from '../../../operations/plan/loss-plan.ts';
-import { SchedulerCluster } from '../../scheduler/scheduler-cell.ts';
+import { SchedulerCluster } from '../../scheduler/scheduler-cluster.ts';
 
 let cell: SchedulerCluster;
 beforeEach(async () => {

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Job, Namespace, Queue, Task } from '../../../api/kinds/resources.ts';
 import { type CommandLine, commandLine } from '../../cli/command-line.ts';
-import { SchedulerCluster } from '../../scheduler/scheduler-cell.ts';
+import { SchedulerCluster } from '../../scheduler/scheduler-cluster.ts';
 
 let line: CommandLine;
 beforeEach(async () => {

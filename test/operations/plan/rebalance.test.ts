@@ -10,7 +10,7 @@ import { rebalanceAndReport } from '../../../cli/plan/rebalance.ts';
 import { ControllerRuntime } from '../../../client/runtime.ts';
 import { jobController } from '../../../controllers/job/reconcile.ts';
 import { silentLogger } from '../../../lib/logger.ts';
-import { SchedulerCluster } from '../../scheduler/scheduler-cell.ts';
+import { SchedulerCluster } from '../../scheduler/scheduler-cluster.ts';
 
 const controllers = { name: 'system:gantry-controllers', groups: ['system:gantry', 'system:authenticated'] };
 

@@ -16,7 +16,7 @@ import { createSimulatedNodes, simulatedTasks } from '../../../nodeagent/simulat
 import type { LiveSummary } from '../../../operations/simulate/live-meter.ts';
 import { type LiveTraceOptions, runLiveTrace } from '../../../operations/simulate/live-trace.ts';
 import { loads } from '../../../scheduler/sim/elastic/loads.ts';
-import { SchedulerCluster } from '../../scheduler/scheduler-cell.ts';
+import { SchedulerCluster } from '../../scheduler/scheduler-cluster.ts';
 
 let cell: SchedulerCluster;
 let runtime: ControllerRuntime;

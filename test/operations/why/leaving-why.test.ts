@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Job, Task } from '../../../api/kinds/resources.ts';
-import type { ClusterSnapshot } from '../../../operations/live-cell.ts';
+import type { ClusterSnapshot } from '../../../operations/cluster-snapshot.ts';
 import { whyLeaving } from '../../../operations/why/leaving-why.ts';
 
 const startMs = Date.UTC(2030, 0, 1);

@@ -1,12 +1,12 @@
 /** Test helpers for the cluster autoscaler: compact builders for pools, tasks and a simulated cluster. */
 import type { Task } from '../../../api/kinds/resources.ts';
 import { resourceAmounts } from '../../../api/meta/quantity.ts';
-import { ClusterCopy } from '../../../scheduler/cluster-autoscaler/cell-fork.ts';
+import { ClusterCopy } from '../../../scheduler/cluster-autoscaler/cluster-copy.ts';
 import type { Pool, PoolDecision } from '../../../scheduler/cluster-autoscaler/pool.ts';
-import { type ScalingOutcome, PoolScaler } from '../../../scheduler/cluster-autoscaler/pool-scaler.ts';
-import { schedulingTask } from '../../../scheduler/core/cell/scheduling-task.ts';
+import { PoolScaler, type ScalingOutcome } from '../../../scheduler/cluster-autoscaler/pool-scaler.ts';
 import { Profile } from '../../../scheduler/core/profile.ts';
-import { type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from '../cell.ts';
+import { schedulingTask } from '../../../scheduler/core/snapshot/scheduling-task.ts';
+import { nodeOf, type TestNodeOptions, type TestTaskOptions, taskOf } from '../core-cluster.ts';
 
 export interface TestPoolOptions extends Partial<Omit<Pool, 'machine'>> {
   cpu?: number;

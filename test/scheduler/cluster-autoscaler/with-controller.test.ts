@@ -5,13 +5,13 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { templateNode } from '../../../api/kinds/autoscaling/pool-template.ts';
 import type { PersistentVolume, Task } from '../../../api/kinds/resources.ts';
-import { ClusterCopy } from '../../../scheduler/cluster-autoscaler/cell-fork.ts';
+import { ClusterCopy } from '../../../scheduler/cluster-autoscaler/cluster-copy.ts';
 import { type PoolDecision, poolOf } from '../../../scheduler/cluster-autoscaler/pool.ts';
 import { PoolScaler } from '../../../scheduler/cluster-autoscaler/pool-scaler.ts';
-import { schedulingTask } from '../../../scheduler/core/cell/scheduling-task.ts';
 import { Profile } from '../../../scheduler/core/profile.ts';
+import { schedulingTask } from '../../../scheduler/core/snapshot/scheduling-task.ts';
 import { newPool, PoolWorld, taskOn } from '../../controllers/node-pool/world.ts';
-import { serviceOf, batchTaskOf } from './pools.ts';
+import { batchTaskOf, serviceOf } from './pools.ts';
 
 let world: PoolWorld;
 let fork: ClusterCopy;

@@ -7,7 +7,7 @@ import { describe, expect, it } from 'vitest';
 import examplePlugins from '../../../docs/examples/scheduler-plugins.ts';
 import { VirtualClock } from '../../../lib/clock.ts';
 import { type Offer, offersOf, type TaskRequest, taskScheduler } from '../../../scheduler/library/index.ts';
-import { nodeOf, taskOf } from '../cell.ts';
+import { nodeOf, taskOf } from '../core-cluster.ts';
 
 const offer = (node: string, labels = {}): Offer => ({
   id: `of-${node}`,

@@ -4,8 +4,6 @@
  * expects.
  */
 import { VirtualClock } from '../../../lib/clock.ts';
-import { schedulingTask } from '../../../scheduler/core/cell/scheduling-task.ts';
-import type { Snapshot } from '../../../scheduler/core/cell/snapshot.ts';
 import { feasible } from '../../../scheduler/core/plugin.ts';
 import { balancedAllocation } from '../../../scheduler/core/plugins/balanced-allocation.ts';
 import { bestFit } from '../../../scheduler/core/plugins/best-fit.ts';
@@ -25,6 +23,8 @@ import { topologySpread } from '../../../scheduler/core/plugins/topology-spread.
 import { type Preemption, PreemptionIndex } from '../../../scheduler/core/preemption-index.ts';
 import { type PluginEntry, Profile } from '../../../scheduler/core/profile.ts';
 import { scheduleTask } from '../../../scheduler/core/schedule.ts';
+import { schedulingTask } from '../../../scheduler/core/snapshot/scheduling-task.ts';
+import type { Snapshot } from '../../../scheduler/core/snapshot/snapshot.ts';
 import { Decider } from '../../../scheduler/decider.ts';
 import { SchedulingQueue } from '../../../scheduler/queue.ts';
 import { nameOf, nodeOf, type PeerCluster, type PeerTask, taskOf } from './peer-objects.ts';

@@ -2,8 +2,9 @@
  * Converts the single-resource queues of other schedulers' test tables, and computes the shares that Gantry
  * gives them.
  */
+
+import { type Applicant, allocateShares } from '../../../controllers/queue/fair-share.ts';
 import type { QueueTerms } from '../../../controllers/queue/ledger.ts';
-import { type Applicant, allocateShares } from '../../../controllers/queue/share-out.ts';
 
 export interface PeerQueue {
   name: string;

@@ -9,7 +9,7 @@ import {
   type RebalanceOptions,
 } from '../../../scheduler/rebalance/rebalance.ts';
 import { planTasks } from '../../../scheduler/what-if/plan-tasks.ts';
-import { nodeOf, taskOf } from '../cell.ts';
+import { nodeOf, taskOf } from '../core-cluster.ts';
 
 interface Cell {
   nodes: Node[];

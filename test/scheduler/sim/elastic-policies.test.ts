@@ -1,13 +1,13 @@
 /** Tests the simulation of cluster autoscaling policies on small synthetic workloads. */
 import { describe, expect, it } from 'vitest';
-import { nodeFacts } from '../../../scheduler/core/cell/node-facts.ts';
-import { leastMachineSeconds } from '../../../scheduler/sim/elastic/foresight.ts';
-import { knownEndsMachineSeconds } from '../../../scheduler/sim/elastic/known-ends.ts';
+import { nodeFacts } from '../../../scheduler/core/snapshot/node-facts.ts';
+import { knownEndsMachineSeconds } from '../../../scheduler/sim/elastic/known-durations.ts';
 import { loads } from '../../../scheduler/sim/elastic/loads.ts';
-import { poolsOf, defaultPoolSettings } from '../../../scheduler/sim/elastic/machine-kinds.ts';
+import { leastMachineSeconds } from '../../../scheduler/sim/elastic/lower-bound.ts';
+import { defaultPoolSettings, poolsOf } from '../../../scheduler/sim/elastic/machine-kinds.ts';
 import { type LoadStudy, studyPolicies } from '../../../scheduler/sim/elastic/policy-study.ts';
 import { parseTrace } from '../../../scheduler/sim/trace.ts';
-import { nodeOf } from '../cell.ts';
+import { nodeOf } from '../core-cluster.ts';
 
 const node = nodeOf('machine', { allocatable: { cpu: '16', memory: '64Gi', pods: '110' } });
 const pools = [{ ...defaultPoolSettings, name: 'machines', node, cost: 1, max: 100 }];

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import { seededRandom } from '../../../lib/random.ts';
-import { DecisionHash } from '../../../scheduler/core/cell/decision-hash.ts';
+import { DecisionHash } from '../../../scheduler/core/snapshot/decision-hash.ts';
 import { parseCsv } from '../../../scheduler/sim/csv.ts';
 import { Fragmentation } from '../../../scheduler/sim/fragmentation.ts';
-import { GpuCluster, type GpuNode, type GpuShape, isShared } from '../../../scheduler/sim/gpu-cell.ts';
+import { GpuCluster, type GpuNode, type GpuShape, isShared } from '../../../scheduler/sim/gpu-cluster.ts';
 import { makePolicy, type PolicyName, policyNames } from '../../../scheduler/sim/gpu-policies.ts';
 import { inflate, renamed, runGpuStudy } from '../../../scheduler/sim/gpu-study.ts';
 import { openbNodes, openbTasks } from '../../../scheduler/sim/openb.ts';

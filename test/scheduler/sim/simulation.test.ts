@@ -4,7 +4,7 @@ import { samplesAsCsv, samplesAsSvg } from '../../../scheduler/sim/chart.ts';
 import { compactCluster } from '../../../scheduler/sim/compaction.ts';
 import { type SimResult, simulate } from '../../../scheduler/sim/simulation.ts';
 import { parseNodes, parseTrace, rejectUnknownResources } from '../../../scheduler/sim/trace.ts';
-import { nodeOf, taskOf } from '../cell.ts';
+import { nodeOf, taskOf } from '../core-cluster.ts';
 
 const nodes = (count: number, cpu = 4) =>
   parseNodes(

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { schedulingTask } from '../../../scheduler/core/cell/scheduling-task.ts';
 import { Profile } from '../../../scheduler/core/profile.ts';
 import { scheduleTask } from '../../../scheduler/core/schedule.ts';
-import { WhatIfCluster } from '../../../scheduler/what-if/forked-cell.ts';
+import { schedulingTask } from '../../../scheduler/core/snapshot/scheduling-task.ts';
 import { whyGangPending } from '../../../scheduler/what-if/gang-why.ts';
-import { nodeOf, taskOf } from '../cell.ts';
+import { WhatIfCluster } from '../../../scheduler/what-if/what-if-cluster.ts';
+import { nodeOf, taskOf } from '../core-cluster.ts';
 
 const node = (name: string) => nodeOf(name, { allocatable: { cpu: '2', memory: '4Gi', pods: '10' } });
 const ranks = (count: number) =>

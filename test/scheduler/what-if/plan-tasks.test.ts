@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { Profile, spreadingPlugins } from '../../../scheduler/core/profile.ts';
 import { UserPlugins } from '../../../scheduler/user-plugins/load-plugins.ts';
-import { WhatIfCluster } from '../../../scheduler/what-if/forked-cell.ts';
 import { planTasks } from '../../../scheduler/what-if/plan-tasks.ts';
+import { WhatIfCluster } from '../../../scheduler/what-if/what-if-cluster.ts';
 import { whyPending } from '../../../scheduler/what-if/why.ts';
-import { nodeOf, taskOf } from '../cell.ts';
+import { nodeOf, taskOf } from '../core-cluster.ts';
 
 const node = (name: string) => nodeOf(name, { allocatable: { cpu: '2', memory: '4Gi', pods: '10' } });
 

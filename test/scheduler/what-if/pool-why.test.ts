@@ -1,9 +1,9 @@
 /** Tests the explanation of what node pools can do for an unschedulable task. */
 import { describe, expect, it } from 'vitest';
 import type { NodePool } from '../../../api/kinds/resources.ts';
-import { WhatIfCluster } from '../../../scheduler/what-if/forked-cell.ts';
 import { whyNoMachine } from '../../../scheduler/what-if/pool-why.ts';
-import { nodeOf, taskOf } from '../cell.ts';
+import { WhatIfCluster } from '../../../scheduler/what-if/what-if-cluster.ts';
+import { nodeOf, taskOf } from '../core-cluster.ts';
 
 const nowMs = Date.parse('2030-01-01T00:01:00Z');
 

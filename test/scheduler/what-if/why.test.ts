@@ -2,10 +2,10 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Node, Task } from '../../../api/kinds/resources.ts';
 import type { Counterfactual } from '../../../scheduler/what-if/counterfactual.ts';
-import { WhatIfCluster } from '../../../scheduler/what-if/forked-cell.ts';
 import { whyNoUnit } from '../../../scheduler/what-if/reservation-ideas.ts';
+import { WhatIfCluster } from '../../../scheduler/what-if/what-if-cluster.ts';
 import { whyPending } from '../../../scheduler/what-if/why.ts';
-import { type TestNodeOptions, nodeOf, type TestTaskOptions, taskOf } from '../cell.ts';
+import { nodeOf, type TestNodeOptions, type TestTaskOptions, taskOf } from '../core-cluster.ts';
 
 interface ClusterOptions {
   nodes: Record<string, TestNodeOptions>;

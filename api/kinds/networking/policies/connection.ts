@@ -6,9 +6,9 @@ import type { Labels } from '../../../meta/label-selector.ts';
 import { hostAddresses } from '../../tasks/task-address.ts';
 import type { Task } from '../../tasks/task-schema.ts';
 import { type Allowance, type Direction, isolationOf } from './isolation.ts';
-import { allowedBy } from './judge.ts';
 import type { NetworkPolicy, Protocol } from './network-policy.ts';
 import { elementsOf, ownAddresses } from './peer-groups.ts';
+import { allowedBy } from './rule-match.ts';
 
 /** One end of a connection: a task, or an address outside the cluster if `task` is unset. */
 export interface ConnectionEndpoint {

@@ -22,7 +22,7 @@ import { admissionRequest } from './admission-request.ts';
 import { variablesOf } from './cel-variables.ts';
 import { type CelVariables, Evaluation } from './evaluation.ts';
 import { paramsOf } from './policy-params.ts';
-import { type Condition, compiled, matchesRequest, type Matcher, matchingForm } from './request-match.ts';
+import { type Condition, compiled, type Matcher, matchesRequest, matchingForm } from './request-match.ts';
 import type { Objects, Subject } from './subject.ts';
 
 type PolicySpec = ValidatingAdmissionPolicy['spec'];

@@ -5,7 +5,7 @@
 
 import { messageOf } from '../../../../lib/errors.ts';
 import type { MatchCondition, RequestRule } from '../../../kinds/admission/request-rules.ts';
-import { type CelProgram, type CelCompileOptions, compileCel } from '../../../kinds/custom/cel-program.ts';
+import { type CelCompileOptions, type CelProgram, compileCel } from '../../../kinds/custom/cel-program.ts';
 import { names } from '../../../kinds/names.ts';
 import {
   type LabelSelector,

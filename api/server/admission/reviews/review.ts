@@ -11,7 +11,7 @@ import { componentNames, nodeNameOf } from '../../user.ts';
 import { type BoundPolicy, checkPolicies, policiesFor } from './policies.ts';
 import { matchesRequest } from './request-match.ts';
 import { formsOf, type GroupVersionKind, namespaceOf, type Objects, type Subject } from './subject.ts';
-import { runMutatingWebhooks, runValidatingWebhooks, type Hook, hooksIn } from './webhooks.ts';
+import { type Hook, hooksIn, runMutatingWebhooks, runValidatingWebhooks } from './webhooks.ts';
 
 interface MatchedAdmitters {
   changing: readonly Hook[];

@@ -22,7 +22,12 @@ import { type AdmissionRequest, admissionRequest } from './admission-request.ts'
 import { variablesOf } from './cel-variables.ts';
 import { type Condition, compiled, conditionsHold, matchingForm } from './request-match.ts';
 import type { Form, Objects, Subject } from './subject.ts';
-import { CallFailure, readWebhookResponse, reviewVersionOf, type WebhookResponse } from './webhook-answer.ts';
+import {
+  CallFailure,
+  readWebhookResponse,
+  reviewVersionOf,
+  type WebhookResponse,
+} from './webhook-response.ts';
 
 export interface Hook {
   configuration: string;

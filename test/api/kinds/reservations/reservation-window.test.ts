@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { windowCauses, currentOrNextWindow } from '../../../../api/kinds/reservations/reservation-window.ts';
+import { currentOrNextWindow, windowCauses } from '../../../../api/kinds/reservations/reservation-window.ts';
 
 const at = (time: string): number => Date.parse(time);
 const daily = { from: '02:00', until: '04:00' };

@@ -9,8 +9,8 @@ import {
   issueCertificate,
   type KeyPair,
 } from '../../../../api/server/access/pki.ts';
-import { createRequest, serverCaSpec } from '../../../../client/access/requested-certificate.ts';
-import { crossSign, parseRequest, sign } from '../../../../controllers/certificate-signer/authority.ts';
+import { createRequest, serverCaSpec } from '../../../../client/access/certificate-request.ts';
+import { crossSign, parseRequest, sign } from '../../../../controllers/certificate-signer/signing.ts';
 
 const authorityOf = ({ certPem, keyPem }: KeyPair) => ({ certificate: certPem, key: keyPem });
 

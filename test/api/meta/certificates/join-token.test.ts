@@ -1,10 +1,10 @@
 /** Tests creating and parsing join tokens, and the errors for values that are not join tokens. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import {
+  certificatesPinnedBy,
   createBootstrapToken,
   joinTokenOf,
   readJoinToken,
-  certificatesPinnedBy,
 } from '../../../../api/meta/certificates/join-token.ts';
 import { createCertificateAuthority } from '../../../../api/server/access/pki.ts';
 

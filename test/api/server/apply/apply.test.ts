@@ -8,12 +8,12 @@ import type { Clock } from '../../../../lib/clock.ts';
 import { systemClock } from '../../../../lib/clock.ts';
 import { cronTabDefinition, define } from '../reconcilers/crontab.ts';
 import {
-  type TestResponse,
   configMapDraft,
   configMaps,
   jobs,
   nodeUser,
   type RequestOptions,
+  type TestResponse,
   TestServer,
 } from '../test-server.ts';
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { AnyObject } from '../../../../api/meta/object-meta.ts';
-import { decideApply, mergeInto, finalizeOwners } from '../../../../api/server/apply/apply.ts';
+import { decideApply, finalizeOwners, mergeInto } from '../../../../api/server/apply/apply.ts';
 import { changedFields, fieldsOf, fieldsWithin } from '../../../../api/server/apply/extract.ts';
 import { difference, intersection, pathsOf } from '../../../../api/server/apply/field-set.ts';
 import { decodeOwnerships, encodeOwnerships } from '../../../../api/server/apply/managed-fields.ts';

@@ -1,7 +1,7 @@
 /** Server-side apply with the oldest and the newest supported kubectl that are installed. */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { KubectlServer, supportedKubectlBinaries, supportedKubectl } from '../../../kit/kubectl.ts';
+import { KubectlServer, supportedKubectl, supportedKubectlBinaries } from '../../../kit/kubectl.ts';
 import { needs } from '../../../kit/prerequisites.ts';
 
 let server: KubectlServer;

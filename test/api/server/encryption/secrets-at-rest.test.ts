@@ -3,11 +3,11 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { decryptEntries } from '../../../../api/server/backup/open-entries.ts';
+import { decryptEntries } from '../../../../api/server/backup/decrypt-entries.ts';
+import { EncryptedStore } from '../../../../api/server/encryption/encrypted-store.ts';
+import { encryptValue, newSecretKey } from '../../../../api/server/encryption/encrypted-value.ts';
 import { printKeys, writeKeyFile } from '../../../../api/server/encryption/key-file.ts';
 import { KeyRing } from '../../../../api/server/encryption/key-ring.ts';
-import { EncryptedStore } from '../../../../api/server/encryption/sealed-store.ts';
-import { newSecretKey, encryptValue } from '../../../../api/server/encryption/sealed-value.ts';
 import { readVersion } from '../../../../api/server/writes/versions.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import type { Store } from '../../../../api/store/store.ts';

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';
 import { patience } from '../../../kit/eventually.ts';
 import { leastMs } from '../../../kit/time-spent.ts';
-import { type TestResponse, laggingStore, TestServer, take } from '../test-server.ts';
+import { laggingStore, type TestResponse, TestServer, take } from '../test-server.ts';
 import {
   conditionOf,
   cronTab,

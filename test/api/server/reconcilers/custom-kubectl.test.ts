@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { KubectlServer, supportedKubectlBinaries, supportedKubectl } from '../../../kit/kubectl.ts';
+import { KubectlServer, supportedKubectl, supportedKubectlBinaries } from '../../../kit/kubectl.ts';
 import { needs } from '../../../kit/prerequisites.ts';
 
 const promised = supportedKubectlBinaries();

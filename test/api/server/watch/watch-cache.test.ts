@@ -1,6 +1,6 @@
 /** The watch cache stays correct with stores that lag, fail, go back in revision or are shared. */
 import { expect, it, vi } from 'vitest';
-import { CertificateExpiryTracker } from '../../../../api/server/access/certificate-ends.ts';
+import { CertificateExpiryTracker } from '../../../../api/server/access/certificate-expiry.ts';
 import { Metrics } from '../../../../api/server/metrics.ts';
 import { CachedObject } from '../../../../api/server/objects/cached-object.ts';
 import { WatchCache } from '../../../../api/server/watch/watch-cache.ts';

@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import {
   type Allocation,
   allocationWrite,
-  whyNotFitting,
   readAllocation,
   sumOf,
+  whyNotFitting,
 } from '../../../../api/server/writes/allocation.ts';
 
 const small = { requests: { cpu: 100, pods: 1 }, ports: [] };

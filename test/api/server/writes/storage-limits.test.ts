@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { boundJournal } from '../../../../api/server/journal/journal.ts';
 import { fairShare } from '../../../../api/server/objects/fair-share.ts';
 import { journalPrefix, storageLimitsKey, versionPrefix } from '../../../../api/server/objects/keys.ts';
-import { HistoryTrimmer, removeOldVersions } from '../../../../api/server/reconcilers/old-versions.ts';
+import { HistoryTrimmer, removeOldVersions } from '../../../../api/server/reconcilers/history-trimmer.ts';
 import { componentNames, type User } from '../../../../api/server/user.ts';
 import type { StorageSettings } from '../../../../api/server/writes/storage-limits.ts';
 import { openMemoryStore } from '../../../../api/store/memory-store.ts';

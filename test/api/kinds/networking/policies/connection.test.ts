@@ -4,8 +4,8 @@
  */
 import { describe, expect, it } from 'vitest';
 import {
-  evaluateConnection,
   type ConnectionEndpoint,
+  evaluateConnection,
 } from '../../../../../api/kinds/networking/policies/connection.ts';
 import type { NetworkPolicy, Protocol } from '../../../../../api/kinds/networking/policies/network-policy.ts';
 import { networkPolicyKind } from '../../../../../api/kinds/networking/policies/network-policy.ts';

@@ -1,0 +1,99 @@
+/**
+ * The autoscaling/v1 view of a HorizontalPodAutoscaler. The object is stored as autoscaling/v2. Version v1
+ * can express only a CPU utilization target, so a write through it leaves all other metrics unchanged.
+ */
+import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
+import { ageColumn, type Column, defineKind, nameColumn } from '../define-kind.ts';
+import { apiVersionOf, names } from '../names.ts';
+import { kindShape } from '../protobuf/message-schema.ts';
+import { autoscalerKind, type HorizontalPodAutoscaler } from './horizontal-pod-autoscaler.ts';
+import type { MetricSpec } from './metrics.ts';
+
+type OlderAutoscaler = KubeObject & {
+  spec: Omit<HorizontalPodAutoscaler['spec'], 'metrics' | 'behavior'> & {
+    targetCPUUtilizationPercentage?: number;
+  };
+  status: Omit<HorizontalPodAutoscaler['status'], 'currentMetrics' | 'conditions'> & {
+    currentCPUUtilizationPercentage?: number;
+  };
+};
+
+const isCpu = ({ resource }: MetricSpec): boolean =>
+  resource?.name === 'cpu' && resource.target.averageUtilization !== undefined;
+
+function toV1(stored: AnyObject): AnyObject {
+  const { spec, status, ...rest } = stored as HorizontalPodAutoscaler;
+  const { metrics = [], behavior: _behavior, ...common } = spec;
+  const { currentMetrics = [], conditions: _conditions, ...counts } = status ?? { desiredReplicas: 0 };
+  const target = metrics.find(isCpu)?.resource?.target.averageUtilization;
+  const current = currentMetrics.find(({ resource }) => resource?.name === 'cpu')?.resource?.current;
+  const older: OlderAutoscaler = {
+    ...rest,
+    apiVersion: apiVersionOf(names.OlderAutoscaler),
+    spec: { ...common, ...(target === undefined ? {} : { targetCPUUtilizationPercentage: target }) },
+    status: {
+      ...counts,
+      ...(current?.averageUtilization === undefined
+        ? {}
+        : { currentCPUUtilizationPercentage: current.averageUtilization }),
+    },
+  };
+  return older;
+}
+
+function stored(object: AnyObject, before?: AnyObject): HorizontalPodAutoscaler {
+  const { spec, status, ...rest } = object as OlderAutoscaler;
+  const old = before as HorizontalPodAutoscaler | undefined;
+  const { targetCPUUtilizationPercentage: target, ...common } = spec;
+  const { currentCPUUtilizationPercentage: _current, ...counts } = status ?? { desiredReplicas: 0 };
+  const cpu: MetricSpec[] =
+    target === undefined
+      ? []
+      : [
+          {
+            type: 'Resource',
+            resource: { name: 'cpu', target: { type: 'Utilization', averageUtilization: target } },
+          },
+        ];
+  const metrics = old?.spec.metrics ?? [];
+  const at = metrics.findIndex(isCpu);
+  const kept = metrics.filter((metric) => !isCpu(metric));
+  const newer: HorizontalPodAutoscaler = {
+    ...rest,
+    apiVersion: apiVersionOf(names.HorizontalPodAutoscaler),
+    spec: {
+      ...common,
+      metrics: at < 0 ? [...kept, ...cpu] : kept.toSpliced(at, 0, ...cpu),
+      ...(old?.spec.behavior ? { behavior: old.spec.behavior } : {}),
+    },
+    status: { ...old?.status, ...counts },
+  };
+  autoscalerKind.strategy.applyDefaults?.(newer);
+  return newer;
+}
+
+const v2Columns = autoscalerKind.columns.slice(1, -1) as readonly Column<HorizontalPodAutoscaler>[];
+
+export const autoscalerV1Kind = defineKind<OlderAutoscaler>({
+  ...names.OlderAutoscaler,
+  description:
+    'Automatically adjusts the number of replicas of a workload, based on the CPU utilization of its pods.',
+  schema: kindShape(
+    names.OlderAutoscaler,
+    'Automatically adjusts the number of replicas of a workload, based on the CPU utilization of its pods.',
+    'OlderAutoscaler',
+  ),
+  statusSubresource: true,
+  view: { show: toV1, store: stored },
+  columns: [
+    nameColumn,
+    ...v2Columns.map((column) => ({
+      ...column,
+      cell: (object: OlderAutoscaler, nowMs: number) => column.cell(stored(object), nowMs),
+    })),
+    ageColumn,
+  ],
+  strategy: {
+    validate: (object) => autoscalerKind.strategy.validate?.(stored(object)) ?? [],
+  },
+});

@@ -1,0 +1,91 @@
+/**
+ * Surge eviction moves a task without downtime. The task keeps running until a replacement with the same
+ * index is ready on another node. The API server marks the task as leaving (verbs/eviction.ts), and the job
+ * controller creates the replacement and then terminates the task (controllers/job/plan-service.ts). If the
+ * replacement is not ready in time, the move is abandoned and the task stays. Does not load any schema.
+ */
+
+import { resolveCount } from '../../../lib/percent.ts';
+import { conditionOf, isConditionTrue } from '../../meta/conditions.ts';
+import type { Job } from '../jobs/job.ts';
+import { desiredTaskCount, isFinished, progressSeconds } from '../jobs/job-state.ts';
+import type { Task } from '../tasks/task.ts';
+import { leavingCondition } from '../tasks/task-phase.ts';
+
+/**
+ * Annotation on an Eviction, or on a task to cover all its evictions. The value `first` requests that a
+ * replacement is ready before the task terminates.
+ */
+export const surgeAnnotation = 'gantry.dev/stand-in';
+export const replacementFirst = 'first';
+/** Annotation on a surge Eviction: a human-readable reason for moving the task. */
+export const moveReasonAnnotation = 'gantry.dev/reason';
+
+/**
+ * Returns why the job's tasks must terminate before their replacements start, or undefined if a replacement
+ * can start first.
+ */
+export function whyCannotSurge(job: Job): string | undefined {
+  const { type, suspend, runPolicy, identity, update } = job.spec;
+  if (type === 'Batch') return 'it is a Batch job, whose tasks restart from the beginning on another node';
+  if (type === 'PerNode') return 'it is a PerNode job, whose tasks are tied to their nodes';
+  if (suspend || isFinished(job)) return 'the job is suspended or finished';
+  if (runPolicy === 'AtMostOnce') return 'its runPolicy is AtMostOnce';
+  if (identity) return 'spec.identity allows only one task per name at a time';
+  if (resolveCount(update.maxSurge, desiredTaskCount(job), 'up') === 0) return 'spec.update.maxSurge is 0';
+  return undefined;
+}
+
+/**
+ * Returns the time at which the task's move is abandoned, which may be in the past. Returns undefined if the
+ * task is not marked as leaving.
+ */
+export function leavingUntilMs(job: Job, { metadata, status }: Task): number | undefined {
+  const leaving = conditionOf(status.conditions, leavingCondition);
+  if (leaving?.status !== 'True' || metadata.deletionTimestamp !== undefined) return undefined;
+  return Date.parse(leaving.lastTransitionTime ?? '') + progressSeconds(job) * 1000;
+}
+
+export function isLeaving(job: Job, task: Task, nowMs: number): boolean {
+  const untilMs = leavingUntilMs(job, task);
+  return untilMs !== undefined && nowMs < untilMs && whyCannotSurge(job) === undefined;
+}
+
+/** Returns a key (namespace, job and index) that a task shares with all its replacements. */
+export function taskSlotKey({ metadata, spec }: Task): string {
+  return `${metadata.namespace}/${spec.job}/${spec.index}`;
+}
+
+/**
+ * Returns the tasks that are marked as leaving and whose replacement satisfies `ready`. Terminating them does
+ * not reduce availability.
+ */
+export function tasksWithReadyReplacement(
+  tasks: readonly Task[],
+  ready: (task: Task) => boolean,
+): ReadonlySet<Task> {
+  const leaving = tasks.filter(isMarkedLeaving);
+  if (leaving.length === 0) return new Set();
+  const taken = new Set(tasks.filter((task) => !isMarkedLeaving(task) && ready(task)).map(taskSlotKey));
+  return new Set(leaving.filter((task) => taken.has(taskSlotKey(task))));
+}
+
+/** Returns the task's replacement: another task with the same job and index that is not being deleted. */
+export function findReplacement(task: Task, tasks: readonly Task[]): Task | undefined {
+  const { uid } = task.metadata;
+  const place = taskSlotKey(task);
+  return tasks.find(
+    (other) =>
+      taskSlotKey(other) === place &&
+      other.metadata.uid !== uid &&
+      other.metadata.deletionTimestamp === undefined,
+  );
+}
+
+/**
+ * Returns whether the task is marked as leaving its node. The move may have timed out since; `isLeaving` also
+ * checks that.
+ */
+export function isMarkedLeaving({ status }: Pick<Task, 'status'>): boolean {
+  return isConditionTrue(status.conditions, leavingCondition);
+}

@@ -1,0 +1,23 @@
+/**
+ * Sums the resources that tasks take from their node, in the same way as the node's allocation record. Does
+ * not load any schema.
+ */
+import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
+import { accountedRequests } from '../scheduling/reclaimed-resources.ts';
+import type { Task } from '../tasks/task.ts';
+import { requestsOutsideUnit, unitCapacities, unitIn, unitOverflow } from './reservation-units.ts';
+
+/**
+ * Returns the total resources allocated to `tasks`, which must not include terminated tasks. A task in a
+ * reservation unit is covered by the unit and is not counted twice.
+ */
+export function sumAllocatedResources(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]): ResourceAmounts {
+  const taken: ResourceAmounts = {};
+  const units = unitCapacities(tasks);
+  for (const task of tasks) {
+    const requested = accountedRequests(task);
+    addAmounts(taken, unitIn(units, task) ? requestsOutsideUnit(requested) : requested);
+  }
+  for (const unit of units.values()) addAmounts(taken, unitOverflow(unit));
+  return taken;
+}

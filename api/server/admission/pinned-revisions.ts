@@ -1,0 +1,52 @@
+/**
+ * A task can be pinned to a historical revision of a ConfigMap or Secret (api/kinds/tasks/config-pins.ts).
+ * A user who sets such a pin manually could read a Secret's old value through the task, so the user must have
+ * permission to read that object. The job controller is exempt: it only pins current revisions, or rolls back
+ * to earlier pins.
+ */
+import { followedAnnotation } from '../../kinds/jobs/job-labels.ts';
+import { templatesOf } from '../../kinds/jobs/job-update.ts';
+import { names } from '../../kinds/names.ts';
+import { parseConfigPins } from '../../kinds/tasks/config-pins.ts';
+import type { AnyObject } from '../../meta/object-meta.ts';
+import { requireAuthorized } from '../access/authorize.ts';
+import type { Call } from '../call.ts';
+import { kindId } from '../objects/keys.ts';
+import { componentNames } from '../user.ts';
+import { jobSpecsOf } from './job-specs.ts';
+
+/**
+ * Throws ApiError Forbidden if the write pins a new revision of a ConfigMap or Secret that the user may not
+ * read.
+ */
+export function admitPinnedRevisions(
+  { user, served, backend }: Call,
+  object: AnyObject,
+  old?: AnyObject,
+): void {
+  if (user.name === componentNames.controllers) return;
+  const kind = kindId(served.kind);
+  const requested = pinned(kind, object);
+  if (requested.size === 0) return;
+  const known = old ? pinned(kind, old) : new Set();
+  const { namespace = '' } = object.metadata;
+  for (const pin of requested) {
+    if (known.has(pin)) continue;
+    const [resource, name = ''] = pin.slice(0, pin.lastIndexOf('@')).split('/');
+    requireAuthorized(
+      { user, verb: 'get', group: '', resource: `${resource}s`, namespace, name },
+      backend.grants,
+    );
+  }
+}
+
+/** Returns the ConfigMap and Secret revisions that the object pins, in the form `secret/db@1234`. */
+function pinned(kind: string, object: AnyObject): Set<string> {
+  const templates = jobSpecsOf(kind, object).flatMap(({ spec }) => templatesOf(spec));
+  const annotated = kind === kindId(names.Task) ? [object] : templates.map(({ template }) => template);
+  const pins = annotated.flatMap(({ metadata }) => [...parseConfigPins(metadata)]);
+  // Include the revisions that the job last followed, because it keeps using them if the ConfigMap or Secret
+  // is deleted.
+  if (kind === kindId(names.Job)) pins.push(...parseConfigPins(object.metadata, followedAnnotation));
+  return new Set(pins.map(([name, { revision }]) => `${name}@${revision}`));
+}

@@ -1,0 +1,54 @@
+/**
+ * Decrypts the Secrets in a backup, which contains them encrypted as they were stored (docs/design/0037).
+ * Decryption happens before the restore changes anything; the store then re-encrypts them with its own key.
+ */
+import { ApiError } from '../../meta/api-error.ts';
+import type { Backup, BackupEntry } from '../../meta/backup-file.ts';
+import { encryptionKeyIdOf } from '../../meta/encryption-header.ts';
+import type { Backend } from '../call.ts';
+import { registryPrefix } from '../objects/keys.ts';
+
+export interface DecryptOptions {
+  /**
+   * Whether to skip Secrets that cannot be decrypted, leaving the cluster's current copies unchanged, instead
+   * of failing.
+   */
+  withoutSecrets: boolean;
+}
+
+/**
+ * Returns the backup with its Secrets decrypted. Throws ApiError Conflict with the IDs of any missing keys.
+ * Historical versions of Secrets that cannot be decrypted are dropped.
+ */
+export async function decryptEntries(
+  { secretKeys, store }: Pick<Backend, 'secretKeys' | 'store'>,
+  { entries, ...head }: Backup,
+  { withoutSecrets }: DecryptOptions,
+): Promise<Backup> {
+  const sealed = entries.flatMap(({ value }) => encryptionKeyIdOf(value) ?? []);
+  await secretKeys?.find([...new Set(sealed)]);
+  const opened = entries.map(({ key, value }) => ({ key, value: openedBy(secretKeys, { key, value }) }));
+  const undecryptable = entries.filter(({ key }, at) => !opened[at]?.value && key.startsWith(registryPrefix));
+  if (undecryptable.length > 0 && !withoutSecrets) throw missingKeys(undecryptable);
+  const present = undecryptable.map(async ({ key }) => (await store.get(key)).kv);
+  const kept = (await Promise.all(present)).flatMap((kv) => (kv ? { key: kv.key, value: kv.value } : []));
+  return {
+    ...head,
+    entries: [...opened.filter((entry): entry is BackupEntry => entry.value !== undefined), ...kept],
+  };
+}
+
+function openedBy(secretKeys: Backend['secretKeys'], entry: BackupEntry): Buffer | undefined {
+  return encryptionKeyIdOf(entry.value) === undefined ? entry.value : secretKeys?.tryOpen(entry);
+}
+
+function missingKeys(undecryptable: readonly BackupEntry[]): ApiError {
+  const ids = [...new Set(undecryptable.map(({ value }) => encryptionKeyIdOf(value)))].join(', ');
+  const [first = ''] = undecryptable.map(({ key }) => key.split('/').slice(-2).join('/'));
+  const more = undecryptable.length > 1 ? ` and ${undecryptable.length - 1} more` : '';
+  return new ApiError(
+    'Conflict',
+    `nothing was changed: the backup's Secrets (${first}${more}) are encrypted with the key ${ids}, which this cluster does not have. ` +
+      "Add it with 'gantry key add <file>', or leave them out with --without-secrets",
+  );
+}

@@ -1,0 +1,73 @@
+/**
+ * Serves `GET /journal?from=…&to=…` (milliseconds since the epoch) as JSON Lines, one JournalEntry per line.
+ * `namespace`, `kind`, `name` and `job` filter the entries, `about=Job/web` selects one object and its tasks,
+ * and `notable=true` omits routine entries. A user who can list events in a namespace can read its entries,
+ * but not those of an earlier namespace with the same name.
+ */
+import { isAbout, isNotable, type JournalEntry } from '../../kinds/history/journal-entry.ts';
+import { names } from '../../kinds/names.ts';
+import { countOf, flagOf } from '../../meta/query-values.ts';
+import type { ResourceAttributes } from '../access/authorize.ts';
+import type { Backend } from '../call.ts';
+import { type ApiRequest, type ApiResponse, bytesResponse } from '../http/request.ts';
+import { methodNotAllowed } from '../http/routing-errors.ts';
+import type { User } from '../user.ts';
+import { historyStartTime } from '../writes/former-namespaces.ts';
+import { readJournal } from './journal.ts';
+
+const pieceCharacters = 64 * 1024;
+const filters = ['namespace', 'kind', 'name', 'job', 'node'] as const;
+
+interface JournalRequest {
+  request: ApiRequest;
+  query: URLSearchParams;
+  user: User;
+}
+
+export function journalPermission({ request, query, user }: JournalRequest): ResourceAttributes {
+  if (request.method !== 'GET') throw methodNotAllowed(request.method);
+  const namespace = namespaceOf(query);
+  const { group, plural } = names.Event;
+  return { user, verb: 'list', group, resource: plural, ...(namespace === undefined ? {} : { namespace }) };
+}
+
+function namespaceOf(query: URLSearchParams): string | undefined {
+  return query.get('namespace') || undefined;
+}
+
+export function handleJournal(
+  { store, cache, grants, clock, journal }: Backend,
+  { query, user }: JournalRequest,
+): ApiResponse {
+  const namespace = namespaceOf(query);
+  const nowMs = clock.now();
+  const askedMs = countOf(query, 'from') ?? nowMs - 3_600_000;
+  const toMs = countOf(query, 'to') ?? nowMs;
+  const wanted = filters.flatMap((name): [typeof name, string][] => {
+    const value = query.get(name);
+    return value ? [[name, value]] : [];
+  });
+  const [kind = '', name] = (query.get('about') ?? '').split('/');
+  const notable = flagOf(query, 'notable');
+  const fits = (entry: JournalEntry): boolean =>
+    wanted.every(([filter, value]) => entry[filter] === value) &&
+    (name === undefined || isAbout(entry, { kind, name })) &&
+    (!notable || isNotable(entry));
+  const lines = async function* (): AsyncGenerator<Buffer> {
+    // Flush pending entries so that a client sees its own recent changes. Ignore errors, because reads still
+    // work when the store rejects writes.
+    await journal.write().catch(() => {});
+    const since = await historyStartTime({ cache, store, grants }, { user, kind: names.Event, namespace });
+    const fromMs = since === undefined ? askedMs : Math.max(askedMs, Date.parse(since));
+    let text = '';
+    for await (const entry of readJournal(store, { fromMs, toMs })) {
+      if (fits(entry)) text += `${JSON.stringify(entry)}\n`;
+      // Batch the small entries, because each chunk that is sent has a fixed cost.
+      if (text.length < pieceCharacters) continue;
+      yield Buffer.from(text);
+      text = '';
+    }
+    if (text !== '') yield Buffer.from(text);
+  };
+  return bytesResponse(200, lines(), { 'content-type': 'application/jsonl' });
+}

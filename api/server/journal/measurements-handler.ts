@@ -1,0 +1,125 @@
+/**
+ * Serves the metrics history at `GET /measurements?of=cluster|node|queue|namespace|job|task`. `namespace`,
+ * `name` and (for tasks) `job` filter the series. The time range is `from` and `to` in milliseconds since the
+ * epoch, or `last` (such as `10m`); `step` sets the minimum resolution. Reading an object's usage requires
+ * permission to read the object. Cluster totals require listing nodes, and namespace totals require listing
+ * that namespace's tasks.
+ */
+import {
+  type MeasurementScope,
+  type Measurements,
+  measurementScopes,
+} from '../../kinds/history/measurements.ts';
+import { names } from '../../kinds/names.ts';
+import { splitKey } from '../../meta/object-meta.ts';
+import { badParameter, countOf, durationMsOf } from '../../meta/query-values.ts';
+import type { ResourceAttributes } from '../access/authorize.ts';
+import type { Backend } from '../call.ts';
+import { type ApiRequest, type ApiResponse, jsonResponse } from '../http/request.ts';
+import { methodNotAllowed } from '../http/routing-errors.ts';
+import type { User } from '../user.ts';
+import { historyStartTime } from '../writes/former-namespaces.ts';
+import { downsample } from './measured-block.ts';
+import { readMeasured } from './read-measurements.ts';
+
+const dayMs = 86_400_000;
+
+interface MeasurementsRequest {
+  request: ApiRequest;
+  query: URLSearchParams;
+  user: User;
+}
+
+export function measurementsPermission({ request, query, user }: MeasurementsRequest): ResourceAttributes {
+  if (request.method !== 'GET') throw methodNotAllowed(request.method);
+  return { user, ...readPermissionFor(parseMeasurementsQuery(query)) };
+}
+
+export async function handleMeasurements(
+  { cache, store, grants, clock }: Backend,
+  { query, user }: MeasurementsRequest,
+): Promise<ApiResponse> {
+  const asked = parseMeasurementsQuery(query);
+  const toMs = countOf(query, 'to') ?? clock.now();
+  const fromMs = countOf(query, 'from') ?? toMs - (durationMsOf(query, 'last') ?? dayMs);
+  const stepMs = durationMsOf(query, 'step') ?? 0;
+  if (stepMs < 0) throw badParameter('step', query.get('step'), 'must not be negative');
+  const read = { user, kind: kindsMeasured[asked.of], namespace: namespaceOf(asked) };
+  const since = await historyStartTime({ cache, store, grants }, read);
+  const measured = await readMeasured(store, asked.of, {
+    fromMs,
+    toMs,
+    isWanted: selectionOf(asked),
+    ...(since === undefined ? {} : { notBeforeMs: Date.parse(since) }),
+  });
+  const { times, things } = stepMs > 0 ? downsample(measured, stepMs) : measured;
+  const isNamespaced = asked.of === 'job' || asked.of === 'task';
+  const series = [...things].map(([key, values]) => ({
+    ...(isNamespaced ? splitKey(key) : { name: key }),
+    values,
+  }));
+  series.sort((left, right) => keyOf(left).localeCompare(keyOf(right)));
+  return jsonResponse(200, { of: asked.of, times, series } satisfies Measurements);
+}
+
+interface MeasurementsQuery {
+  of: MeasurementScope;
+  namespace: string | undefined;
+  name: string | undefined;
+  job: string | undefined;
+}
+
+function parseMeasurementsQuery(query: URLSearchParams): MeasurementsQuery {
+  const text = query.get('of') ?? 'cluster';
+  const of = measurementScopes.find((thing) => thing === text);
+  if (!of) throw badParameter('of', text, `must be one of ${measurementScopes.join(', ')}`);
+  const [namespace, name, job] = ['namespace', 'name', 'job'].map((each) => query.get(each) || undefined);
+  if (namespace !== undefined && of !== 'job' && of !== 'task')
+    throw badParameter('namespace', namespace, 'applies only to of=job and of=task');
+  if (job !== undefined && of !== 'task') throw badParameter('job', job, 'applies only to of=task');
+  const one = name ?? job;
+  if (one !== undefined && namespace === undefined && (of === 'job' || of === 'task'))
+    throw badParameter(name === undefined ? 'job' : 'name', one, 'requires the namespace parameter');
+  return { of, namespace, name, job };
+}
+
+/** For each measurement target, the kind that the user must be allowed to read. */
+const kindsMeasured = {
+  cluster: names.Node,
+  node: names.Node,
+  queue: names.Queue,
+  namespace: names.Task,
+  job: names.Job,
+  task: names.Task,
+};
+
+function namespaceOf({ of, namespace, name }: MeasurementsQuery): string | undefined {
+  return of === 'namespace' ? name : namespace;
+}
+
+function readPermissionFor(question: MeasurementsQuery) {
+  const { of, name } = question;
+  const { group, plural: resource } = kindsMeasured[of];
+  const within = namespaceOf(question);
+  const isOne = name !== undefined && of !== 'cluster' && of !== 'namespace';
+  return {
+    verb: isOne ? 'get' : 'list',
+    group,
+    resource,
+    ...(within === undefined ? {} : { namespace: within }),
+    ...(isOne ? { name } : {}),
+  };
+}
+
+function selectionOf({ of, namespace, name, job }: MeasurementsQuery): (key: string) => boolean {
+  if (of === 'cluster') return () => true;
+  if (namespace === undefined) return (key) => name === undefined || key === name;
+  if (name !== undefined) return (key) => key === `${namespace}/${name}`;
+  const start = `${namespace}/${job === undefined ? '' : `${job}-`}`;
+  return (key) =>
+    key.startsWith(start) && (job === undefined || /^\d+(-\d+)?$/.test(key.slice(start.length)));
+}
+
+function keyOf({ namespace = '', name }: { namespace?: string; name: string }): string {
+  return `${namespace}/${name}`;
+}

@@ -1,0 +1,48 @@
+/**
+ * Reads a ConfigMap or Secret as it was at a given revision, even if it has since been deleted. It uses the
+ * object history (versions.ts). If that version is no longer retained, the next known version is used.
+ */
+import type { AnyKind } from '../../kinds/define-kind.ts';
+import type { KeyValue, Revision, Store } from '../../store/store.ts';
+import { CachedObject } from '../objects/cached-object.ts';
+import { versionsKey } from '../objects/keys.ts';
+import { scanPrefix } from '../objects/scan-prefix.ts';
+import type { WatchCache } from '../watch/watch-cache.ts';
+import { readVersion } from './versions.ts';
+
+export interface ConfigHistoryQuery {
+  kind: AnyKind;
+  key: string;
+  asOf: Revision;
+  /** Versions replaced before this time (RFC 3339) are ignored. */
+  since?: string | undefined;
+}
+
+/**
+ * Returns the object as of `asOf`. Its resourceVersion is 0 if the exact version is known to be lost and a
+ * later one is returned instead.
+ */
+export async function configAtRevision(
+  { cache, store }: { cache: WatchCache; store: Store },
+  { kind, key, asOf, since = '' }: ConfigHistoryQuery,
+): Promise<CachedObject | undefined> {
+  await cache.waitUntilCurrent();
+  const current = cache.kind(kind).get(key);
+  if (current && current.revision <= asOf) return current;
+  const later: KeyValue[] = [];
+  for await (const kv of scanPrefix(store, versionsKey(kind, key))) if (kv.modRevision > asOf) later.push(kv);
+  let isLost = false;
+  for (const kv of later.sort((left, right) => left.modRevision - right.modRevision)) {
+    const { before, unreadable, time } = readVersion(kv);
+    if (unreadable !== undefined) isLost = true;
+    // Skip records of a creation, which have no previous state, and records from before `since`.
+    if (!before || time < since) continue;
+    const then = new CachedObject(
+      key,
+      Number(before.metadata.resourceVersion),
+      Buffer.from(JSON.stringify(before)),
+    );
+    return isLost ? then.atRevision(0) : then;
+  }
+  return isLost ? current?.atRevision(0) : current;
+}

@@ -1,0 +1,64 @@
+/**
+ * Accounts for reservation units in an allocation record. A unit is a placeholder task that holds capacity
+ * and runs nothing. Tasks bound into a unit use its capacity instead of the node's for as long as the unit
+ * exists. Capacity moves between unit and task in the write that binds or terminates the task, so no other
+ * task can take it in between.
+ */
+import {
+  chooseUnit,
+  partlyReservedAnnotation,
+  requestsOutsideUnit,
+  reservationFor,
+  type UnitCapacity,
+  unitOverflow,
+} from '../../kinds/reservations/reservation-units.ts';
+import type { Task } from '../../kinds/tasks/task.ts';
+import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
+
+/** The fields of a task's allocation that reservation accounting needs. */
+interface Held {
+  requests: ResourceAmounts;
+  reservation?: string;
+  unit?: string;
+}
+
+type Tasks = Readonly<Record<string, Held>>;
+
+/**
+ * Adds to `sum` the node resources used by tasks in reservation units: their pod slots, and any requests that
+ * exceed their unit.
+ */
+export function addTasksInUnits(sum: ResourceAmounts, tasks: Tasks, insiders: readonly Held[]): void {
+  for (const { requests } of insiders) addAmounts(sum, requestsOutsideUnit(requests));
+  for (const key of new Set(insiders.map(({ unit = '' }) => unit)))
+    addAmounts(sum, unitOverflow(unitCapacityOf(tasks, key)));
+}
+
+export function unitCapacityOf(tasks: Tasks, key: string): UnitCapacity {
+  const inside: ResourceAmounts = {};
+  for (const task of Object.values(tasks)) if (task.unit === key) addAmounts(inside, task.requests);
+  return { key, size: tasks[key]?.requests ?? {}, inside };
+}
+
+/**
+ * Returns the key of the reservation unit that the task should use on this node. The task must fit in the
+ * unit, unless it is annotated to accept a partial fit.
+ */
+export function unitFor(task: Task, tasks: Tasks, requests: ResourceAmounts): string | undefined {
+  const reservation = reservationFor(task);
+  if (reservation === undefined) return undefined;
+  const units = Object.keys(tasks).filter((key) => tasks[key]?.reservation === reservation);
+  const rooms = units.map((key) => unitCapacityOf(tasks, key));
+  const acceptsPartialFit = task.metadata.annotations?.[partlyReservedAnnotation] !== undefined;
+  return (chooseUnit(rooms, requests) ?? (acceptsPartialFit ? rooms[0] : undefined))?.key;
+}
+
+/** Returns the additional node resources that a task consumes when it is bound into the unit. */
+export function takenWithUnit(tasks: Tasks, key: string, requests: ResourceAmounts): ResourceAmounts {
+  const before = unitCapacityOf(tasks, key);
+  const inside = { ...before.inside };
+  addAmounts(inside, requests);
+  const taken = unitOverflow({ ...before, inside });
+  addAmounts(taken, unitOverflow(before), -1);
+  return { ...taken, ...requestsOutsideUnit(requests) };
+}

@@ -1,0 +1,71 @@
+/**
+ * Cluster discovery for a joining machine. The machine fetches the cluster's CA without sending credentials,
+ * and verifies it against the hash in the join token. All later requests use verified TLS connections.
+ */
+
+import { isIPv6 } from 'node:net';
+import { caFromClusterInfo, clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-info.ts';
+import { defaultNamespace } from '../../api/kinds/names.ts';
+import { ConfigMap } from '../../api/kinds/resources.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { certificatesPinnedBy, type JoinToken } from '../../api/meta/certificates/join-token.ts';
+import { connect } from '../http-client.ts';
+import type { ClusterConfig } from './cluster-config.ts';
+
+const defaultPort = 6443;
+
+/**
+ * Converts an address (`10.0.0.10`, `api.example.com:7443`, `fd00::1` or a full URL) to an https URL with a
+ * port. Throws ApiError BadRequest if the address is invalid.
+ */
+export function serverUrlOf(text: string): string {
+  const url = text.includes('://') ? text : `https://${isIPv6(text) ? `[${text}]` : text}`;
+  const { protocol, hostname, port, pathname } = URL.canParse(url) ? new URL(url) : ({} as Partial<URL>);
+  if (protocol !== 'https:' || !hostname)
+    throw new ApiError(
+      'BadRequest',
+      `${JSON.stringify(text)} is not a valid server address: expected HOST, HOST:PORT or an https URL`,
+    );
+  const path = pathname === '/' ? '' : (pathname ?? '');
+  // The URL parser drops port 443, and a full URL without a port means 443.
+  const given = port || (text.includes('://') || text.endsWith(':443') ? '443' : String(defaultPort));
+  return `https://${hostname}:${given}${path}`;
+}
+
+/**
+ * Returns a cluster configuration that authenticates with the join token. Throws ApiError Forbidden if the
+ * server's CA does not match the token, ServiceUnavailable if the server is unreachable, and Unauthorized if
+ * the token is no longer valid.
+ */
+export async function discoverCluster(server: string, token: JoinToken): Promise<ClusterConfig> {
+  const place = { server: serverUrlOf(server), namespace: defaultNamespace };
+  const claimed = await fetchClusterCa({ ...place, insecureSkipTlsVerify: true });
+  const ca = certificatesPinnedBy(token, claimed);
+  if (ca === undefined)
+    throw new ApiError(
+      'Forbidden',
+      `${place.server} does not belong to the cluster that issued the join token: its CA does not match the hash in the token`,
+    );
+  // Fetch the CA bundle again over a verified connection: a man in the middle could have appended a CA to the
+  // first response.
+  return { ...place, ca: await fetchClusterCa({ ...place, ca }), token: `${token.id}.${token.secret}` };
+}
+
+/** Returns the PEM-encoded CA certificates that the server publishes. */
+export async function fetchClusterCa(config: ClusterConfig): Promise<string> {
+  const client = connect(config);
+  try {
+    const key = { namespace: publicNamespace, name: clusterInfo };
+    return caFromClusterInfo((await client.get(ConfigMap, key)).data);
+  } catch (error) {
+    if (error instanceof ApiError && !hasReason(error, 'NotFound', 'Unauthorized', 'Forbidden')) throw error;
+    throw new ApiError(
+      'NotFound',
+      `${config.server} does not publish its CA certificate (ConfigMap ${publicNamespace}/${clusterInfo}): it must be a Gantry API server with --advertise-address`,
+      {},
+      error,
+    );
+  } finally {
+    client.close();
+  }
+}

@@ -1,0 +1,137 @@
+/**
+ * Checks whether this machine is already a member of the cluster. If not, uses the join token to get a
+ * verified connection to the API server.
+ */
+
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-info.ts';
+import { systemNamespace } from '../../api/kinds/names.ts';
+import { ConfigMap, Namespace } from '../../api/kinds/resources.ts';
+import { ApiError, hasReason } from '../../api/meta/api-error.ts';
+import { readCertificate, validityOf } from '../../api/meta/certificates/certificate.ts';
+import { certificatesPinnedBy, type JoinToken } from '../../api/meta/certificates/join-token.ts';
+import { timestamp } from '../../api/meta/object-meta.ts';
+import type { ClusterConfig } from '../../client/access/cluster-config.ts';
+import { discoverCluster, fetchClusterCa, serverUrlOf } from '../../client/access/cluster-discovery.ts';
+import { loadClusterConfig } from '../../client/access/kubeconfig.ts';
+import { connect } from '../../client/http-client.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { messageOf } from '../../lib/errors.ts';
+import { defaultServerClusterName } from './cluster-name.ts';
+import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
+import { removedError } from './saved-members.ts';
+
+export interface JoinCredentials {
+  config: ClusterConfig;
+  /** The cluster's name. */
+  cluster: string;
+}
+
+export interface JoinRequest {
+  known: MachineRecord | undefined;
+  server: string | undefined;
+  token: JoinToken | undefined;
+  clock: Clock;
+}
+
+/**
+ * Returns the connection settings for joining, or undefined if the cluster still accepts this node's
+ * certificate. Throws an ApiError that explains what is missing.
+ */
+export async function joinCredentialsFor(
+  home: MachineHome,
+  { known, server, token, clock }: JoinRequest,
+): Promise<JoinCredentials | undefined> {
+  if (known?.server && !known.server.member?.isRemoved)
+    throw new ApiError(
+      'Conflict',
+      `this machine is already a server of cluster ${known.cluster}; run 'gantry server' to start it`,
+    );
+  if (known && token && !(await isForOwnCluster(home, token, server)))
+    throw new ApiError(
+      'Conflict',
+      `this machine is node ${known.name} of cluster ${known.cluster}, but the token is for a different cluster; run 'gantry leave' first`,
+    );
+  if (known?.server && (server === undefined || token === undefined)) throw removedError(known);
+  if (known && !known.server && (await isKnownToCluster(home, server, clock))) return undefined;
+  if (server === undefined || token === undefined)
+    throw new ApiError(
+      'BadRequest',
+      known
+        ? `the cluster no longer accepts the certificate of node ${known.name}; join again with a new token`
+        : "a server address and a join token are required: gantry join ADDRESS --token TOKEN. Run 'gantry token create' on a server to get this command",
+    );
+  const config = await discoverCluster(server, token).catch((error: unknown) =>
+    explainConnectionError(error, clock),
+  );
+  return { config, cluster: await clusterNameAt(config) };
+}
+
+/**
+ * Returns whether the join token belongs to this machine's cluster. A node that missed a CA rotation trusts
+ * only the previous CA, so this also checks the server's current CA, which the previous CA cross-signed.
+ */
+async function isForOwnCluster(home: MachineHome, token: JoinToken, server?: string): Promise<boolean> {
+  const ca = await readFile(join(home.pki, 'ca.crt'), 'utf8');
+  if (certificatesPinnedBy(token, ca)) return true;
+  if (server === undefined) return false;
+  const current = await fetchClusterCa({ server: serverUrlOf(server), ca, namespace: '' }).catch(() => '');
+  return certificatesPinnedBy(token, current) !== undefined;
+}
+
+/**
+ * Rethrows a connection error with a hint: check the clocks for a certificate validity error, otherwise check
+ * the server.
+ */
+function explainConnectionError(error: unknown, clock: Clock): never {
+  if (!hasReason(error, 'ServiceUnavailable')) throw error;
+  const { code } = ((error as Error).cause ?? {}) as NodeJS.ErrnoException;
+  const advice = ['CERT_NOT_YET_VALID', 'CERT_HAS_EXPIRED'].includes(code ?? '')
+    ? `check the clocks of both machines; this machine's time is ${timestamp(clock.now())}`
+    : "check that 'gantry server' is running there and that its port is reachable";
+  throw new ApiError('Timeout', `${messageOf(error)}: ${advice}`, {}, error);
+}
+
+/**
+ * Reads the cluster name from the cluster-info ConfigMap. The request omits the join token, because anonymous
+ * clients may read the ConfigMap but the token's user may not.
+ */
+async function clusterNameAt({ token: _token, ...config }: ClusterConfig): Promise<string> {
+  const client = connect(config);
+  try {
+    const { data } = await client.get(ConfigMap, { namespace: publicNamespace, name: clusterInfo });
+    return data?.['cluster'] ?? defaultServerClusterName;
+  } finally {
+    client.close();
+  }
+}
+
+/**
+ * Returns whether the cluster still accepts this node's client certificate. Rethrows other client errors,
+ * such as a connection failure.
+ */
+async function isKnownToCluster(
+  home: MachineHome,
+  server: string | undefined,
+  clock: Clock,
+): Promise<boolean> {
+  const file = join(home.pki, 'node-client.crt');
+  if (!existsSync(file)) return false;
+  const { untilMs } = validityOf(readCertificate(await readFile(file)));
+  if (untilMs <= clock.now()) return false;
+  const config = await loadClusterConfig([kubeconfigIn(home, 'node')]);
+  // If the user gave an address, test only that address, because it will be written to the kubeconfig.
+  const { servers: _known, serversFile: _file, ...identity } = config;
+  const client = connect(server === undefined ? config : { ...identity, server: serverUrlOf(server) });
+  try {
+    await client.get(Namespace, { name: systemNamespace });
+    return true;
+  } catch (error) {
+    if (hasReason(error, 'Unauthorized', 'Forbidden')) return false;
+    throw error;
+  } finally {
+    client.close();
+  }
+}

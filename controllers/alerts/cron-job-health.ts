@@ -1,0 +1,64 @@
+/** Evaluates the health of a CronJob from its status and its remaining jobs. Pure functions. */
+
+import { nextTime } from '../../api/kinds/jobs/cron-schedule.ts';
+import { scheduledAtAnnotation } from '../../api/kinds/jobs/job-labels.ts';
+import { isFinished } from '../../api/kinds/jobs/job-state.ts';
+import type { CronJob, Job } from '../../api/kinds/resources.ts';
+import { timestamp } from '../../api/meta/object-meta.ts';
+import { missReason, scheduleOf } from '../cron-job/decide.ts';
+import { type ActiveAlert, NextDeadline, type ObjectHealth } from './health.ts';
+
+export interface CronJobHealthInput {
+  jobs: readonly Job[];
+  lateAfterSeconds?: number | undefined;
+  nowMs: number;
+}
+
+export function evaluateCronJobHealth(
+  cronJob: CronJob,
+  { jobs, lateAfterSeconds, nowMs }: CronJobHealthInput,
+): ObjectHealth {
+  const next = new NextDeadline(nowMs);
+  const { lastFailure, lastSuccessfulTime = '' } = cronJob.status;
+  const hasFailed = lastFailure !== undefined && lastFailure.time > lastSuccessfulTime;
+  const troubles: ActiveAlert[] = [
+    ...(hasFailed ? [failure(lastFailure)] : []),
+    ...late(cronJob, jobs, { lateAfterSeconds, next }),
+  ];
+  const isWell = troubles.length === 0 && lastSuccessfulTime !== '' && jobs.every(isFinished);
+  return { troubles, isWell, changesAtMs: next.ms };
+}
+
+function failure({ job, time, reason, message }: NonNullable<CronJob['status']['lastFailure']>): ActiveAlert {
+  if (reason === missReason) return { on: 'Late', reason, message, since: time, job };
+  return { on: 'Failed', reason, message: `job ${job} failed: ${message}`, since: time, job };
+}
+
+/**
+ * Returns a Late alert if the oldest unfinished job missed its deadline. If all jobs have finished, checks
+ * the most recently scheduled job instead.
+ */
+function late(
+  cronJob: CronJob,
+  jobs: readonly Job[],
+  { lateAfterSeconds, next }: { lateAfterSeconds: number | undefined; next: NextDeadline },
+): ActiveAlert[] {
+  const dated = jobs.flatMap((job) => {
+    const dueMs = Date.parse(job.metadata.annotations?.[scheduledAtAnnotation] ?? '');
+    return Number.isNaN(dueMs) ? [] : [{ job, dueMs }];
+  });
+  const last = dated.sort((left, right) => right.dueMs - left.dueMs)[0];
+  const late = dated.findLast(({ job }) => !isFinished(job)) ?? last;
+  if (!late) return [];
+  const { job, dueMs } = late;
+  const untilMs =
+    lateAfterSeconds === undefined
+      ? (nextTime(scheduleOf(cronJob), dueMs) ?? Number.POSITIVE_INFINITY)
+      : dueMs + lateAfterSeconds * 1000;
+  const { completionTime } = job.status;
+  const isLate = isFinished(job) ? Date.parse(completionTime ?? '') > untilMs : next.isPast(untilMs);
+  if (!isLate) return [];
+  const { name } = job.metadata;
+  const message = `job ${name}, scheduled for ${timestamp(dueMs)}, ${isFinished(job) ? `finished late, at ${completionTime}` : 'has not finished yet'}`;
+  return [{ on: 'Late', reason: 'NotEndedInTime', message, since: timestamp(untilMs), job: name }];
+}

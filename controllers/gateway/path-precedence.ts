@@ -1,0 +1,126 @@
+/**
+ * Merges the rules of several routes into entries of the proxies' path maps, in Gateway API precedence: exact
+ * path, longest prefix, method match, most header matches, most query parameter matches, oldest claim to the
+ * host, route name, and rule order. Pure functions.
+ *
+ * Each entry points to the first rule that may match. A rule with conditions falls through to the next rule.
+ */
+import { byAge } from '../by-age.ts';
+import { type Plan, planName } from '../ingress/plans.ts';
+import { asPrefix } from '../ingress/request-path.ts';
+import { ruleName } from '../ingress/routes.ts';
+import type { Route } from './cluster-state.ts';
+import type { ListenerPort, Match, Rule } from './rules.ts';
+
+export interface MatchCandidate {
+  route: Route;
+  rule: Rule;
+  match: Match;
+  /** The indexes of the rule and the match within the route. */
+  at: readonly [rule: number, match: number];
+  entrance: ListenerPort;
+  /** When the route first claimed the host. */
+  claimedMs: number;
+}
+
+export interface PathMaps {
+  exact: Map<string, string>;
+  prefixes: Map<string, string>;
+  rules: Map<string, string>;
+  plans: Map<string, Plan>;
+}
+
+/** The target of a map entry: either a plan, or a backend with the name of the rule that routes to it. */
+interface Target {
+  name: string;
+  rule?: string;
+}
+
+/** Adds the map entries for one virtual host. `site` is the host's key prefix in the maps. */
+export function addPathEntries(site: string, candidates: readonly MatchCandidate[], places: PathMaps): void {
+  const [exactMatches, prefixMatches] = [
+    new Map<string, MatchCandidate[]>(),
+    new Map<string, MatchCandidate[]>(),
+  ];
+  for (const candidate of candidates) {
+    const { path, isExact } = candidate.match;
+    const [group, place] = isExact ? [exactMatches, path] : [prefixMatches, asPrefix(path)];
+    group.set(place, [...(group.get(place) ?? []), candidate]);
+  }
+  const targets = new Map<string, Target>();
+  const beyond = (path: string): Target | undefined => {
+    for (let rest = path; rest !== ''; rest = rest.replace(/[^/]*\/$/, '')) {
+      const target = targets.get(rest);
+      if (target !== undefined) return target;
+    }
+    return undefined;
+  };
+  for (const place of [...prefixMatches.keys()].sort((left, right) => left.length - right.length)) {
+    const target = chain(site, prefixMatches.get(place) ?? [], { next: beyond(place), places });
+    targets.set(place, target);
+    places.prefixes.set(`${site}${place}`, target.name);
+    if (target.rule) places.rules.set(`${site}${place}`, target.rule);
+  }
+  for (const [path, group] of exactMatches) {
+    const target = chain(site, group, { next: beyond(asPrefix(path)), places });
+    places.exact.set(`${site}${path}`, target.name);
+    if (target.rule) places.rules.set(`=${site}${path}`, target.rule);
+  }
+}
+
+/**
+ * Links the candidates in order of precedence. The chain ends at the first candidate without conditions,
+ * which matches every request.
+ */
+function chain(
+  site: string,
+  group: readonly MatchCandidate[],
+  { next, places }: { next: Target | undefined; places: PathMaps },
+): Target {
+  const sorted = [...group].sort(byPrecedence);
+  const last = sorted.findIndex(({ match }) => Object.keys(match.when).length === 0);
+  let target = last < 0 ? next : undefined;
+  for (const candidate of sorted.slice(0, last < 0 ? sorted.length : last + 1).reverse())
+    target = targetOf(site, candidate, { next: target, places });
+  return target ?? { name: '' };
+}
+
+function byPrecedence(left: MatchCandidate, right: MatchCandidate): number {
+  const rankOf = ({ match: { when } }: MatchCandidate): number[] => [
+    when.method === undefined ? 0 : 1,
+    when.headers?.length ?? 0,
+    when.query?.length ?? 0,
+  ];
+  const [a, b] = [rankOf(left), rankOf(right)];
+  const difference = a.map((value, index) => (b[index] ?? 0) - value).find((value) => value !== 0);
+  if (difference !== undefined) return difference;
+  if (left.route.object !== right.route.object)
+    return left.claimedMs - right.claimedMs || byAge(left.route.object, right.route.object);
+  return left.at[0] - right.at[0] || left.at[1] - right.at[1];
+}
+
+/**
+ * Returns the backend itself if the rule only forwards to one backend. Otherwise creates a plan and returns
+ * that.
+ */
+function targetOf(
+  site: string,
+  { route, rule, match, at, entrance }: MatchCandidate,
+  { next, places }: { next: Target | undefined; places: PathMaps },
+): Target {
+  const plan = rule.plan(match, entrance);
+  const called = ruleName(route.kind, route.object, rule.name ?? String(at[0]));
+  const [only, ...others] = plan.shares;
+  const isPlain = Object.keys(plan).length === 1 && others.length === 0;
+  if (isPlain && only && only.weight > 0 && Object.keys(only).length === 2)
+    return { name: only.backend, rule: called };
+  const { namespace, name } = route.object.metadata;
+  const id = planName([site, route.kind, namespace, name, ...at].join(':'));
+  places.plans.set(id, {
+    ...plan,
+    rule: called,
+    ...(next ? { otherwise: next.name } : {}),
+    ...(next?.rule ? { otherRule: next.rule } : {}),
+  });
+  return { name: id };
+}

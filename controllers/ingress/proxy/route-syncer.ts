@@ -1,0 +1,167 @@
+/**
+ * Watches the routing objects and applies them to HAProxy through the driver. Changes that arrive close
+ * together are applied in one batch.
+ */
+import { serviceCaConfigMap } from '../../../api/kinds/certificates/certificate-names.ts';
+import { ConfigMap, EndpointSlice, type Secret, Service } from '../../../api/kinds/resources.ts';
+import { serviceNameLabel } from '../../../api/kinds/services/service-labels.ts';
+import type { KubeObject } from '../../../api/meta/object-meta.ts';
+import type { Client } from '../../../client/client.ts';
+import { type Change, Informer } from '../../../client/informer.ts';
+import { type Clock, sleep } from '../../../lib/clock.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { Loop } from '../../../lib/loop.ts';
+import { metricsSecretKey, metricsTokenDigest } from '../metrics-token.ts';
+import type { Routes } from '../routes.ts';
+import { isStatusOnlyChange } from '../summary.ts';
+import { DemandReporter } from './demand.ts';
+import type { Driver } from './driver.ts';
+import { SecretPoller } from './secret-poller.ts';
+
+/** Looks up the Services, Secrets and EndpointSlices that routes reference. */
+export interface Backends {
+  service(key: string): Service | undefined;
+  secret(key: string): Secret | undefined;
+  slices(key: string): readonly EndpointSlice[];
+}
+
+/** The part of an informer that does not depend on the object kind. */
+interface AnyInformer {
+  onChange(handler: (change: Change<KubeObject>) => void): unknown;
+  start(): void;
+  whenSynced(): Promise<unknown>;
+  stop(): Promise<unknown>;
+}
+
+/** The source of the routes: either all Ingresses, or one Gateway and its routes. */
+export interface RouteSource {
+  informers: readonly AnyInformer[];
+  /** Returns the `namespace/name` of each Secret that the routes need. */
+  secrets(): readonly string[];
+  routes(backends: Backends): Routes;
+}
+
+export type InformerDependencies = Pick<RouteSyncerOptions, 'client' | 'clock' | 'logger'>;
+
+export interface RouteSyncerOptions {
+  client: Client;
+  driver: Pick<Driver, 'apply' | 'removeLeft' | 'isMakeshift' | 'backends' | 'requests'>;
+  clock: Clock;
+  logger: Logger;
+  source: RouteSource;
+}
+
+/** A short delay, so that the objects of one `gantry apply` are handled in one batch. */
+const gatherMs = 20;
+const tidyMs = 5_000;
+/** How often demand is reported. Must be well below the shortest `idleAfter` that a job can have. */
+const demandMs = 3_000;
+/**
+ * How long a Service may appear under a spare backend's name in logs and metrics before a reload is forced.
+ */
+const maxSpareBackendMs = 30_000;
+
+export class RouteSyncer {
+  readonly #options: RouteSyncerOptions;
+  readonly #services: Informer<Service>;
+  readonly #slices: Informer<EndpointSlice>;
+  readonly #secrets: SecretPoller;
+  readonly #informers: readonly AnyInformer[];
+  readonly #loop: Loop;
+  readonly #demand: Loop;
+  #isChanged = true;
+  #tidiedMs = 0;
+  #authority: string | undefined;
+
+  constructor(options: RouteSyncerOptions) {
+    const { client, clock, logger, source, driver } = options;
+    this.#options = options;
+    const wake = (): void => {
+      this.#isChanged = true;
+      this.#loop.wake();
+    };
+    const common = { client, clock, logger };
+    this.#services = new Informer({ ...common, resource: Service });
+    this.#slices = new Informer({ ...common, resource: EndpointSlice });
+    this.#slices.addIndex('service', ({ metadata: { namespace, labels = {} } }) => {
+      const service = labels[serviceNameLabel];
+      return service === undefined ? [] : [`${namespace}/${service}`];
+    });
+    this.#informers = [...source.informers, this.#services, this.#slices];
+    this.#secrets = new SecretPoller({ ...common, onChange: wake });
+    this.#loop = new Loop({
+      name: 'routes',
+      step: () => this.#step(),
+      intervalMs: tidyMs,
+      backoff: { baseMs: 100, maxMs: 5_000 },
+      clock,
+      logger,
+    });
+    const demand = new DemandReporter({ client, driver, service: (key) => this.#services.cache.get(key) });
+    this.#demand = new Loop({
+      name: 'demand',
+      step: () => demand.look(),
+      intervalMs: demandMs,
+      clock,
+      logger,
+    });
+    for (const informer of this.#informers)
+      informer.onChange((change) => isStatusOnlyChange(change) || wake());
+  }
+
+  /** Resolves once the informers have synced. The initial routes are applied right afterwards. */
+  async start(): Promise<void> {
+    for (const informer of this.#informers) informer.start();
+    await Promise.all(this.#informers.map((informer) => informer.whenSynced()));
+    this.#secrets.start();
+    this.#loop.start();
+    this.#demand.start();
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#loop.stop(), this.#demand.stop()]);
+    await this.#secrets.stop();
+    await Promise.all(this.#informers.map((informer) => informer.stop()));
+  }
+
+  /**
+   * Returns the service CA certificate, fetching it if any backend uses verified TLS. It is fetched every
+   * time, because the CA is created only with its first certificate and may be rotated.
+   */
+  async #authorityFor({ backends }: Routes): Promise<string | undefined> {
+    const isVerified = [...backends.values()].some((servers) =>
+      [...servers.values()].some(({ verified }) => verified !== undefined),
+    );
+    if (!isVerified) return this.#authority;
+    const { client } = this.#options;
+    // If the read fails, keep using the last known CA.
+    const record = await client.get(ConfigMap, serviceCaConfigMap).catch(() => undefined);
+    this.#authority = record?.data?.['ca.crt'] ?? this.#authority;
+    if (this.#authority === undefined) this.#isChanged = true;
+    return this.#authority;
+  }
+
+  async #step(): Promise<void> {
+    const { driver, clock, source } = this.#options;
+    const isDue = driver.isMakeshift && clock.monotonicMs() - this.#tidiedMs > maxSpareBackendMs;
+    if (!this.#isChanged && !isDue) return driver.removeLeft();
+    await sleep(clock, gatherMs);
+    this.#isChanged = false;
+    try {
+      await this.#secrets.want([...source.secrets(), metricsSecretKey]);
+      const routes = source.routes({
+        service: (key) => this.#services.cache.get(key),
+        secret: (key) => this.#secrets.get(key),
+        slices: (key) => this.#slices.cache.by('service', key),
+      });
+      const authority = await this.#authorityFor(routes);
+      const trusting = authority === undefined ? routes : { ...routes, serviceAuthority: authority };
+      const digest = metricsTokenDigest(this.#secrets.get(metricsSecretKey));
+      await driver.apply({ ...trusting, metricsTokenDigest: digest }, { tidily: isDue });
+      if (isDue || !driver.isMakeshift) this.#tidiedMs = clock.monotonicMs();
+    } catch (error) {
+      this.#isChanged = true;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,79 @@
+/**
+ * Assigns the indexes of a PerNode job to nodes. A node keeps its index while it has tasks, and a new node
+ * gets the lowest free index. The result depends only on the given tasks and nodes. Pure functions.
+ */
+import type { Job, Node } from '../../api/kinds/resources.ts';
+import { isConditionTrue } from '../../api/meta/conditions.ts';
+import { nodeFit, targetNodeOf } from './node-fit.ts';
+import type { TaskFacts } from './task-facts.ts';
+
+export interface NodeAssignments {
+  /** The number of nodes that should run a task. */
+  wanted: number;
+  /**
+   * The node name for each index that the controller currently manages. Nodes that already have tasks come
+   * first.
+   */
+  nodes: ReadonlyMap<number, string>;
+  /** Indexes whose tasks are left untouched, because their node is not ready or does not accept new tasks. */
+  left: ReadonlySet<number>;
+}
+
+export function assignNodes(job: Job, facts: readonly TaskFacts[], nodes: readonly Node[]): NodeAssignments {
+  const fitOf = nodeFit(job.spec.template.spec);
+  const homes = homesOf(facts);
+  const placed = new Map<number, string>();
+  const left = new Set<number>();
+  const bare: string[] = [];
+  let wanted = 0;
+  for (const node of nodes) {
+    const fit = fitOf(node);
+    if (fit === 'unfit') continue;
+    if (fit === 'wanted') wanted++;
+    const { name } = node.metadata;
+    const home = homes.get(name);
+    const isLeft = fit === 'kept' || !isConditionTrue(node.status.conditions, 'Ready');
+    if (home?.mayRun && isLeft) left.add(home.index);
+    else if (fit === 'kept') continue;
+    else if (home) placed.set(home.index, name);
+    else bare.push(name);
+  }
+  const taken = new Set(facts.map(({ index }) => index));
+  let index = 0;
+  for (const name of bare.sort()) {
+    while (taken.has(index)) index++;
+    placed.set(index++, name);
+  }
+  return { wanted, nodes: placed, left };
+}
+
+/** Returns one task for each node, preferring live tasks and then the lowest index. */
+function homesOf(facts: readonly TaskFacts[]): Map<string, TaskFacts> {
+  const homes = new Map<string, TaskFacts>();
+  for (const fact of facts) {
+    const node = fact.own ? targetNodeOf(fact.task) : undefined;
+    if (node === undefined) continue;
+    const known = homes.get(node);
+    const isBetter = !known || (fact.live === known.live ? fact.index < known.index : fact.live);
+    if (isBetter) homes.set(node, fact);
+  }
+  return homes;
+}
+
+/**
+ * Returns whether every managed node has an available task that is up to date (any version with
+ * `update.onDelete`).
+ */
+export function allNodesUpToDate(
+  { spec }: Job,
+  { nodes }: NodeAssignments,
+  facts: readonly TaskFacts[],
+): boolean {
+  const served = new Set<number>();
+  for (const { index, live, latest, available } of facts) {
+    if (!live || !nodes.has(index)) continue;
+    if (!available || !(latest || spec.update.onDelete)) return false;
+    served.add(index);
+  }
+  return served.size === nodes.size;
+}

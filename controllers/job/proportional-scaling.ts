@@ -1,0 +1,59 @@
+/**
+ * Chooses the template for tasks created during an update. Until a task of the new version is available, a
+ * scale-up adds old and new tasks in their current proportion, and a task lost with its node is replaced by
+ * the same version. A stuck update therefore does not prevent scaling. This matches proportional scaling in
+ * Kubernetes Deployments.
+ */
+import { templateHashLabel } from '../../api/kinds/jobs/job-labels.ts';
+import type { Job, Task } from '../../api/kinds/resources.ts';
+import { heldBack } from './canary.ts';
+import type { Retry, UpdateSlot } from './slots.ts';
+import { templateHash } from './task-template.ts';
+
+/**
+ * Returns the job with its last working template. Returns undefined if that is the current template, or if
+ * the job chooses templates by other rules (canary, partition, identity or onDelete).
+ */
+export function previousVersion(job: Job): Job | undefined {
+  const { spec, status } = job;
+  if (spec.type !== 'Service' || spec.identity || spec.update.onDelete || !status.stableTemplate)
+    return undefined;
+  if (heldBack(job)) return undefined;
+  const before = { ...job, spec: { ...spec, template: status.stableTemplate } };
+  return templateHash(before) === templateHash(job) ? undefined : before;
+}
+
+/** Returns whether tasks of the new version exist but none is available yet. */
+export function isUnproven(places: readonly UpdateSlot[]): boolean {
+  const fresh = places.flatMap((place) => place.fresh ?? []);
+  return fresh.length > 0 && fresh.every(({ available }) => !available);
+}
+
+/**
+ * Marks which of `retries`, the new tasks for empty indexes, use the previous template. Those tasks stay
+ * until a new-version task is available or no new-version task is left. Otherwise an update with
+ * unschedulable tasks would create and delete old tasks in a loop.
+ */
+export function withPreviousVersion(
+  job: Job,
+  places: readonly UpdateSlot[],
+  retries: readonly Retry[],
+): Retry[] {
+  const before = retries.length > 0 && isUnproven(places) ? previousVersion(job) : undefined;
+  if (!before) return [...retries];
+  const hash = templateHash(before);
+  const isBefore = ({ metadata }: Task): boolean => metadata.labels?.[templateHashLabel] === hash;
+  const fresh = places.filter((place) => place.fresh);
+  const old = places.filter((place) => place.old && isBefore(place.old.task));
+  const tasksAt = new Map(places.map(({ slot }) => [slot.index, slot.tasks]));
+  const isNew = ({ action }: Retry): boolean => tasksAt.get(action.index)?.length === 0;
+  const wasLost = ({ action }: Retry): boolean => {
+    const latest = tasksAt.get(action.index)?.find(({ attempt }) => attempt === action.attempt - 1);
+    return latest?.lost === true && isBefore(latest.task);
+  };
+  let left = Math.round((retries.filter(isNew).length * old.length) / (old.length + fresh.length));
+  return retries.map((retry) => {
+    const isKept = wasLost(retry) || (isNew(retry) && left-- > 0);
+    return isKept ? { ...retry, action: { ...retry.action, isBefore: true } } : retry;
+  });
+}

@@ -1,0 +1,128 @@
+/**
+ * Counts provisioning failures, collects events, and requests new machines. After each failure, fewer
+ * machines are requested and the backoff grows, until a machine joins successfully.
+ */
+import { updateJoinTimeEstimate } from '../../api/kinds/autoscaling/pool-join-time.ts';
+import type { Machine, NodePool } from '../../api/kinds/resources.ts';
+import { timestamp } from '../../api/meta/object-meta.ts';
+import type { Happening } from '../../client/event-recorder.ts';
+import { isProvisioning, type ProviderResult, pauseMs, provisioningSeconds } from './machine-step.ts';
+import { idPrefix, lacksMachineId, type Match } from './matching.ts';
+
+const unlabelledNodeMessage =
+  'is no longer tracked: a node joined without a machine id label and may be this machine';
+
+export class ProvisioningTracker {
+  readonly happenings: Happening[] = [];
+  readonly #pool: NodePool;
+  readonly #nowMs: number;
+  #failures: number;
+  #failure: string | undefined;
+  #retryTime: string | undefined;
+  #asked: number;
+  #arrivalSeconds: number | undefined;
+
+  constructor(pool: NodePool, nowMs: number) {
+    const { failures = 0, failure, retryTime, asked = 0, arrivalSeconds } = pool.status;
+    this.#pool = pool;
+    this.#nowMs = nowMs;
+    this.#failures = failures;
+    this.#failure = failure;
+    this.#retryTime = retryTime;
+    this.#asked = asked;
+    this.#arrivalSeconds = arrivalSeconds;
+  }
+
+  count(
+    { machine: before, node }: Match,
+    after: Machine | undefined,
+    answer: ProviderResult | undefined,
+  ): void {
+    const { id, phase } = before;
+    const now = after?.phase;
+    if (isProvisioning(before) && now === 'Joined') {
+      this.#failures = 0;
+      this.#failure = undefined;
+      this.#retryTime = undefined;
+      if (phase === 'Arriving') this.#noteArrival(before, node);
+      this.#recordEvent('Normal', 'MachineJoined', `machine ${id} joined as node ${after?.node}`);
+    } else if (phase === 'Asked' && answer && !answer.ok) this.#fail('MachineNotFetched', id, answer.message);
+    else if (phase === 'Arriving' && now !== 'Arriving')
+      this.#miss(before, after?.message ?? (answer?.ok === false ? answer.message : unlabelledNodeMessage));
+    else if (phase === 'Returning' && answer && !answer.ok && now === 'Returning')
+      this.#recordEvent('Warning', 'MachineNotReturned', `machine ${id}: ${answer.message}`);
+    else if (now === undefined)
+      this.#recordEvent('Normal', 'MachineReturned', `machine ${id} was deprovisioned`);
+    else if (phase !== now && (now === 'Leaving' || now === 'Returning'))
+      this.#recordEvent(
+        'Normal',
+        `Machine${now}`,
+        `machine ${id}${after?.message ? `: ${after.message}` : ''}`,
+      );
+  }
+
+  /**
+   * Returns the new machines to request. Each consecutive failure halves the number requested at once, down
+   * to a minimum of one.
+   */
+  ask(matches: readonly Match[], lacking: number, prefix: string): Machine[] {
+    if (this.#retryTime !== undefined && Date.parse(this.#retryTime) > this.#nowMs) return [];
+    const awaited = matches.filter(({ machine }) => isProvisioning(machine)).length;
+    const atOnce = Math.max(1, Math.floor((lacking + awaited) / 2 ** this.#failures));
+    const headroom = this.#pool.spec.max - matches.length;
+    const number = Math.min(lacking, headroom, this.#failures === 0 ? lacking : atOnce - awaited);
+    const since = timestamp(this.#nowMs);
+    return Array.from({ length: Math.max(0, number) }, () => {
+      const id = `${prefix}${++this.#asked}`;
+      this.#recordEvent('Normal', 'MachineAsked', `requested machine ${id}`);
+      return { id, phase: 'Asked', since };
+    });
+  }
+
+  told(): Pick<NodePool['status'], 'failures' | 'failure' | 'retryTime' | 'asked' | 'arrivalSeconds'> {
+    return {
+      ...(this.#arrivalSeconds === undefined ? {} : { arrivalSeconds: this.#arrivalSeconds }),
+      ...(this.#asked > 0 ? { asked: this.#asked } : {}),
+      ...(this.#failures > 0 ? { failures: this.#failures } : {}),
+      ...(this.#failure === undefined ? {} : { failure: this.#failure }),
+      ...(this.#retryTime === undefined ? {} : { retryTime: this.#retryTime }),
+    };
+  }
+
+  /**
+   * Updates the estimated provisioning time. Uses the node's creation time, because this process may observe
+   * the node much later.
+   */
+  #noteArrival(machine: Machine, node: Match['node']): void {
+    const joinedMs = Math.min(this.#nowMs, Date.parse(node?.metadata.creationTimestamp ?? '') || this.#nowMs);
+    this.#arrivalSeconds = updateJoinTimeEstimate(
+      this.#arrivalSeconds,
+      provisioningSeconds(machine, joinedMs),
+    );
+  }
+
+  /**
+   * Records a machine that did not join. It counts as a provider failure unless a machine that was requested
+   * later has joined. The status lists machines in request order.
+   */
+  #miss({ id }: Machine, message: string): void {
+    const machines = this.#pool.status.machines ?? [];
+    const later = machines.slice(machines.findIndex((one) => one.id === id) + 1);
+    const isMadeUpFor = later.some(
+      (one) => one.phase === 'Joined' && !lacksMachineId(one, idPrefix(this.#pool)),
+    );
+    if (isMadeUpFor) this.#recordEvent('Warning', 'MachineNotArrived', `machine ${id} ${message}`);
+    else this.#fail('MachineNotArrived', id, message);
+  }
+
+  #fail(reason: string, id: string, message: string): void {
+    this.#failures++;
+    this.#failure = `machine ${id} ${message}`;
+    this.#retryTime = timestamp(this.#nowMs + pauseMs(this.#failures));
+    this.#recordEvent('Warning', reason, this.#failure);
+  }
+
+  #recordEvent(type: Happening['type'], reason: string, message: string): void {
+    this.happenings.push({ type, reason, message });
+  }
+}

@@ -1,0 +1,75 @@
+/**
+ * Serves the dashboard that the API server exposes at `/ui`. It has no credentials of its own: each request
+ * uses the viewer's token (docs/design/0047).
+ */
+
+import { rm } from 'node:fs/promises';
+import { gantryVersion, withBuildMetadata } from '../../api/kinds/version.ts';
+import type { ClusterConfig } from '../../client/access/cluster-config.ts';
+import { providersOf } from '../../client/access/provider-login.ts';
+import type { Client } from '../../client/client.ts';
+import { connect } from '../../client/http-client.ts';
+import type { HttpServer } from '../../client/transport/http-server.ts';
+import { openStream } from '../../client/transport/open-stream.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { Discovery } from '../../operations/objects/discovery.ts';
+import { loginPaths, nameOf, serveLogin } from './login-routes.ts';
+import { dashboardServer } from './routes.ts';
+import { TokenAuthenticator } from './token-authenticator.ts';
+import { createViewer, type Viewer, type ViewerConnection } from './viewer.ts';
+
+export interface ClusterDashboardOptions {
+  /** The URL of the API server, `https://host:port`. */
+  server: string;
+  /** Returns the current CA bundle of the API server, in PEM format. */
+  ca: () => Promise<string>;
+  /** The Unix socket that the API server passes requests to. */
+  socket: string;
+  /** The directory that contains the built web pages. */
+  files: string;
+  signal: AbortSignal;
+  clock: Clock;
+}
+
+/** Starts the server. Resolves once it is listening. */
+export async function serveClusterDashboard(options: ClusterDashboardOptions): Promise<HttpServer> {
+  const { socket, files, signal, clock } = options;
+  const anonymousConfig = async (): Promise<ClusterConfig> => ({
+    server: options.server,
+    namespace: 'default',
+    ca: await options.ca(),
+  });
+  const door = new TokenAuthenticator(async (token) => {
+    const config = { ...(await anonymousConfig()), token };
+    await requestOnce(config, nameOf);
+    return viewerWith(config, options);
+  }, clock);
+  const server = dashboardServer({ door, files, signal, clock, open: loginPaths });
+  serveLogin(server, door, async () => requestOnce(await anonymousConfig(), providersOf));
+  // Remove the socket file that a killed process may have left behind.
+  await rm(socket, { force: true });
+  await server.listen({ path: socket });
+  return server;
+}
+
+/** Runs one request and closes the connection, because unauthenticated users can trigger these requests. */
+async function requestOnce<T>(config: ClusterConfig, ask: (client: Client) => Promise<T>): Promise<T> {
+  const client = connect(config);
+  try {
+    return await ask(client);
+  } finally {
+    client.close();
+  }
+}
+
+function viewerWith(config: ClusterConfig, { signal, clock }: ClusterDashboardOptions): Viewer {
+  const client = connect(config, { userAgent: `gantry/${withBuildMetadata(`v${gantryVersion}`)}` });
+  const connection: ViewerConnection = {
+    client,
+    discovery: new Discovery(client, clock),
+    namespace: config.namespace,
+    withWarningHandler: (onWarning) => client.withWarningHandler(onWarning),
+    openStream: (path) => openStream(config, path, { clock, signal }),
+  };
+  return createViewer(connection, { clock, signal });
+}

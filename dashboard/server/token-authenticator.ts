@@ -1,0 +1,58 @@
+/**
+ * Authenticates dashboard users by their cluster tokens. The API server checks the token again on every
+ * request, so an expired token gives no access even while it is cached here.
+ */
+import { createHash } from 'node:crypto';
+import { ApiError } from '../../api/meta/api-error.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { AuthenticatedViewer, Authenticator } from './authenticator.ts';
+import type { Viewer } from './viewer.ts';
+
+interface CachedViewer {
+  viewer: AuthenticatedViewer;
+  seenMs: number;
+}
+
+const keptMs = 10 * 60_000;
+const maxViewers = 1000;
+
+export class TokenAuthenticator implements Authenticator {
+  readonly #open: (token: string) => Promise<Viewer>;
+  readonly #clock: Clock;
+  /**
+   * Cached viewers by ID, least recently used first. Eviction closes no connection: log streams continue, and
+   * idle connections time out.
+   */
+  readonly #known = new Map<string, CachedViewer>();
+
+  /** `open` must reject with ApiError Unauthorized if the token is invalid. */
+  constructor(open: (token: string) => Promise<Viewer>, clock: Clock) {
+    this.#open = open;
+    this.#clock = clock;
+  }
+
+  /**
+   * Accepts any host name, because the browser has already verified it against the API server's certificate.
+   */
+  originOf({ headers }: Parameters<Authenticator['originOf']>[0]): string {
+    return `https://${headers.host}`;
+  }
+
+  requireKey(key: string): void {
+    if (!/^[\x21-\x7e]+$/.test(key)) throw new ApiError('Unauthorized', 'log in first');
+  }
+
+  async viewerOf(token: string): Promise<AuthenticatedViewer> {
+    const id = createHash('sha256').update(token).digest('base64url');
+    // Cache only authenticated tokens, so that invalid ones cannot evict valid entries.
+    const viewer = this.#known.get(id)?.viewer ?? { ...(await this.#open(token)), id };
+    const seenMs = this.#clock.monotonicMs();
+    this.#known.delete(id);
+    this.#known.set(id, { viewer, seenMs });
+    for (const [other, known] of this.#known) {
+      if (this.#known.size <= maxViewers && seenMs - known.seenMs < keptMs) break;
+      this.#known.delete(other);
+    }
+    return viewer;
+  }
+}

@@ -1,0 +1,59 @@
+/**
+ * Pure functions that apply queue policy to Mesos roles: how much of a node a role may be offered, and
+ * whether the role is below its guarantee.
+ */
+import type { ResourceAmounts } from '../../api/meta/quantity.ts';
+import { offeredResources, type RolePolicy } from './offered-resources.ts';
+
+/** The minimum offer size. An offer needs at least 0.01 CPU or 32 MiB of memory. */
+const least: ResourceAmounts = { cpu: 10, memory: 32 * 1024 ** 2 };
+/** The resources that every task needs. */
+const essential = Object.keys(least);
+
+/**
+ * Returns the queue for a role, such as `research` for `research/crawl`. Subroles share their queue's
+ * resources.
+ */
+export function queueOf(role: string): string {
+  const end = role.indexOf('/');
+  return end < 0 ? role : role.slice(0, end);
+}
+
+/** Returns the part of a node's remaining resources that can be offered, or undefined if it is too small. */
+export function offerable(left: ResourceAmounts): ResourceAmounts | undefined {
+  if ((left['pods'] ?? 1) < 1) return undefined;
+  const amounts: ResourceAmounts = {};
+  for (const name of offeredResources) if ((left[name] ?? 0) > 0) amounts[name] = left[name]!;
+  return meetsMinimum(amounts) ? amounts : undefined;
+}
+
+/**
+ * Caps `amounts` at what the queue's limit allows, given its current usage. Returns undefined if the result
+ * is too small to offer.
+ */
+export function withinLimit(
+  amounts: ResourceAmounts,
+  { limit }: RolePolicy,
+  used: ResourceAmounts,
+): ResourceAmounts | undefined {
+  let within = amounts;
+  for (const name in limit) {
+    const room = limit[name]! - (used[name] ?? 0);
+    if (room <= 0 && (essential.includes(name) || !offeredResources.includes(name))) return undefined;
+    if ((amounts[name] ?? 0) > room) within = { ...within, [name]: Math.max(0, room) };
+  }
+  return within === amounts || meetsMinimum(within) ? within : undefined;
+}
+
+/**
+ * Returns whether another task could still fit in the queue's guarantee. This is false once any guaranteed
+ * resource is used up.
+ */
+export function isBelowGuarantee({ guaranteed }: RolePolicy, used: ResourceAmounts): boolean {
+  const names = Object.keys(guaranteed);
+  return names.length > 0 && names.every((name) => (used[name] ?? 0) < guaranteed[name]!);
+}
+
+function meetsMinimum(amounts: ResourceAmounts): boolean {
+  return essential.some((name) => (amounts[name] ?? 0) >= least[name]!);
+}

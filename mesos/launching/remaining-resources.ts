@@ -1,0 +1,57 @@
+/** Tracks the resources that remain in a scheduler's accepted offers as each operation is applied. */
+import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
+import { portsOf, scalarsOf } from '../../client/mesos/amounts.ts';
+import type { Range, Resource } from '../../client/mesos/messages.ts';
+import { covers, type OfferedResources } from '../allocator/offered-resources.ts';
+import { containsAllPorts, formatPortRanges, withoutPorts } from '../port-ranges.ts';
+import {
+  encodeResources,
+  formatMesosResource,
+  invalidResource,
+  reservedResources,
+} from '../reservations/reserved-resources.ts';
+
+export class RemainingResources {
+  readonly #amounts: ResourceAmounts = {};
+  #ports: Range[];
+
+  constructor(rooms: readonly Pick<OfferedResources, 'amounts' | 'ports'>[]) {
+    for (const { amounts } of rooms) addAmounts(this.#amounts, amounts);
+    this.#ports = rooms.flatMap(({ ports }) => ports);
+  }
+
+  /**
+   * Deducts the resources that a task requests. If they are invalid or unavailable, deducts nothing and
+   * returns the Mesos error message.
+   */
+  take(resources: readonly Resource[]): string | undefined {
+    const invalid = invalidResource(resources);
+    if (invalid !== undefined) return invalid;
+    const [wanted, ports] = [encodeResources(resources), portsOf(resources)];
+    if (!containsAllPorts(this.#ports, ports) || !covers(this.#amounts, wanted))
+      return `uses more resources ${describe(wanted, ports)} than available ${describe(this.#amounts, this.#ports)}`;
+    addAmounts(this.#amounts, wanted, -1);
+    const taken = ports.flatMap(({ begin, end }) =>
+      Array.from({ length: end - begin + 1 }, (_, at) => begin + at),
+    );
+    this.#ports = this.#ports.flatMap((range) => withoutPorts(range, taken));
+    return undefined;
+  }
+
+  /** Adds the resources that an operation produced, such as the reserved resources from a RESERVE. */
+  give(resources: readonly Resource[]): void {
+    addAmounts(this.#amounts, encodeResources(resources));
+  }
+}
+
+/**
+ * Formats resources as Mesos does: `cpus:0.5; disk(reservations: [(DYNAMIC,web)])[data:/data]:64;
+ * ports:[31000-31001]`
+ */
+function describe(amounts: ResourceAmounts, ports: readonly Range[]): string {
+  const resources = [...scalarsOf(amounts), ...reservedResources(amounts, { isRefined: true })];
+  return [
+    ...resources.map(formatMesosResource),
+    ...(ports.length > 0 ? [`ports:[${formatPortRanges(ports)}]`] : []),
+  ].join('; ');
+}

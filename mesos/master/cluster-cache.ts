@@ -1,0 +1,173 @@
+/**
+ * The master's view of the cluster: informer caches, overlaid with the master's own writes that the watch has
+ * not delivered yet. Standby masters also run the informers, so that failover is immediate.
+ */
+import { Framework, Node, Queue, Reservation, Task } from '../../api/kinds/resources.ts';
+import { nodeIndexKeys } from '../../api/kinds/tasks/tasks-by-node.ts';
+import { controllerOf, keyOf } from '../../api/meta/object-meta.ts';
+import type { ResourceAmounts } from '../../api/meta/quantity.ts';
+import type { Client } from '../../client/client.ts';
+import { Informer } from '../../client/informer.ts';
+import { type IndexFunction, ObjectCache, type ObjectReader } from '../../client/object-cache.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Random } from '../../lib/random.ts';
+import { storedReservationOf, unusedReservedResources } from '../reservations/stored-reservation.ts';
+import { originOf } from '../tasks/origin.ts';
+import { trustedReservation, trustedTask } from './trusted-objects.ts';
+
+export interface ClusterCacheOptions {
+  client: Client;
+  clock: Clock;
+  random: Random;
+  logger: Logger;
+  /** The namespace of the master's frameworks, their tasks and their Reservations. */
+  namespace: string;
+}
+
+const byNode = 'node';
+const byUid = 'uid';
+const byMesosId = 'mesosId';
+const byExecutorOf = 'executorOf';
+const indexes: Readonly<Record<string, IndexFunction<Task>>> = {
+  [byNode]: nodeIndexKeys,
+  [byMesosId]: mesosIds,
+  [byExecutorOf]: (task) =>
+    task.spec.executorOf && originOf(task) ? [everyone, controllerOf(task)?.uid ?? ''] : [],
+};
+/** The index key that matches all frameworks. */
+const everyone = '*';
+
+export class ClusterCache {
+  readonly namespace: string;
+  readonly frameworks: Informer<Framework>;
+  readonly tasks: Informer<Task>;
+  readonly nodes: Informer<Node>;
+  readonly queues: Informer<Queue>;
+  readonly reservations: Informer<Reservation>;
+  /** Tasks that this master has written and that the watch has not delivered yet. */
+  readonly #written = new ObjectCache<Task>();
+
+  constructor({ namespace, ...options }: ClusterCacheOptions) {
+    this.namespace = namespace;
+    this.frameworks = new Informer({ ...options, resource: Framework, scope: { namespace } });
+    this.tasks = new Informer({
+      ...options,
+      resource: Task,
+      transform: (task) => trustedTask(task, namespace),
+    });
+    this.nodes = new Informer({ ...options, resource: Node });
+    this.queues = new Informer({ ...options, resource: Queue });
+    this.reservations = new Informer({
+      ...options,
+      resource: Reservation,
+      transform: (reservation) => trustedReservation(reservation, namespace),
+    });
+    this.reservations.addIndex(byNode, (reservation) =>
+      [storedReservationOf(reservation)?.agent ?? []].flat(),
+    );
+    this.frameworks.addIndex(byUid, ({ metadata }) => [metadata.uid ?? '']);
+    for (const [name, valuesOf] of Object.entries(indexes)) {
+      this.tasks.addIndex(name, valuesOf);
+      this.#written.addIndex(name, valuesOf);
+    }
+    this.tasks.onChange(({ type, object }) => {
+      const written = this.#written.get(keyOf(object));
+      if (written && (type === 'deleted' || isAsNew(object, written))) this.#written.remove(keyOf(object));
+    });
+  }
+
+  start(): void {
+    for (const informer of this.#informers) informer.start();
+  }
+
+  async whenSynced(): Promise<void> {
+    await Promise.all(this.#informers.map((informer) => informer.whenSynced()));
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#informers.map((informer) => informer.stop()));
+  }
+
+  /** Records a task that was just written, so that reads return it before the watch delivers it. */
+  wrote(task: Task): void {
+    const seen = this.tasks.cache.get(keyOf(task));
+    if (!seen || !isAsNew(seen, task)) this.#written.set(task);
+  }
+
+  framework(uid: string): Framework | undefined {
+    return this.frameworks.cache.by(byUid, uid)[0];
+  }
+
+  tasksOn(node: string): Task[] {
+    return this.#find((tasks) => tasks.by(byNode, node));
+  }
+
+  /** Returns the reserved resources on a node by role, whether or not they are in use. */
+  reservedOn(node: string): ReadonlyMap<string, ResourceAmounts> {
+    const kept = this.reservations.cache.by(byNode, node).flatMap((one) => storedReservationOf(one) ?? []);
+    return new Map(kept.map(({ role, room }) => [role, room]));
+  }
+
+  /** Returns the reserved resources on a node that no task uses. */
+  unusedRoomOn(node: string): ResourceAmounts {
+    const reservations = this.reservations.cache.by(byNode, node);
+    return reservations.length === 0 ? {} : unusedReservedResources(reservations, this.tasksOn(node));
+  }
+
+  tasksOf(framework: Framework): Task[] {
+    return this.#find((tasks) => tasks.ownedBy(framework));
+  }
+
+  /** Returns the tasks that run custom executors, for one framework or by default for all. */
+  executorsOf(framework?: Framework): Task[] {
+    return this.#find((tasks) => tasks.by(byExecutorOf, framework?.metadata.uid ?? everyone));
+  }
+
+  /** Looks up a task by its framework ID and Mesos task ID. */
+  task(framework: string, taskId: string): Task | undefined {
+    return this.#find((tasks) => tasks.by(byMesosId, mesosId(framework, taskId)))[0];
+  }
+
+  /**
+   * Returns whether a task outside this framework has the name. Names can collide: framework `a` with ID
+   * `b-c` gets the same name as framework `a-b` with ID `c`.
+   */
+  isNameOfAnother(framework: Framework, name: string): boolean {
+    const key = `${this.namespace}/${name}`;
+    const task = this.#written.get(key) ?? this.tasks.cache.get(key);
+    return task !== undefined && controllerOf(task)?.uid !== framework.metadata.uid;
+  }
+
+  /** Searches both caches. The master's own recent writes take precedence over the informer cache. */
+  #find(search: (tasks: ObjectReader<Task>) => Task[]): Task[] {
+    const seen = search(this.tasks.cache);
+    if (this.#written.size === 0) return seen;
+    return [...search(this.#written), ...seen.filter((task) => !this.#written.get(keyOf(task)))];
+  }
+
+  get #informers() {
+    return [this.frameworks, this.tasks, this.nodes, this.queues, this.reservations] as const;
+  }
+}
+
+/**
+ * Returns whether the watched task is at least as recent as the written one. A task is created once and bound
+ * once, so the UID and node name are enough to tell.
+ */
+function isAsNew(seen: Task, written: Task): boolean {
+  return (
+    seen.metadata.uid !== written.metadata.uid ||
+    seen.spec.nodeName !== undefined ||
+    written.spec.nodeName === undefined
+  );
+}
+
+function mesosIds(task: Task): string[] {
+  const origin = originOf(task);
+  return origin ? origin.tasks.map(({ id }) => mesosId(origin.framework, id)) : [];
+}
+
+function mesosId(framework: string, taskId: string): string {
+  return `${framework}/${taskId}`;
+}

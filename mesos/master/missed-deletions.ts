@@ -1,0 +1,42 @@
+/**
+ * Finds tasks that were deleted while there was no leader, so that their schedulers still get a terminal
+ * update. Each master records on its Lease the resourceVersion up to which updates were delivered. The next
+ * master watches from that version for deletions.
+ */
+import { Task } from '../../api/kinds/resources.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
+import { keyOf } from '../../api/meta/object-meta.ts';
+import type { Client } from '../../client/client.ts';
+import { originOf } from '../tasks/origin.ts';
+import type { ClusterCache } from './cluster-cache.ts';
+import { trustedTask } from './trusted-objects.ts';
+
+/** The Lease annotation that holds the Task resourceVersion up to which updates were delivered. */
+export const deliveredVersionAnnotation = 'gantry.dev/mesos-told-until';
+
+/** The watch timeout. Past events arrive immediately, so a short watch is enough. */
+const timeoutSeconds = 1;
+
+/**
+ * Returns the last state of the framework tasks deleted after `resourceVersion`. Returns none if that version
+ * is unset or has expired.
+ */
+export async function missedDeletions(
+  { client, cell }: { client: Client; cell: ClusterCache },
+  resourceVersion: string | undefined,
+): Promise<Task[]> {
+  if (!resourceVersion || resourceVersion === cell.tasks.resourceVersion) return [];
+  const missed: Task[] = [];
+  try {
+    for await (const event of client.watch(Task, { resourceVersion, timeoutSeconds })) {
+      if (event.type !== 'DELETED') continue;
+      const task = trustedTask(event.object, cell.namespace);
+      if (!originOf(task)) continue;
+      const now = cell.tasks.cache.get(keyOf(task));
+      if (now?.metadata.uid !== task.metadata.uid) missed.push(task);
+    }
+  } catch (error) {
+    if (!hasReason(error, 'Expired', 'Gone')) throw error;
+  }
+  return missed;
+}

@@ -1,0 +1,197 @@
+/**
+ * Stores Mesos reservations as Gantry Reservation objects, one per role and agent. Each has a single unit, a
+ * placeholder task that holds capacity on the node. An annotation lists the reserved resources, and the spec
+ * has their total size.
+ */
+import { createHash } from 'node:crypto';
+import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
+import { partlyReservedAnnotation } from '../../api/kinds/reservations/reservation-units.ts';
+import type { Reservation, Task } from '../../api/kinds/resources.ts';
+import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
+import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
+import { addAmounts, type ResourceAmounts, resourceAmounts, resourceList } from '../../api/meta/quantity.ts';
+import type { Draft } from '../../client/client.ts';
+import type { Resource } from '../../client/mesos/messages.ts';
+import { covers } from '../allocator/offered-resources.ts';
+import { sanitizeName } from '../object-names.ts';
+import { type Launch, LaunchError } from '../tasks/launch.ts';
+import {
+  encodeResources,
+  ownerOf,
+  reservedAs,
+  reservedPart,
+  withoutReservations,
+} from './reserved-resources.ts';
+
+export interface StoredReservation {
+  agent: string;
+  role: string;
+  /** The reserved resources, keyed by the encoded names from `reserved-resources.ts`. */
+  room: ResourceAmounts;
+}
+
+export const mesosReservedAnnotation = 'gantry.dev/mesos-reserved';
+
+export function storedReservationName({ agent, role }: Pick<StoredReservation, 'agent' | 'role'>): string {
+  const digest = createHash('sha256')
+    .update(JSON.stringify([agent, role]))
+    .digest('hex')
+    .slice(0, 8);
+  return ['mesos', sanitizeName(role).slice(0, 16), sanitizeName(agent).slice(0, 20), digest].join('-');
+}
+
+export function storedReservationDraft(
+  kept: StoredReservation,
+  namespace: string,
+): Required<Pick<Draft<Reservation>, 'metadata' | 'spec'>> {
+  const resources = resourceList(withoutReservations(kept.room));
+  const terms = [
+    { matchFields: [{ key: 'metadata.name' as const, operator: 'In' as const, values: [kept.agent] }] },
+  ];
+  return {
+    metadata: {
+      name: storedReservationName(kept),
+      namespace,
+      annotations: { [mesosReservedAnnotation]: JSON.stringify(kept) },
+    },
+    spec: {
+      // If only volumes are reserved, no node capacity is needed, because volumes have their own storage.
+      // Request a token amount.
+      resources: Object.keys(resources).length > 0 ? resources : { 'ephemeral-storage': '1' },
+      affinity: {
+        nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: terms } },
+      },
+    },
+  };
+}
+
+/** Caches parsed reservations, keyed by the annotations object. */
+const known = new WeakMap<object, StoredReservation>();
+
+/**
+ * Returns the Mesos reservation stored in a Reservation, or undefined if it was not created through Mesos.
+ */
+export function storedReservationOf({
+  metadata: { annotations },
+}: Reservation): StoredReservation | undefined {
+  const text = annotations?.[mesosReservedAnnotation];
+  if (!annotations || text === undefined) return undefined;
+  const kept = known.get(annotations) ?? (JSON.parse(text) as StoredReservation);
+  known.set(annotations, kept);
+  return kept;
+}
+
+/**
+ * Returns whether the reservation's placeholder task holds the full reserved capacity. `tasks` are the tasks
+ * on the agent.
+ */
+export function isHeld(reservation: Reservation, tasks: readonly Task[]): boolean {
+  const unit = unitOf(reservation, tasks);
+  return (
+    unit !== undefined &&
+    !isTerminal(unit.status.phase) &&
+    covers(taskRequests(unit.spec), resourceAmounts(reservation.spec.resources))
+  );
+}
+
+function unitOf({ metadata }: Reservation, tasks: readonly Task[]): Task | undefined {
+  return tasks.find(
+    (task) => task.spec.reservation === metadata.name && task.metadata.namespace === metadata.namespace,
+  );
+}
+
+/**
+ * Returns the reserved resources on an agent that no task uses. `tasks` are all the tasks bound to the agent.
+ */
+export function unusedReservedResources(
+  reservations: readonly Reservation[],
+  tasks: readonly Task[],
+): ResourceAmounts {
+  const live = tasks.filter(({ status }) => !isTerminal(status.phase));
+  const room: ResourceAmounts = {};
+  for (const reservation of reservations) {
+    const unit = unitOf(reservation, live);
+    if (!unit || !isHeld(reservation, live)) continue;
+    const inside = live.filter(({ metadata, spec }) => isInside(unit, metadata.namespace, spec.unit));
+    const left = taskRequests(unit.spec);
+    for (const task of inside) addAmounts(left, taskRequests(task.spec), -1);
+    const unused = { ...storedReservationOf(reservation)?.room };
+    for (const task of live) {
+      const used = usedIn(task);
+      for (const name in used) if (name in unused) unused[name] = unused[name]! - used[name]!;
+    }
+    Object.assign(room, within(unused, left));
+  }
+  return room;
+}
+
+function isInside({ metadata }: Task, namespace: string | undefined, unit: string | undefined): boolean {
+  return unit === metadata.name && namespace === metadata.namespace;
+}
+
+/**
+ * Caps the reserved resources at what the placeholder task has left. Tasks that are only partly in the
+ * reservation use as much of it as they can.
+ */
+function within(room: ResourceAmounts, left: ResourceAmounts): ResourceAmounts {
+  const rest = { ...left };
+  const part: ResourceAmounts = {};
+  for (const [name, amount] of Object.entries(room)) {
+    const { is = name, volume } = reservedAs(name) ?? {};
+    const given = volume ? amount : Math.min(amount, rest[is] ?? 0);
+    if (given > 0) part[name] = given;
+    if (!volume) rest[is] = (rest[is] ?? 0) - Math.max(0, given);
+  }
+  return part;
+}
+
+export function usesReserved({ metadata }: Pick<Draft<Task>, 'metadata'>): boolean {
+  return metadata.annotations?.[mesosReservedAnnotation] !== undefined;
+}
+
+/** Returns the reserved resources that a task uses, from its annotation. */
+function usedIn({ metadata }: Task): ResourceAmounts {
+  const text = metadata.annotations?.[mesosReservedAnnotation];
+  return text === undefined ? {} : (JSON.parse(text) as ResourceAmounts);
+}
+
+/**
+ * Marks a task draft as using the reserved resources listed in `parts`. Throws LaunchError if they belong to
+ * more than one role, because a task can run in only one reservation.
+ */
+export function withReservedResources(
+  draft: Draft<Task>,
+  parts: readonly ({ resources?: Resource[] } | undefined)[],
+  { node }: Pick<Launch, 'node'>,
+): Draft<Task> {
+  const room = reservedPart(encodeResources(parts.flatMap((part) => part?.resources ?? [])));
+  const names = Object.keys(room);
+  if (names.length === 0) return draft;
+  const roles = new Set(
+    names.flatMap((name) => {
+      const reserved = reservedAs(name);
+      return reserved && !reserved.volume ? [ownerOf(reserved)] : [];
+    }),
+  );
+  if (roles.size > 1)
+    throw new LaunchError(
+      `resources: reserved for roles ${[...roles].join(' and ')}, but a task can use the reserved resources of only one role`,
+    );
+  const { annotations, labels } = draft.metadata;
+  const own = [...roles].map((role) => [
+    reservationLabel,
+    storedReservationName({ agent: node.metadata.name, role }),
+  ]);
+  return {
+    ...draft,
+    metadata: {
+      ...draft.metadata,
+      annotations: {
+        ...annotations,
+        [mesosReservedAnnotation]: JSON.stringify(room),
+        [partlyReservedAnnotation]: 'true',
+      },
+      labels: { ...labels, ...Object.fromEntries(own) },
+    },
+  };
+}

@@ -1,0 +1,164 @@
+/**
+ * The layer 2 announcer for the load balancer IPs assigned to this node (controllers/load-balancer). It adds
+ * each IP to an interface with a lifetime of a few seconds and keeps renewing it, so that the kernel responds
+ * to ARP and NDP requests. The Service rules, which every node has, then forward the packets.
+ *
+ * Invariant: the node holds an IP only while the agent renews it. If the agent exits or freezes, the kernel
+ * removes the IP before another node is assigned. A node that cannot reach the API server continues to
+ * announce, because other nodes may be cut off too, but it yields if another machine responds for the IP.
+ */
+import type { Service } from '../../../api/kinds/resources.ts';
+import {
+  allocatedAddresses,
+  announcerTimeoutSeconds,
+  announcingNodeAnnotation,
+} from '../../../api/kinds/services/load-balancer.ts';
+import type { Clock } from '../../../lib/clock.ts';
+import { familyOf } from '../../../lib/ip-address.ts';
+import type { Logger } from '../../../lib/logger.ts';
+import { Loop } from '../../../lib/loop.ts';
+import { runCommand, tryCommand } from '../../command.ts';
+import { familySyntax } from '../ip-family.ts';
+import { announce, isAnsweredElsewhere } from './announce.ts';
+import { deviceOf, type KernelLink, linkNetworks, networksText } from './links.ts';
+
+export interface L2AnnouncerOptions {
+  data: { readonly isKnown: boolean; services(): Service[]; onChange(listener: () => void): void };
+  /** The name of this node. */
+  node: string;
+  logger: Logger;
+  clock: Clock;
+}
+
+const renewMs = (announcerTimeoutSeconds * 1000) / 4;
+/** How often to check the interfaces while the node announces no addresses. */
+const idleMs = 30_000;
+
+/**
+ * The `ip address` options for each IP family. An IPv6 address skips duplicate address detection, because the
+ * previous node may briefly still hold it. It is also never preferred, so that the machine does not use it as
+ * a source address.
+ */
+const terms = {
+  4: `valid_lft ${announcerTimeoutSeconds} preferred_lft ${announcerTimeoutSeconds}`,
+  6: `valid_lft ${announcerTimeoutSeconds} preferred_lft 0 nodad noprefixroute`,
+} as const;
+
+const alone = (address: string): string => `${address}/${familySyntax(address).bits}`;
+
+export class L2Announcer {
+  readonly #options: L2AnnouncerOptions;
+  readonly #loop: Loop;
+  readonly #listeners: (() => void)[] = [];
+  /** Maps each announced address to its interface. */
+  #held: ReadonlyMap<string, string> = new Map();
+  #links = '';
+  /** The monotonic time of the node's last successful contact with an API server. */
+  #lastContactMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: L2AnnouncerOptions) {
+    const { clock, logger } = options;
+    this.#options = options;
+    this.#loop = new Loop({
+      name: 'answered-addresses',
+      step: () => this.#step(),
+      intervalMs: idleMs,
+      backoff: { baseMs: 200, maxMs: renewMs },
+      clock,
+      logger,
+    });
+  }
+
+  /** The subnets of this machine's interfaces, such as `10.0.0.0/24,192.168.1.0/24`. */
+  get links(): string {
+    return this.#links;
+  }
+
+  get isAnswering(): boolean {
+    return this.#held.size > 0;
+  }
+
+  /** Records that the node has just contacted an API server successfully. */
+  heard(): void {
+    this.#lastContactMs = this.#options.clock.monotonicMs();
+  }
+
+  /** Calls `listener` when `links` or `isAnswering` changes. */
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  async start(): Promise<void> {
+    // Ignore a failure here. The loop retries and logs the error.
+    await this.#step().catch(() => {});
+    this.#options.data.onChange(() => {
+      if (this.isAnswering || this.#wanted().length > 0) this.#loop.wake();
+    });
+    this.#loop.start();
+  }
+
+  /**
+   * Stops renewing the addresses. They stay until their lifetime expires, so that a restarted agent can take
+   * over without a gap.
+   */
+  stop(): Promise<void> {
+    return this.#loop.stop();
+  }
+
+  #wanted(): string[] {
+    const { data, node } = this.#options;
+    const own = data
+      .services()
+      .filter(({ metadata }) => metadata.annotations?.[announcingNodeAnnotation] === node);
+    const addresses = own.flatMap(allocatedAddresses);
+    return [...new Set(addresses.filter((address) => familyOf(address) !== undefined))];
+  }
+
+  async #step(): Promise<number> {
+    const networks = linkNetworks(
+      JSON.parse(await runCommand('ip', ['-json', 'address', 'show'])) as KernelLink[],
+    );
+    const wanted = this.#wanted().flatMap((address) => {
+      const device = deviceOf(networks, address);
+      return device === undefined ? [] : [[address, device] as const];
+    });
+    const held = new Map(await this.#withoutConflicts(wanted));
+    const before = this.#held;
+    await this.#assign(held);
+    const links = networksText(networks);
+    const isOther = links !== this.#links || before.size > 0 !== held.size > 0;
+    this.#links = links;
+    if (isOther) for (const listener of this.#listeners) listener();
+    return held.size > 0 ? renewMs : idleMs;
+  }
+
+  async #withoutConflicts(wanted: readonly (readonly [string, string])[]): Promise<typeof wanted> {
+    const isCutOff = this.#options.clock.monotonicMs() - this.#lastContactMs > announcerTimeoutSeconds * 1000;
+    if (!isCutOff) return wanted;
+    const taken = await Promise.all(wanted.map((each) => isAnsweredElsewhere(...each)));
+    return wanted.filter((_, index) => !taken[index]);
+  }
+
+  async #assign(held: ReadonlyMap<string, string>): Promise<void> {
+    const before = this.#held;
+    const gone = [...before].filter(([address, device]) => held.get(address) !== device);
+    for (const [address, device] of gone)
+      await tryCommand('ip', ['address', 'delete', alone(address), 'dev', device]);
+    const lines = [...held].map(
+      ([address, device]) =>
+        `address replace ${alone(address)} dev ${device} ${terms[familySyntax(address).family]}\n`,
+    );
+    if (lines.length > 0) await runCommand('ip', ['-batch', '-'], { input: lines.join('') });
+    this.#held = held;
+    for (const [address, device] of held) if (before.get(address) !== device) this.#announce(address, device);
+  }
+
+  #announce(address: string, device: string): void {
+    const { logger, node } = this.#options;
+    logger.info({ node, address, device }, 'announcing a load balancer IP');
+    void announce(address, device).then((problem) => {
+      if (problem !== undefined)
+        logger.warn({ address, problem }, 'failed to announce a load balancer IP on the local network');
+    });
+  }
+}

@@ -1,0 +1,310 @@
+/**
+ * Implements overcommit: offers the resources that higher-priority tasks request but do not use to other
+ * tasks.
+ *
+ *   on every usage sample   usage → forecasts → reclaimable resources → node status
+ *   every second            free memory → evict tasks on reclaimed resources before memory runs out
+ *
+ * The forecasts are saved to a file and survive agent restarts. Without that file, the node offers nothing
+ * until it has new forecasts.
+ */
+import { readFile, rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { defaultForecastDecay, defaultForecastSafety } from '../../api/kinds/autoscaling/usage-forecast.ts';
+import { sumAllocatedResources } from '../../api/kinds/reservations/allocated-resources.ts';
+import type { Task } from '../../api/kinds/resources.ts';
+import {
+  hasDedicatedCapacity,
+  reclaimedResourceNames,
+} from '../../api/kinds/scheduling/reclaimed-resources.ts';
+import type { ResourceAmounts, ResourceList } from '../../api/meta/quantity.ts';
+import { type Clock, systemClock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
+import type { Cgroups } from '../cgroup/cgroups.ts';
+import type { TaskUsage, UsageSampler } from '../stats/usage-sampler.ts';
+import { type Amounts, quantities } from '../stats/usage-window.ts';
+import { allContainersTerminated, type Eviction, type TaskRecord } from '../task/task-record.ts';
+import {
+  evictionForCpu,
+  evictionForMemory,
+  type MemoryView,
+  type OvercommitTask,
+  type ReclaimEviction,
+  starvingSince,
+} from './decide-reclaim-eviction.ts';
+import { type Margin, marginAfterEviction, marginAfterTime, newMargin } from './margin.ts';
+import {
+  type Forecasts,
+  type Owner,
+  reclaimable,
+  told,
+  updatedForecasts,
+  zeroAmounts,
+} from './reclaimable.ts';
+import { unusedUnits } from './unused-reservations.ts';
+
+export interface OvercommitOptions {
+  /** The half-life with which a task's forecast decays from a past peak towards its current usage. */
+  halfLifeMs: number;
+  /** The target number of evictions per task-day on reclaimed resources. */
+  endsPerDay: number;
+  /** The node's allocatable CPU and memory. */
+  allocatable: Amounts;
+  /** The amount of memory to keep free. Below it, tasks on reclaimed resources are evicted. */
+  reserveBytes: number;
+  /**
+   * The cgroup memory limit for all tasks together. `availableBytes` returns the machine's available memory.
+   */
+  memoryBytes: number;
+  availableBytes: () => Promise<number | undefined>;
+  cgroups: Pick<Cgroups, 'usage'>;
+  /** The parent cgroup of all tasks. */
+  cgroupParent: string;
+  usage: Pick<UsageSampler, 'tasks'>;
+  records: () => readonly TaskRecord[];
+  /** Returns all tasks bound to the node, including the placeholder tasks of reservations. */
+  bound?: () => readonly Task[];
+  evict: (uid: string, eviction: Eviction, graceSeconds?: number) => void;
+  /** Called when the amount of reclaimable resources changes. */
+  onChange: () => void;
+  /** The directory in which the usage forecasts are saved. */
+  directory: string;
+  logger: Logger;
+  clock?: Clock;
+}
+
+interface OvercommitState {
+  forecasts: Forecasts;
+  margin: Margin;
+  /** The reclaimable amounts currently reported in the node's status. */
+  told: Amounts;
+}
+
+/**
+ * The safety margin on each forecast, for small fluctuations. Large spikes are covered by the capacity that
+ * is withheld (margin.ts).
+ */
+const forecastMargin = 0.1;
+const watchMs = 1000;
+const saveMs = 5 * 60_000;
+
+export class OvercommitManager {
+  readonly #options: OvercommitOptions;
+  readonly #clock: Clock;
+  readonly #watch: Loop;
+  readonly #saving: Loop;
+  /** The offset from the monotonic clock to the timeline of the saved forecasts. */
+  readonly #offsetMs: number;
+  #state: OvercommitState;
+  #before: MemoryView | undefined;
+  #starvingSince: number | undefined;
+
+  constructor(options: OvercommitOptions, learnt?: OvercommitState) {
+    this.#options = options;
+    this.#clock = options.clock ?? systemClock;
+    this.#state = learnt ?? { forecasts: {}, margin: newMargin(this.#clock.now()), told: zeroAmounts };
+    // Resume the saved timeline, so that usage peaks decay only while the agent runs and are unaffected by
+    // clock changes.
+    this.#offsetMs = this.#state.margin.atMs - this.#clock.monotonicMs();
+    const loop = { clock: this.#clock, logger: options.logger };
+    this.#watch = new Loop({ ...loop, name: 'lent-memory', intervalMs: watchMs, step: () => this.watch() });
+    this.#saving = new Loop({ ...loop, name: 'lending-file', intervalMs: saveMs, step: () => this.#save() });
+  }
+
+  /** Creates an instance with the forecasts that the previous agent process saved. */
+  static async open(options: OvercommitOptions): Promise<OvercommitManager> {
+    return new OvercommitManager(options, await loadState(options.directory));
+  }
+
+  start(): void {
+    this.#watch.start();
+    this.#saving.start();
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#watch.stop(), this.#saving.stop()]);
+    await this.#save().catch(() => {});
+  }
+
+  /** The reclaimable resources to report in the node's status. */
+  get reclaimable(): ResourceList {
+    return quantities(this.#state.told);
+  }
+
+  /** Updates the forecasts and the reclaimable resources. Called after each usage sample. */
+  follow(): void {
+    const {
+      usage,
+      records,
+      bound = () => [],
+      allocatable,
+      halfLifeMs,
+      endsPerDay: budget,
+      onChange,
+    } = this.#options;
+    const atMs = this.#clock.monotonicMs() + this.#offsetMs;
+    const measured = new Map(usage.tasks().map((task) => [task.record.uid, task]));
+    const live = records().filter((record) => !allContainersTerminated(record));
+    const owners = live.filter(isOwner).map((record) => ownerOf(record, measured.get(record.uid)));
+    const guests = guestsOf(live, measured);
+    const fading = { ...defaultForecastDecay, peakHalfLifeMs: halfLifeMs };
+    const margin = marginAfterTime(this.#state.margin, { atMs, guests: guests.length, budget });
+    const forecasts = updatedForecasts(this.#state.forecasts, owners, { atMs, fading });
+    const caution = { ...defaultForecastSafety, margin: forecastMargin, surging: margin.surging };
+    const before = this.#state.told;
+    const [idle, kept] = [reclaimable(forecasts, owners, caution), unusedUnits(bound())];
+    const lendable = {
+      cpuMilli: idle.cpuMilli + kept.cpuMilli,
+      memoryBytes: idle.memoryBytes + kept.memoryBytes,
+    };
+    const next = told(before, lendable, allocatable);
+    this.#state = { forecasts, margin, told: next };
+    if (next.cpuMilli !== before.cpuMilli || next.memoryBytes !== before.memoryBytes) onChange();
+    this.#returnCpu(live, measured, guests);
+  }
+
+  #returnCpu(
+    live: readonly TaskRecord[],
+    measured: ReadonlyMap<string, TaskUsage>,
+    guests: readonly OvercommitTask[],
+  ): void {
+    const usedMilli = live
+      .filter((record) => !isLent(record))
+      .reduce((sum, { uid }) => sum + (measured.get(uid)?.measured.cpuMilli ?? 0), 0);
+    const now = {
+      atMs: this.#clock.monotonicMs(),
+      leftMilli: this.#options.allocatable.cpuMilli - usedMilli,
+      requestedMilli: requestsOf(live)[reclaimedResourceNames.cpu] ?? 0,
+    };
+    this.#starvingSince = starvingSince(now, this.#starvingSince);
+    const back = evictionForCpu(now, { since: this.#starvingSince, guests });
+    if (!back) return;
+    this.#starvingSince = now.atMs;
+    this.#end(back);
+  }
+
+  async watch(): Promise<void> {
+    const { records, cgroups, cgroupParent, availableBytes, memoryBytes, reserveBytes } = this.#options;
+    const live = records().filter((record) => !allContainersTerminated(record));
+    const lent = live.filter(isLent);
+    if (lent.length === 0) {
+      this.#before = undefined;
+      return;
+    }
+    const available = await availableBytes();
+    const used = cgroups.usage(cgroupParent).workingSetBytes;
+    const guests = lent.map((record) => guestOf(record, cgroups.usage(`${cgroupParent}/${record.uid}`)));
+    const left = memoryBytes - used;
+    const now: MemoryView = {
+      atMs: this.#clock.monotonicMs(),
+      leftBytes: Math.min(left, available ?? left),
+      ownersBytes: used - guests.reduce((sum, guest) => sum + guest.memoryBytes, 0),
+      requestedBytes: requestsOf(live)['memory'] ?? 0,
+    };
+    const back = evictionForMemory(now, {
+      guests,
+      reserveBytes,
+      ...(this.#before ? { before: this.#before } : {}),
+    });
+    this.#before = now;
+    if (!back) return;
+    this.#lendNoMemory();
+    this.#end(back);
+  }
+
+  /**
+   * Offers no reclaimable memory until the next usage sample. The forecasts do not reflect the spike yet, so
+   * the evicted task's replacement would otherwise be scheduled here again.
+   */
+  #lendNoMemory(): void {
+    const { told: before } = this.#state;
+    if (before.memoryBytes === 0) return;
+    this.#state = { ...this.#state, told: { ...before, memoryBytes: 0 } };
+    this.#options.onChange();
+  }
+
+  #end({ uid, graceSeconds, message }: ReclaimEviction): void {
+    const { evict, endsPerDay, logger } = this.#options;
+    logger.info({ uid, message }, 'evicting a task that runs on reclaimed resources');
+    this.#state = { ...this.#state, margin: marginAfterEviction(this.#state.margin, endsPerDay) };
+    evict(uid, { reason: 'RoomReclaimed', message }, graceSeconds);
+  }
+
+  async #save(): Promise<void> {
+    const file = fileIn(this.#options.directory);
+    await writeFile(`${file}.new`, JSON.stringify(this.#state));
+    await rename(`${file}.new`, file);
+  }
+}
+
+function fileIn(directory: string): string {
+  return join(directory, 'lending.json');
+}
+
+/**
+ * Loads the saved state. Returns undefined if the file is missing or invalid, in which case forecasting
+ * starts over.
+ */
+async function loadState(directory: string): Promise<OvercommitState | undefined> {
+  try {
+    const {
+      forecasts,
+      margin,
+      told: before,
+    } = JSON.parse(await readFile(fileIn(directory), 'utf8')) as OvercommitState;
+    const numbers = [margin.ends, margin.taskDays, margin.atMs, before.cpuMilli, before.memoryBytes];
+    if (!forecasts || !numbers.every(Number.isFinite)) return undefined;
+    // Files from earlier versions have no `surging` field.
+    const known = Number.isFinite(margin.surging) ? margin : newMargin(margin.atMs);
+    return { forecasts, margin: known, told: before };
+  } catch {
+    return undefined;
+  }
+}
+
+function isLent({ task }: TaskRecord): boolean {
+  return task.spec.lent === true;
+}
+
+/** Returns whether the task's requests stay reserved for it even while it does not use them. */
+function isOwner({ task }: TaskRecord): boolean {
+  return hasDedicatedCapacity(task.spec);
+}
+
+/** Returns the tasks' total requests by resource name. Reclaimed resources have their own names. */
+function requestsOf(records: readonly TaskRecord[]): ResourceAmounts {
+  return sumAllocatedResources(records.map(({ task }) => task));
+}
+
+function ownerOf(record: TaskRecord, usage: TaskUsage | undefined): Owner {
+  const { cpu: cpuMilli = 0, memory: memoryBytes = 0 } = requestsOf([record]);
+  const used = usage?.measured.cpuMilli;
+  const measured = usage?.measured.usage.workingSetBytes ?? 0;
+  return {
+    uid: record.uid,
+    requests: { cpuMilli, memoryBytes },
+    ...(used === undefined ? {} : { used: { cpuMilli: used, memoryBytes: measured } }),
+  };
+}
+
+function guestsOf(live: readonly TaskRecord[], measured: ReadonlyMap<string, TaskUsage>): OvercommitTask[] {
+  return live.filter(isLent).flatMap((record) => {
+    const usage = measured.get(record.uid)?.measured.usage;
+    return usage ? [guestOf(record, usage)] : [];
+  });
+}
+
+function guestOf(
+  record: TaskRecord,
+  { workingSetBytes, cpuNanos }: { workingSetBytes: number; cpuNanos: number },
+): OvercommitTask {
+  return {
+    uid: record.uid,
+    priority: record.task.spec.priority ?? 0,
+    requestedMemoryBytes: requestsOf([record])[reclaimedResourceNames.memory] ?? 0,
+    memoryBytes: workingSetBytes,
+    workNanos: cpuNanos,
+    isEnding: record.stop !== undefined,
+  };
+}

@@ -1,0 +1,80 @@
+/**
+ * Finds the processes that were started into a container from outside: its main process and exec commands. A
+ * CRI engine does not report an exec command's PID, and leaves the command running after the client
+ * disconnects, so the agent must find it to kill it.
+ */
+import { readFile } from 'node:fs/promises';
+import { type Clock, sleep } from '../../../lib/clock.ts';
+import { procStat } from '../../../lib/proc-stat.ts';
+import { processesIn } from '../../cgroup/cgroup-files.ts';
+import type { Command } from '../command.ts';
+import { identify, type ProcessId } from '../process-id.ts';
+import { killSession } from '../process-session.ts';
+
+const pollMs = 20;
+/** The command line of a process that runc is still setting up, before it executes the command. */
+const runcInitCmdline = 'runc\0init\0';
+const findTimeoutMs = 5000;
+
+/** Returns the processes in a container's cgroup directory whose parent is outside that cgroup. */
+export async function topLevelProcesses(group: string): Promise<number[]> {
+  const pids = await processesIn(group);
+  const parents = await Promise.all(pids.map(parentOf));
+  return pids.filter((_pid, at) => !pids.includes(parents[at] ?? 0));
+}
+
+export interface ExpectedExec {
+  group: string;
+  /** The PIDs that were in the container before the command was started. */
+  known: readonly number[];
+  /** The command's arguments, which distinguish it from another command started at the same time. */
+  command: readonly string[];
+  /** Aborts when the command has exited or failed to start. */
+  over: AbortSignal;
+  clock: Clock;
+}
+
+/** Waits for the command's process to appear in the container. Returns undefined if it does not. */
+export async function findExecProcess({
+  group,
+  known,
+  command,
+  over,
+  clock,
+}: ExpectedExec): Promise<ProcessId | undefined> {
+  // Ignore the first argument, which may have been resolved to a full path or preceded by an interpreter.
+  const words = command
+    .slice(1)
+    .map((word) => `${word}\0`)
+    .join('');
+  const deadlineMs = clock.monotonicMs() + findTimeoutMs;
+  while (!over.aborted && clock.monotonicMs() < deadlineMs) {
+    for (const pid of await topLevelProcesses(group)) {
+      if (known.includes(pid)) continue;
+      const identity = identify(pid);
+      const line = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '');
+      if (line.endsWith(words) && !line.startsWith(runcInitCmdline)) return identity;
+    }
+    await sleep(clock, pollMs);
+  }
+  return undefined;
+}
+
+/** Kills a command and the other processes in its session. */
+export async function endSession(leader: ProcessId | undefined): Promise<void> {
+  if (leader) await killSession(leader);
+}
+
+/** Wraps a command so that `kill` also kills its process in the container, not only the connection. */
+export function withProcessKill(command: Command, process: Promise<ProcessId | undefined>): Command {
+  const { stdin, stdout, stderr, exited } = command;
+  const kill = async (): Promise<void> => {
+    await endSession(await process);
+    await command.kill();
+  };
+  return { stdin, stdout, stderr, exited, resize: (size) => command.resize(size), kill };
+}
+
+async function parentOf(pid: number): Promise<number | undefined> {
+  return (await procStat(pid))?.parent;
+}

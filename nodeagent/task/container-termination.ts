@@ -1,0 +1,95 @@
+/**
+ * Stops containers and handles their exit. It runs within the task runner's sync, and changes the record only
+ * during its own method calls.
+ */
+
+import type { Happening } from '../../client/event-recorder.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { readTerminationMessage, removeTerminationMessage } from '../hooks/termination.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
+import type { Runtime } from '../runtime/runtime.ts';
+import type { TaskVolumes } from '../volumes/task-volumes.ts';
+import { decideAfterExit } from './decide-after-exit.ts';
+import { stopOf } from './task-order.ts';
+import { type ContainerRecord, containerSpec, type TaskRecord, type Termination } from './task-record.ts';
+import { failedToStart } from './terminations.ts';
+
+export interface ContainerTerminatorOptions {
+  runtime: Pick<Runtime, 'signal' | 'delete'>;
+  node: NodeFacts;
+  volumes: Pick<TaskVolumes, 'release'>;
+  save: () => Promise<void>;
+  onEvent: (type: Happening['type'], reason: string, message: string) => void;
+  clock: Clock;
+}
+
+export class ContainerTerminator {
+  readonly #record: TaskRecord;
+  readonly #options: ContainerTerminatorOptions;
+
+  constructor(record: TaskRecord, options: ContainerTerminatorOptions) {
+    this.#record = record;
+    this.#options = options;
+  }
+
+  /** Sends a signal to the container. `TERM` means the container's configured stop signal. */
+  async signal(container: ContainerRecord, signal: 'TERM' | 'KILL'): Promise<void> {
+    const { runtime, node, clock, onEvent, save } = this.#options;
+    const { life } = container;
+    if (life.state !== 'running') return;
+    // The signal is recorded only after it is sent, so an agent that crashes in between sends it again.
+    const { stopSignal = 'TERM' } = container;
+    // A connected Mesos executor gets a shutdown message instead of a signal, so that it can stop its tasks
+    // first.
+    const isAsked = signal === 'TERM' && (node.executors?.shutDown(this.#record.uid) ?? false);
+    if (!isAsked) await runtime.signal(life.cid, signal === 'TERM' ? stopSignal : signal);
+    if (life.signalledAtMs !== undefined) return;
+    life.signalledAtMs = clock.now();
+    const grace = `with a grace period of ${stopOf(this.#record, container)?.graceSeconds ?? 0} s`;
+    const why = life.stop ? `: ${life.stop.message}` : '';
+    onEvent('Normal', 'Killing', `stopping container ${container.name} ${grace}${why}`);
+    await save();
+  }
+
+  /**
+   * Handles a container's exit: marks it as terminated or schedules its restart, then removes it from the
+   * runtime.
+   */
+  async settle(container: ContainerRecord, end: Termination): Promise<void> {
+    const { node, clock, onEvent } = this.#options;
+    const record = this.#record;
+    const { cid, exitCode } = end;
+    const spec = containerSpec(record, container);
+    const words = await readTerminationMessage({
+      node,
+      record,
+      container: spec,
+      containerRecord: container,
+      cid,
+      exitCode,
+    });
+    const facts = { end, lastWords: words, nowMs: clock.now() };
+    const { changes, warnings } = decideAfterExit(record, container, facts);
+    Object.assign(container, changes);
+    for (const { reason, message } of warnings) onEvent('Warning', reason, message);
+    await this.remove(cid);
+  }
+
+  /** Marks a waiting container as terminated because its task is stopping. */
+  async abandon(container: ContainerRecord): Promise<void> {
+    const { clock, save } = this.#options;
+    const termination = container.last ?? failedToStart('', { reason: 'ContainerNotStarted' }, clock.now());
+    container.life = { state: 'ended', termination };
+    await save();
+  }
+
+  /** Removes a container that the task's record no longer references, with its mounts and files. */
+  async remove(cid: string): Promise<void> {
+    const { runtime, node, volumes, save } = this.#options;
+    // `save` does not throw, so the container is deleted even if its own files have filled the disk.
+    await save();
+    await runtime.delete(cid);
+    await volumes.release(cid);
+    await removeTerminationMessage({ node, record: this.#record, cid });
+  }
+}

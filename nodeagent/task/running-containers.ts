@@ -1,0 +1,153 @@
+/**
+ * Manages running containers: postStart and preStop hooks, probes, in-place resizes and the check of the
+ * task's network. It runs within the task runner's sync, and changes the record only during `attend` and
+ * `prepareEnd`.
+ */
+
+import type { Happening } from '../../client/event-recorder.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { plainVariables } from '../hooks/environment.ts';
+import { OutputFiles } from '../logs/output-files.ts';
+import type { NodeFacts } from '../node/node-facts.ts';
+import type { ContainerVariables, TaskAddress } from '../probes/handler.ts';
+import { TaskProbes } from '../probes/task-probes.ts';
+import type { Runtime } from '../runtime/runtime.ts';
+import { allDone } from './all-done.ts';
+import { stopForNewImage } from './image-change.ts';
+import { LifecycleHooks } from './lifecycle-hooks.ts';
+import { Resizer } from './resize.ts';
+import { SandboxCheck } from './sandbox-check.ts';
+import { stopOf } from './task-order.ts';
+import { type ContainerRecord, containerSpec, liveCid, type TaskRecord } from './task-record.ts';
+
+export interface RunningContainersOptions {
+  runtime: Pick<Runtime, 'run' | 'update' | 'logRotation'>;
+  node: NodeFacts;
+  save: () => Promise<void>;
+  /** Requests another sync of the task. */
+  wake: () => void;
+  onEvent: (type: Happening['type'], reason: string, message: string) => void;
+  clock: Clock;
+  logger: Logger;
+}
+
+/** The postStart hook timeout. Kubernetes has none, but a hung hook would silently block its container. */
+const maxPostStartMs = 600_000;
+
+export class RunningContainers {
+  readonly #record: TaskRecord;
+  readonly #options: RunningContainersOptions;
+  readonly #probes: TaskProbes;
+  readonly #hooks: LifecycleHooks;
+  readonly #resizer: Resizer;
+  readonly #sandbox: SandboxCheck;
+  readonly #outputs: OutputFiles;
+
+  constructor(record: TaskRecord, options: RunningContainersOptions) {
+    this.#record = record;
+    this.#options = options;
+    const { runtime, node, clock, logger, wake, onEvent, save } = options;
+    const { hostNetwork = true } = record.task.spec;
+    const place = (): TaskAddress => ({
+      address: record.address ?? node.address,
+      hostNetwork,
+      network: hostNetwork ? undefined : node.networks?.pathOf(record.uid),
+    });
+    const wordsOf: ContainerVariables = (container) => plainVariables({ record, node, container });
+    this.#probes = new TaskProbes({
+      runtime,
+      place,
+      wordsOf,
+      clock,
+      logger,
+      onChange: wake,
+      onFailure: ({ name }, kind, message) =>
+        onEvent('Warning', 'Unhealthy', `${kind} probe of container ${name} failed: ${message}`),
+      onWarning: ({ name }, kind, message) =>
+        onEvent('Warning', 'ProbeWarning', `${kind} probe of container ${name}: ${message}`),
+    });
+    this.#resizer = new Resizer(record, { node, runtime, save, onEvent, nowMs: () => clock.now() });
+    this.#outputs = new OutputFiles(record, { node, runtime, clock, logger });
+    this.#sandbox = new SandboxCheck(record, { node, save, onEvent, clock });
+    this.#hooks = new LifecycleHooks({ runtime, place, wordsOf, clock, onEnd: wake });
+  }
+
+  async attend(): Promise<void> {
+    const { containers } = this.#record;
+    this.#hooks.keepOnly(new Set(containers.flatMap((container) => liveCid(container) ?? [])));
+    await this.#sandbox.attend();
+    await allDone(containers.map((container) => this.#runPostStart(container)));
+    await allDone(containers.map((container) => this.#applyHealth(container)));
+    await this.#renewImages();
+    await this.#resizer.attend();
+    this.#probes.follow(this.#record);
+    this.#outputs.follow();
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#probes.stop(), this.#hooks.stop(), this.#outputs.stop()]);
+  }
+
+  /** Runs the container's postStart hook, and stops the container if the hook fails. */
+  async #runPostStart(container: ContainerRecord): Promise<void> {
+    const { life } = container;
+    if (life.state !== 'running' || !life.isBeginning || stopOf(this.#record, container)) return;
+    const spec = containerSpec(this.#record, container);
+    const outcome = this.#hooks.run('postStart', life.cid, { container: spec, timeoutMs: maxPostStartMs });
+    if (!outcome) return;
+    life.isBeginning = false;
+    if (!outcome.good) {
+      const message = `postStart hook failed: ${outcome.message}`;
+      const graceSeconds = this.#record.task.spec.terminationGracePeriodSeconds;
+      this.#options.onEvent('Warning', 'FailedPostStartHook', `container ${container.name}: ${message}`);
+      life.stop = { sinceMs: this.#options.clock.now(), graceSeconds, message };
+    }
+    await this.#options.save();
+  }
+
+  /** Runs the container's preStop hook until it finishes or the grace period expires. */
+  async prepareEnd(container: ContainerRecord, untilMs: number): Promise<void> {
+    const { life } = container;
+    if (life.state !== 'running') return;
+    const spec = containerSpec(this.#record, container);
+    const timeoutMs = untilMs - this.#options.clock.now();
+    const outcome = this.#hooks.run('preStop', life.cid, { container: spec, timeoutMs });
+    if (!outcome) return;
+    if (!outcome.good)
+      this.#options.onEvent(
+        'Warning',
+        'FailedPreStopHook',
+        `container ${container.name}: ${outcome.message}`,
+      );
+    life.isPrepared = true;
+    await this.#options.save();
+    this.#options.wake();
+  }
+
+  async #renewImages(): Promise<void> {
+    const nowMs = this.#options.clock.now();
+    const ended = this.#record.containers.filter((each) => stopForNewImage(this.#record, each, nowMs));
+    if (ended.length > 0) await this.#options.save();
+  }
+
+  /** Copies probe results into the record. A failed liveness or startup probe stops the container. */
+  async #applyHealth(container: ContainerRecord): Promise<void> {
+    const { life } = container;
+    if (life.state !== 'running' || life.stop) return;
+    const worker = this.#probes.of(life.cid);
+    if (!worker || (worker.health === life.health && !worker.fatal)) return;
+    life.health = worker.health;
+    if (worker.fatal) {
+      const { kind, message } = worker.fatal;
+      const { terminationGracePeriodSeconds } = this.#record.task.spec;
+      const graceSeconds =
+        containerSpec(this.#record, container)[`${kind}Probe`]?.terminationGracePeriodSeconds ??
+        terminationGracePeriodSeconds;
+      const why = `${kind} probe failed: ${message}`;
+      life.stop = { sinceMs: this.#options.clock.now(), graceSeconds, message: why, failedProbe: kind };
+      life.health = { ...life.health, ready: false };
+    }
+    await this.#options.save();
+  }
+}

@@ -1,0 +1,48 @@
+/**
+ * Resolves ambiguous unquoted YAML scalars, such as `no`, `on` or `1_000`, by the field's type: they stay
+ * strings in a string field. If the type is unknown, they are parsed as kubectl parses them.
+ */
+import { isStringInYaml12 } from '../../api/meta/yaml-options.ts';
+
+/** The type of a field. `of` returns the type of an object's field, a map's value or a list's item. */
+export interface FieldType {
+  isText: boolean;
+  of(name: string): FieldType | undefined;
+}
+
+type Written = (path: readonly string[]) => string | undefined;
+
+/**
+ * Returns a copy of the value in which ambiguous scalars in string fields are replaced by their source text.
+ */
+export function withStringScalars<T>(value: T, type: FieldType, written: Written): T {
+  return settled(value, type, { written, path: [] }) as T;
+}
+
+function settled(
+  value: unknown,
+  type: FieldType | undefined,
+  { written, path }: { written: Written; path: readonly string[] },
+): unknown {
+  if (type === undefined) return value;
+  const inside = (name: string, item: unknown): unknown =>
+    settled(item, type.of(name), { written, path: [...path, name] });
+  if (Array.isArray(value)) return value.map((item, index) => inside(String(index), item));
+  if (typeof value === 'object' && value !== null)
+    return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, inside(name, item)]));
+  if (!type.isText || typeof value === 'string' || value === null) return value;
+  const word = written(path);
+  return word !== undefined && isStringInYaml12(word) ? word : value;
+}
+
+const text: FieldType = { isText: true, of: () => undefined };
+const texts: FieldType = { isText: false, of: () => text };
+
+/** The types of the metadata fields that every object has. */
+export const metadataFields: FieldType = fields({
+  metadata: fields({ name: text, generateName: text, namespace: text, labels: texts, annotations: texts }),
+});
+
+function fields(known: Record<string, FieldType>): FieldType {
+  return { isText: false, of: (name) => (Object.hasOwn(known, name) ? known[name] : undefined) };
+}

@@ -1,0 +1,140 @@
+/** Reads a snapshot of the cluster's current state, as input for `why`, `plan` and `plan drain`. */
+
+import { defaultScheduler, systemNamespace } from '../api/kinds/names.ts';
+import {
+  Job,
+  Lease,
+  Namespace,
+  Node,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  PodDisruptionBudget,
+  PriorityClass,
+  type Resource,
+  StorageClass,
+  Task,
+} from '../api/kinds/resources.ts';
+import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
+import { hasReason } from '../api/meta/api-error.ts';
+import type { KubeObject } from '../api/meta/object-meta.ts';
+import type { Client } from '../client/client.ts';
+import type { StorageObjects } from '../scheduler/cluster-objects.ts';
+import type { Profile } from '../scheduler/core/profile.ts';
+import {
+  chooseProfile,
+  type ProfileFlags,
+  type ProfileSettings,
+  profileOf,
+} from '../scheduler/profile-choice.ts';
+import { leaseNameOf, profileAnnotation } from '../scheduler/scheduler.ts';
+import type { WarningHandler } from './warnings.ts';
+
+export interface ClusterSnapshot {
+  nodes: Node[];
+  tasks: Task[];
+  namespaces: Namespace[];
+  jobs: Job[];
+  podBudgets: PodDisruptionBudget[];
+  claims: StorageObjects;
+  priorityClasses: PriorityClass[];
+}
+
+export async function readClusterSnapshot(client: Client): Promise<ClusterSnapshot> {
+  const [nodes, tasks, namespaces, jobs, podBudgets, classes, claims] = await Promise.all([
+    client.list(Node),
+    client.list(Task),
+    client.list(Namespace),
+    client.list(Job),
+    client.list(PodDisruptionBudget),
+    client.list(PriorityClass),
+    readClaims(client),
+  ]);
+  return {
+    nodes: nodes.items,
+    tasks: tasks.items,
+    namespaces: namespaces.items,
+    jobs: jobs.items,
+    podBudgets: podBudgets.items,
+    claims,
+    priorityClasses: classes.items,
+  };
+}
+
+/**
+ * Reads the snapshot for a user who has permissions only in these namespaces. It has no nodes, volumes,
+ * disruption budgets or priority classes.
+ */
+export async function readNamespaces(
+  client: Client,
+  namespaces: readonly string[],
+): Promise<ClusterSnapshot> {
+  const listIn = async <T extends KubeObject>(resource: Resource<T>): Promise<T[]> => {
+    const lists = await Promise.all(namespaces.map((namespace) => client.list(resource, { namespace })));
+    return lists.flatMap(({ items }) => items);
+  };
+  const [tasks, jobs, own] = await Promise.all([
+    listIn(Task),
+    listIn(Job),
+    Promise.all(namespaces.map((name) => client.get(Namespace, { name }))),
+  ]);
+  const claims = { claims: [], volumes: [], classes: [] };
+  return { nodes: [], tasks, namespaces: own, jobs, podBudgets: [], claims, priorityClasses: [] };
+}
+
+/** Awaits a read. If it is forbidden, reports a warning and resolves to undefined. */
+export function ifReadable<T>(answer: Promise<T>, onWarning: WarningHandler): Promise<T | undefined> {
+  return answer.catch((error: unknown) => {
+    if (!hasReason(error, 'Forbidden')) throw error;
+    onWarning(`cannot simulate possible fixes: ${error.message}`);
+    return undefined;
+  });
+}
+
+/**
+ * The named profile, or else the one that the scheduler has published in its lease. Warns about plugins that are
+ * unavailable here, and later about plugins that fail.
+ */
+export async function profileOfScheduler(
+  client: Client,
+  { profile: named, schedulerName = defaultScheduler }: ProfileFlags & { schedulerName?: string },
+  onWarning: WarningHandler,
+): Promise<Profile> {
+  const { plugins, ...settings } = named === undefined ? await settingsOf(client, schedulerName) : {};
+  if (plugins !== undefined)
+    onWarning(`${schedulerName} has custom plugins (${plugins}); to include them, pass its --profile FILE`);
+  const { profile, userPlugins } =
+    named === undefined ? await profileOf(settings) : await chooseProfile({ profile: named });
+  userPlugins?.onFailure(({ plugin, message }) =>
+    onWarning(`plugin ${plugin} failed and is ignored: ${message}`),
+  );
+  return profile;
+}
+
+async function settingsOf(client: Client, schedulerName: string): Promise<ProfileSettings> {
+  const key = { namespace: systemNamespace, name: leaseNameOf(schedulerName) };
+  try {
+    const { metadata } = await client.get(Lease, key);
+    return JSON.parse(metadata.annotations?.[profileAnnotation] ?? '{}') as ProfileSettings;
+  } catch (error) {
+    // Fall back to the default profile if the lease is missing or the user may not read it.
+    if (hasReason(error, 'NotFound', 'Forbidden')) return {};
+    throw error;
+  }
+}
+
+async function readClaims(client: Client): Promise<StorageObjects> {
+  const [claims, volumes, classes] = await Promise.all([
+    client.list(PersistentVolumeClaim),
+    client.list(PersistentVolume),
+    client.list(StorageClass),
+  ]);
+  return { claims: claims.items, volumes: volumes.items, classes: classes.items };
+}
+
+/** Returns the tasks that are waiting to be scheduled. */
+export function waitingTasks(tasks: readonly Task[]): Task[] {
+  return tasks.filter(
+    ({ metadata, spec, status }) =>
+      spec.nodeName === undefined && !isTerminal(status.phase) && !metadata.deletionTimestamp,
+  );
+}

@@ -1,0 +1,19 @@
+/** Explains why the surge replacement of a task that is being evicted is not ready. */
+import { findReplacement } from '../../api/kinds/disruptions/surge-replacement.ts';
+import { Task } from '../../api/kinds/resources.ts';
+import { isServing, isTerminal, whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
+import type { Client } from '../../client/client.ts';
+
+/**
+ * Returns the problem with the task's replacement, or undefined if there is no replacement yet or it is
+ * serving.
+ */
+export async function replacementProblem(client: Client, task: Task): Promise<string | undefined> {
+  const { namespace = '' } = task.metadata;
+  const { items } = await client.list(Task, { namespace, fieldSelector: `spec.job=${task.spec.job}` });
+  const standIn = findReplacement(task, items);
+  if (!standIn || isServing(standIn)) return undefined;
+  const why = whyNotRunning(standIn.status);
+  const state = isTerminal(standIn.status.phase) ? 'has failed' : 'is not ready';
+  return `its replacement ${standIn.metadata.name} ${state}${why === undefined ? '' : `: ${why}`}`;
+}

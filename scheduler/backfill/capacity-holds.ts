@@ -1,0 +1,169 @@
+/**
+ * Tracks capacity that is held on a node for a pending task while the tasks that block it terminate. The
+ * cluster state owns this registry and charges each hold to its node; this module reports whether a hold is
+ * ready or still waiting.
+ */
+import type { NodeTable } from '../core/snapshot/node-table.ts';
+import type { Resident, Residents } from '../core/snapshot/residents.ts';
+import type { Footprint, SchedulingTask } from '../core/snapshot/scheduling-task.ts';
+import type { PlacedTask } from '../placed-task.ts';
+
+/** Capacity held on a node for a pending task while the tasks that block it terminate. */
+export interface CapacityHold {
+  node: string;
+  task: SchedulingTask;
+  /** The UIDs of the tasks that must terminate first. */
+  awaited: readonly string[];
+  /**
+   * The time by which enough tasks on the node will have reached their deadlines, in milliseconds since the
+   * epoch.
+   */
+  endsByMs?: number;
+}
+
+interface CapacityHoldsOptions {
+  table: NodeTable;
+  residents: Residents;
+  /** The placed tasks, by UID. */
+  placed: ReadonlyMap<string, PlacedTask>;
+}
+
+export class CapacityHolds {
+  /** The current time in milliseconds since the epoch. Undefined if the caller supplies no time. */
+  nowMs: number | undefined;
+  /**
+   * The deadline of each job, at which its remaining tasks are terminated, in milliseconds since the epoch.
+   */
+  readonly jobEnds = new Map<string, number>();
+  readonly #table: NodeTable;
+  readonly #residents: Residents;
+  readonly #placed: ReadonlyMap<string, PlacedTask>;
+  /** The holds, by the UID of the task that the capacity is held for. */
+  readonly #holds = new Map<string, CapacityHold>();
+
+  /** The creation timestamp of the newest task placed so far, for each priority. */
+  readonly #newestPlaced = new Map<number, string>();
+
+  constructor({ table, residents, placed }: CapacityHoldsOptions) {
+    this.#table = table;
+    this.#residents = residents;
+    this.#placed = placed;
+  }
+
+  get(uid: string): CapacityHold | undefined {
+    return this.#holds.get(uid);
+  }
+
+  set(uid: string, room: CapacityHold): void {
+    this.#holds.set(uid, room);
+  }
+
+  delete(uid: string): void {
+    this.#holds.delete(uid);
+  }
+
+  /**
+   * Reports whether the task can use its held capacity now. A hold counts as allocated, so it is ready when
+   * no free amount on the node is negative, ignoring holds for lower-priority tasks.
+   */
+  isReady(uid: string): boolean {
+    const room = this.#holds.get(uid);
+    return room !== undefined && this.#fitsWithout(room, this.lesserThan(uid));
+  }
+
+  /**
+   * Returns the lower-priority holds on the same node that must be released for this task to fit, lowest
+   * priority first.
+   */
+  lesserThan(uid: string): readonly Resident[] {
+    const room = this.#holds.get(uid);
+    if (!room) return [];
+    const lesser = this.#lowerPriorityHolds(room);
+    const count = lesser.findIndex((_, at) => this.#fitsWithout(room, lesser.slice(0, at)));
+    return count < 0 ? lesser : lesser.slice(0, count);
+  }
+
+  #lowerPriorityHolds({ node, task }: CapacityHold): Resident[] {
+    return this.keepersOn(this.#table.slotOf(node))
+      .filter(({ priority }) => priority < task.priority)
+      .sort((left, right) => left.priority - right.priority);
+  }
+
+  /**
+   * Reports whether the node would have enough resources for the hold (existing or proposed) once the
+   * `leaving` tasks are removed.
+   */
+  #fitsWithout({ node, task }: CapacityHold, leaving: readonly Resident[]): boolean {
+    const slot = this.#table.slotOf(node);
+    if (slot === undefined) return false;
+    const isKept = this.#holds.has(task.uid);
+    return Object.entries(task.requests).every(([resource, amount]) => {
+      const free = this.#table.resource(resource)?.free[slot] ?? 0;
+      const left = leaving.reduce((sum, { requests }) => sum + (requests[resource] ?? 0), free);
+      return left >= (isKept ? 0 : amount);
+    });
+  }
+
+  /**
+   * Reports whether the hold is still waiting for tasks to terminate, and whether they will free enough
+   * resources.
+   */
+  isAwaiting(room: CapacityHold): boolean {
+    const leaving = room.endsByMs === undefined ? this.#terminatingVictims(room) : this.#endingBy(room);
+    return leaving.length > 0 && this.#fitsWithout(room, [...leaving, ...this.#lowerPriorityHolds(room)]);
+  }
+
+  #terminatingVictims({ node, awaited }: CapacityHold): PlacedTask[] {
+    return awaited
+      .flatMap((uid) => this.#placed.get(uid) ?? [])
+      .filter((placed) => placed.node === node && placed.ending);
+  }
+
+  #endingBy({ node, endsByMs = 0 }: CapacityHold): PlacedTask[] {
+    return this.#residents
+      .on(this.#table.slotOf(node) ?? -1)
+      .flatMap(({ uid }) => this.#placed.get(uid) ?? [])
+      .filter((placed) => placed.ending || this.endOf(placed) <= endsByMs);
+  }
+
+  /**
+   * Returns the latest time at which the task terminates, in milliseconds since the epoch, or infinity if it
+   * has no deadline.
+   */
+  endOf({ startedMs, assumed, footprint }: PlacedTask): number {
+    return this.endIfStarted(footprint, assumed ? (this.nowMs ?? 0) : startedMs);
+  }
+
+  endIfStarted({ lastsMs = Number.POSITIVE_INFINITY, job = '' }: Footprint, startedMs: number): number {
+    return Math.min(startedMs + lastsMs, this.jobEnds.get(job) ?? Number.POSITIVE_INFINITY);
+  }
+
+  /**
+   * Records that a task was placed from the queue. Older tasks that are still pending then count as
+   * overtaken.
+   */
+  notePlaced({ priority, created }: SchedulingTask): void {
+    if (created > (this.#newestPlaced.get(priority) ?? '')) this.#newestPlaced.set(priority, created);
+  }
+
+  /**
+   * Reports whether a newer task of equal or lower priority has been placed. If so, this task could starve
+   * unless capacity is held for it.
+   */
+  isOvertaken({ priority, created }: SchedulingTask): boolean {
+    for (const [other, newest] of this.#newestPlaced) if (other <= priority && newest > created) return true;
+    return false;
+  }
+
+  /** Returns the holds that wait for running tasks to reach their deadlines. */
+  byEnds(): readonly CapacityHold[] {
+    if (this.#holds.size === 0) return [];
+    return [...this.#holds.values()].filter(({ endsByMs }) => endsByMs !== undefined);
+  }
+
+  /** Returns the capacity holds on the node in `slot`. */
+  keepersOn(slot = -1): Resident[] {
+    if (this.#holds.size === 0) return [];
+    return this.#residents.on(slot).filter(({ isReservation }) => isReservation);
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * Holds capacity for a task that has waited a long time, on the node whose tasks reach their deadlines first,
+ * so that newer tasks cannot take the resources as they become free. In the meantime, tasks that are certain
+ * to finish earlier may use the held capacity (backfill, as in EASY and Slurm).
+ *
+ * Invariant: the search leaves the cluster state unchanged.
+ */
+
+import type { ClusterState } from '../cluster-state.ts';
+import type { Preemption } from '../core/preemption-index.ts';
+import type { Decision } from '../core/schedule.ts';
+import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
+import type { SimulationContext } from '../eviction-simulation.ts';
+import { fitsWithout } from '../eviction-simulation.ts';
+import type { PlacedTask } from '../placed-task.ts';
+
+/** The maximum number of nodes to simulate, in order of when their capacity becomes free. */
+const maxTries = 16;
+/**
+ * The maximum number of simultaneous capacity holds for tasks outside gangs, so that a backlog of large tasks
+ * cannot block the whole cluster.
+ */
+const maxHolds = 16;
+/** The assumed delay between a scheduling decision and the task's start, from which its deadline counts. */
+const startMs = 30_000;
+
+export interface Candidate {
+  slot: number;
+  leaving: readonly PlacedTask[];
+  endsByMs: number;
+}
+
+/**
+ * Picks a node on which to hold capacity until running tasks reach their deadlines. Returns undefined if
+ * tasks with deadlines would not free enough, or if no newer task has overtaken this task, so that it needs
+ * no hold.
+ */
+export function holdUntilDeadlines(tools: SimulationContext, task: SchedulingTask): Preemption | undefined {
+  const { rooms, snapshot } = tools.state;
+  if (rooms.nowMs === undefined || !rooms.isOvertaken(task)) return undefined;
+  if (!task.gang && rooms.byEnds().length >= maxHolds) return undefined;
+  const soonest = soonestFreeNode(tools, task);
+  if (!soonest) return undefined;
+  const { slot, endsByMs } = soonest;
+  return { node: snapshot.names[slot] ?? '', slot, victims: [], overridesBudgets: false, endsByMs };
+}
+
+/**
+ * Returns the node on which the task would fit soonest, assuming that no other task takes the resources that
+ * become free.
+ */
+export function soonestFreeNode(tools: SimulationContext, task: SchedulingTask): Candidate | undefined {
+  const { state } = tools;
+  const { snapshot } = state;
+  const candidates: Candidate[] = [];
+  for (let slot = 0; slot < snapshot.size; slot++) {
+    const candidate = snapshot.present[slot] === 1 ? candidateOn(state, task, slot) : undefined;
+    if (candidate) candidates.push(candidate);
+  }
+  const { rank } = snapshot;
+  return candidates
+    .sort((left, right) => left.endsByMs - right.endsByMs || rank[left.slot]! - rank[right.slot]!)
+    .slice(0, maxTries)
+    .find(({ slot, leaving }) => fitsWithout(tools, task, { slot, leaving }));
+}
+
+/**
+ * Computes when enough of the node's tasks will have reached their deadlines for the task to fit. Returns
+ * undefined if the known deadlines never free enough.
+ */
+function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): Candidate | undefined {
+  const { residents, snapshot } = state;
+  const missing = Object.entries(task.requests).map(([resource, amount]) => ({
+    resource,
+    amount: amount - (snapshot.resource(resource)?.free[slot] ?? 0),
+  }));
+  const timed = residents
+    .on(slot)
+    .flatMap(({ uid }) => state.placedTask(uid) ?? [])
+    .map((placed) => ({ placed, endMs: state.rooms.endOf(placed) }))
+    .filter(({ endMs }) => Number.isFinite(endMs))
+    .sort((left, right) => left.endMs - right.endMs);
+  const leaving: PlacedTask[] = [];
+  for (const { placed, endMs } of timed) {
+    leaving.push(placed);
+    for (const one of missing) one.amount -= placed.requests[one.resource] ?? 0;
+    if (missing.every(({ amount }) => amount <= 0)) return { slot, leaving, endsByMs: endMs };
+  }
+  return undefined;
+}
+
+/**
+ * Places a task on capacity held for another task, provided that it finishes before the capacity is needed.
+ */
+export function backfill({ state, schedule }: SimulationContext, task: SchedulingTask): Decision | undefined {
+  const { nowMs } = state.rooms;
+  if (nowMs === undefined) return undefined;
+  const endMs = state.rooms.endIfStarted(task, nowMs + startMs);
+  if (!Number.isFinite(endMs)) return undefined;
+  for (const room of state.rooms.byEnds()) {
+    if (room.endsByMs! < endMs) continue;
+    let decision: Decision | undefined;
+    state.attempt(() => {
+      state.giveUpRoom(room.task.uid);
+      decision = schedule(task);
+      return false;
+    });
+    if (decision?.node === room.node) return decision;
+  }
+  return undefined;
+}

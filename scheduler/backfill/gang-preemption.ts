@@ -1,0 +1,82 @@
+/**
+ * Frees capacity for a gang that does not fit. Each required member gets a node that is free or can be freed
+ * by preemption, taking the earlier members' placements into account. A gang that must stay within one domain
+ * of its `topologyKey` gets the domain that is cheapest to clear.
+ *
+ * Invariant: afterwards, either capacity is held for `needed` members or the cluster state is unchanged.
+ */
+
+import { clearableDomains, type Domain, withinDomain } from '../core/gang-domains.ts';
+import { candidateOf, compareCandidates, type PreemptionCandidate } from '../core/preemption.ts';
+import type { Preemption } from '../core/preemption-index.ts';
+import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
+import type { GangPlaces, GangTools, WaitingGang } from '../gang-placement.ts';
+
+/**
+ * The maximum number of topology domains whose preemption costs are compared. More would take too long in a
+ * large cluster.
+ */
+const maxOffers = 16;
+
+interface Offer {
+  domain: Domain;
+  cost: PreemptionCandidate;
+}
+
+/** Holds capacity for the required number of gang members. Returns undefined if not enough can be freed. */
+export function preemptForGang(tools: GangTools, gang: WaitingGang): GangPlaces<Preemption> | undefined {
+  const [first] = gang.members;
+  if (first?.gang?.topologyKey === undefined) return holdWithinDomain(tools, gang, undefined);
+  const domain = cheapestDomain(tools, gang, first);
+  return domain && holdWithinDomain(tools, gang, domain);
+}
+
+function cheapestDomain(tools: GangTools, gang: WaitingGang, first: SchedulingTask): Domain | undefined {
+  const { state } = tools;
+  const offers: Offer[] = [];
+  for (const domain of clearableDomains(state, first, gang.needed)) {
+    let places: GangPlaces<Preemption> | undefined;
+    state.attempt(() => {
+      places = placesWithin(tools, gang, domain);
+      return false;
+    });
+    const victims = places && [...places.values()].flatMap((place) => place.victims);
+    if (victims) offers.push({ domain, cost: candidateOf(first, victims, state) });
+    if (offers.length === maxOffers) break;
+  }
+  return offers.sort((left, right) => compareCandidates(left.cost, right.cost))[0]?.domain;
+}
+
+function holdWithinDomain(
+  tools: GangTools,
+  gang: WaitingGang,
+  domain: Domain | undefined,
+): GangPlaces<Preemption> | undefined {
+  let places: GangPlaces<Preemption> | undefined;
+  tools.state.attempt(() => {
+    places = placesWithin(tools, gang, domain);
+    return places !== undefined;
+  });
+  return places;
+}
+
+/** Holds capacity for each member in turn. Returns undefined as soon as a member cannot be placed. */
+function placesWithin(
+  { schedule, preempt, keepRoom }: GangTools,
+  { members, needed }: WaitingGang,
+  domain: Domain | undefined,
+): GangPlaces<Preemption> | undefined {
+  const places = new Map<string, Preemption>();
+  for (const task of members.slice(0, needed)) {
+    const constrained = withinDomain(task, domain);
+    const decision = schedule(constrained);
+    const place =
+      decision.node === undefined
+        ? preempt(constrained)
+        : { node: decision.node, slot: decision.slot, victims: [], overridesBudgets: false };
+    if (!place) return undefined;
+    keepRoom(task, place);
+    places.set(task.uid, place);
+  }
+  return places;
+}

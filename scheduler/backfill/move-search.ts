@@ -1,0 +1,174 @@
+/**
+ * Frees capacity for a task that has waited a long time by moving other tasks. Services never finish, so a
+ * node that is slightly too full would otherwise stay that way. The search simulates on the cluster state to
+ * find a node where the pending task fits and every moved task fits on another node. Tasks in a lower
+ * priority band are preempted instead of moved.
+ *
+ * Invariants: the search leaves the cluster state unchanged, and no move violates a disruption budget.
+ */
+import { bandOf, victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
+import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
+import { hostPortsConflict } from '../../api/kinds/tasks/task-request.ts';
+import type { ClusterState } from '../cluster-state.ts';
+import { BudgetUse } from '../core/budgets.ts';
+import type { Preemption } from '../core/preemption-index.ts';
+import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
+import { fitsWithout, type SimulationContext } from '../eviction-simulation.ts';
+import type { PlacedTask } from '../placed-task.ts';
+import type { QueuedTask, SchedulingQueue } from '../queue.ts';
+import { forbidsEviction } from '../rebalance/movable.ts';
+import { holdUntilDeadlines } from './deadline-holds.ts';
+
+/** How long to wait after a failed search before searching again for the same class of tasks. */
+const cooldownMs = 60_000;
+
+/**
+ * Rate-limits the search for tasks to move, which scans every node. Only tasks that have waited a long time
+ * qualify, and equivalent tasks share one cooldown after a failure.
+ */
+export class MoveSearch {
+  /** The number of cluster-wide searches so far. */
+  searches = 0;
+  readonly #tools: SimulationContext;
+  readonly #queue: Pick<SchedulingQueue, 'hasWaitedLong' | 'nowMs'>;
+  /** The time of the last failed search, by task equivalence class. */
+  readonly #lastFailureMs = new Map<string, number>();
+
+  constructor(tools: SimulationContext, queue: Pick<SchedulingQueue, 'hasWaitedLong' | 'nowMs'>) {
+    this.#tools = tools;
+    this.#queue = queue;
+  }
+
+  /**
+   * Runs `search` if the task has waited long enough and its class is not in cooldown. Returns undefined if
+   * the search is skipped or finds nothing.
+   */
+  when<T>(queued: QueuedTask, key: string, search: (find: typeof this.find) => T | undefined): T | undefined {
+    const { nowMs } = this.#queue;
+    if (!this.#queue.hasWaitedLong(queued)) return undefined;
+    if (nowMs - (this.#lastFailureMs.get(key) ?? Number.NEGATIVE_INFINITY) < cooldownMs) return undefined;
+    const found = search(this.find);
+    this.#lastFailureMs.delete(key);
+    if (found === undefined) this.#lastFailureMs.set(key, nowMs);
+    if (this.#lastFailureMs.size > maxClasses)
+      this.#lastFailureMs.delete(this.#lastFailureMs.keys().next().value ?? '');
+    return found;
+  }
+
+  readonly find = (task: SchedulingTask): Preemption | undefined => {
+    this.searches++;
+    return findMoves(this.#tools, task) ?? holdUntilDeadlines(this.#tools, task);
+  };
+}
+
+const maxClasses = 1000;
+
+/** The maximum number of nodes to simulate, starting with the nodes that need the fewest moves. */
+const maxTries = 16;
+
+interface Candidate {
+  slot: number;
+  leaving: readonly PlacedTask[];
+  /** The total size of the tasks to move, as a fraction of the node's resources. */
+  size: number;
+}
+
+/**
+ * Finds a node on which the task fits after other tasks are moved away. Returns undefined if there is no such
+ * node.
+ */
+export function findMoves(tools: SimulationContext, task: SchedulingTask): Preemption | undefined {
+  const { snapshot } = tools.state;
+  // Skip GPU tasks: this search only sums amounts, but it matters which GPU a moved task frees.
+  if (task.requests[gpuMilli] !== undefined) return undefined;
+  const candidates: Candidate[] = [];
+  for (let slot = 0; slot < snapshot.size; slot++) {
+    const candidate = snapshot.present[slot] === 1 ? candidateOn(tools.state, task, slot) : undefined;
+    if (candidate) candidates.push(candidate);
+  }
+  const { rank, names } = snapshot;
+  candidates.sort(
+    (left, right) =>
+      left.leaving.length - right.leaving.length ||
+      left.size - right.size ||
+      rank[left.slot]! - rank[right.slot]!,
+  );
+  const found = candidates.slice(0, maxTries).find(({ slot, leaving }) => {
+    const moving = leaving.filter(({ priority }) => !isDisplaced(priority, task));
+    return fitsWithout(tools, task, { slot, leaving, moving });
+  });
+  if (!found) return undefined;
+  const { slot, leaving } = found;
+  return { node: names[slot] ?? '', slot, victims: leaving, overridesBudgets: false, byMoves: true };
+}
+
+function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): Candidate | undefined {
+  const { residents, snapshot, budgets } = state;
+  const missing: Record<string, number> = {};
+  for (const resource in task.requests) {
+    let free = snapshot.resource(resource)?.free[slot] ?? 0;
+    for (const { ending, requests } of residents.on(slot)) if (ending) free += requests[resource] ?? 0;
+    if (task.requests[resource]! > free) missing[resource] = task.requests[resource]! - free;
+  }
+  const there = residents.on(slot);
+  if (there.some(({ ports }) => ports.some((port) => task.ports.some((own) => hostPortsConflict(own, port)))))
+    return undefined;
+  const sizeOf = ({ requests }: PlacedTask): number =>
+    Object.keys(missing).reduce(
+      (sum, resource) => sum + (requests[resource] ?? 0) * (snapshot.resource(resource)?.inverse[slot] ?? 0),
+      0,
+    );
+  const use = new BudgetUse(budgets);
+  const evictable = there
+    .flatMap(({ uid }) => state.placedTask(uid) ?? [])
+    .filter((placed) => mayLeave(placed, task) && sizeOf(placed) > 0)
+    .sort((left, right) => sizeOf(left) - sizeOf(right) || (left.key < right.key ? -1 : 1))
+    .filter((placed) => use.spares(placed));
+  const leaving = fewestOf(evictable, missing);
+  return leaving && { slot, leaving, size: leaving.reduce((sum, placed) => sum + sizeOf(placed), 0) };
+}
+
+/**
+ * Reports whether a task may be evicted for the pending task. Its job must be able to recreate it elsewhere,
+ * so gang members and tasks tied to the node's volumes or devices stay.
+ */
+function mayLeave(
+  { task, ending, priority, job, gang, footprint }: PlacedTask,
+  pendingTask: SchedulingTask,
+): boolean {
+  if (!task || ending || job === undefined || gang || footprint.claims || footprint.unitUse) return false;
+  if (isDisplaced(priority, pendingTask)) return true;
+  if (forbidsEviction(task)) return false;
+  return (
+    footprint.livesLong &&
+    (priority <= pendingTask.priority || bandOf(priority) === bandOf(pendingTask.priority))
+  );
+}
+
+function isDisplaced(priority: number, pendingTask: SchedulingTask): boolean {
+  return priority < victimLimit(pendingTask.priority);
+}
+
+/**
+ * Picks the smallest task that frees enough on its own. Otherwise picks tasks from the largest down until
+ * they free enough.
+ */
+function fewestOf(
+  ascending: readonly PlacedTask[],
+  missing: Readonly<Record<string, number>>,
+): readonly PlacedTask[] | undefined {
+  const suffices = (leaving: readonly PlacedTask[]): boolean =>
+    Object.entries(missing).every(
+      ([resource, amount]) =>
+        leaving.reduce((sum, { requests }) => sum + (requests[resource] ?? 0), 0) >= amount,
+    );
+  const single = ascending.find((placed) => suffices([placed]));
+  if (single) return [single];
+  const leaving: PlacedTask[] = [];
+  for (const placed of ascending.toReversed()) {
+    leaving.push(placed);
+    if (suffices(leaving))
+      return leaving.filter((one) => !suffices(leaving.filter((other) => other !== one)));
+  }
+  return undefined;
+}

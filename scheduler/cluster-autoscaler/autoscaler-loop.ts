@@ -1,0 +1,211 @@
+/**
+ * Runs the cluster autoscaler while this process is the leader. It evaluates the node pools every ten
+ * seconds, and shortly after a task becomes unschedulable or a pool is created or changed. It writes the
+ * desired size to each pool's status, and a controller provisions and deprovisions the machines.
+ *
+ *   informers ──▶ copy of the cluster ──reconcile──▶ status.wanted, status.leaving, status.reason
+ *
+ * If there are no node pools, it keeps no copy of the cluster and does nothing.
+ */
+import { Node, NodePool, PersistentVolume, Task } from '../../api/kinds/resources.ts';
+import { nodeWithDataOf } from '../../api/kinds/storage/volume-names.ts';
+import { hasReason } from '../../api/meta/api-error.ts';
+import type { KubeObject } from '../../api/meta/object-meta.ts';
+import type { Client } from '../../client/client.ts';
+import type { EventRecorder } from '../../client/event-recorder.ts';
+import type { Change, Informer } from '../../client/informer.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { Loop } from '../../lib/loop.ts';
+import type { Random } from '../../lib/random.ts';
+import type { Profile } from '../core/profile.ts';
+import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
+import { ClusterCopy } from './cluster-copy.ts';
+import { type PoolDecision, poolOf } from './pool.ts';
+import { PoolScaler } from './pool-scaler.ts';
+
+/** The subset of an informer that the autoscaler needs, for any resource kind. */
+export interface AnyKindInformer {
+  readonly resource: { kind: string };
+  readonly cache: { list(): KubeObject[]; get(key: string): KubeObject | undefined };
+  onChange(handler: (change: Change<KubeObject>) => void): () => void;
+}
+
+export interface AutoscalerLoopOptions {
+  client: Client;
+  pools: Informer<NodePool>;
+  /** The informers for every kind that the scheduler watches. */
+  informers: readonly AnyKindInformer[];
+  waiting: () => Iterable<SchedulingTask>;
+  profile: Profile;
+  events: EventRecorder;
+  clock: Clock;
+  random: Random;
+  logger: Logger;
+}
+
+const reconcileIntervalMs = 10_000;
+/** The maximum fraction of time spent on autoscaling, which blocks scheduling while it runs. */
+const maxTimeShare = 0.05;
+/**
+ * The maximum number of task events per iteration, so that thousands of pending tasks do not flood the API
+ * server.
+ */
+const maxEventsPerIteration = 50;
+/** A short delay that lets tasks created together be evaluated in one iteration. */
+const soonMs = 1000;
+
+interface Copy {
+  scaler: PoolScaler;
+  leave: () => void;
+}
+
+export class AutoscalerLoop {
+  readonly #options: AutoscalerLoopOptions;
+  readonly #loop: Loop;
+  /** The last decision for each node pool, by name. */
+  readonly #lastDecisions = new Map<string, PoolDecision>();
+  /** The UIDs of the tasks that already have a MachineAwaited event. */
+  readonly #announced = new Set<string>();
+  #copy: Copy | undefined;
+  #isDue = false;
+  #leavePools: (() => void) | undefined;
+
+  constructor(options: AutoscalerLoopOptions) {
+    this.#options = options;
+    const { clock, random, logger } = options;
+    const step = () => this.#reconcile();
+    this.#loop = new Loop({
+      name: 'node-pools',
+      step,
+      intervalMs: reconcileIntervalMs,
+      clock,
+      random,
+      logger,
+    });
+  }
+
+  start(): this {
+    this.#leavePools = this.#options.pools.onChange((change) => {
+      const { generation } = change.object.metadata;
+      if (change.type !== 'updated' || change.old.metadata.generation !== generation) this.#wakeSoon();
+    });
+    this.#loop.start();
+    return this;
+  }
+
+  async stop(): Promise<void> {
+    this.#leavePools?.();
+    await this.#loop.stop();
+    this.#dropCopy();
+  }
+
+  /** Schedules an early iteration. Called when tasks are unschedulable. */
+  lookSoon(): void {
+    if (this.#copy) this.#wakeSoon();
+  }
+
+  #wakeSoon(): void {
+    if (this.#isDue) return;
+    this.#isDue = true;
+    this.#options.clock.after(soonMs, () => {
+      this.#isDue = false;
+      this.#loop.wake();
+    });
+  }
+
+  /**
+   * Runs one autoscaling iteration and returns the delay until the next. The delay grows when iterations are
+   * slow, as in a large cluster with a large backlog.
+   */
+  async #reconcile(): Promise<number> {
+    const { pools: informer, informers, waiting, clock } = this.#options;
+    const objects = informer.cache.list().filter(({ metadata }) => !metadata.deletionTimestamp);
+    if (objects.length === 0) {
+      this.#dropCopy();
+      return reconcileIntervalMs;
+    }
+    const { scaler } = (this.#copy ??= this.#makeCopy());
+    const nowMs = clock.now();
+    const monotonicMs = clock.monotonicMs();
+    const nodes = informers.find(({ resource }) => resource.kind === Node.kind)?.cache.list() as Node[];
+    const volumes =
+      informers.find(({ resource }) => resource.kind === PersistentVolume.kind)?.cache.list() ?? [];
+    const withData = new Set(
+      (volumes as PersistentVolume[]).flatMap((volume) => nodeWithDataOf(volume) ?? []),
+    );
+    const pools = objects.map((pool) =>
+      poolOf(pool, {
+        nodes,
+        withData,
+        told: this.#lastDecisions.get(pool.metadata.name),
+        nowMs,
+        monotonicMs,
+      }),
+    );
+    const tasks = [...waiting()];
+    const { decisions, served } = scaler.look({ pools, waiting: tasks, nowMs: monotonicMs });
+    const tookMs = clock.monotonicMs() - monotonicMs;
+    await Promise.all(objects.map((pool) => this.#writeStatus(pool, decisions.get(pool.metadata.name)!)));
+    this.#announce(tasks, served);
+    return Math.max(reconcileIntervalMs, tookMs / maxTimeShare);
+  }
+
+  /** Records one event on each pending task for which a machine is being provisioned. */
+  #announce(tasks: readonly SchedulingTask[], served: ReadonlyMap<string, string>): void {
+    const { informers, events } = this.#options;
+    const cache = informers.find(({ resource }) => resource.kind === Task.kind)?.cache;
+    for (const uid of this.#announced) if (!served.has(uid)) this.#announced.delete(uid);
+    let left = maxEventsPerIteration;
+    for (const { uid, key } of tasks) {
+      const pool = served.get(uid);
+      const task = pool === undefined || this.#announced.has(uid) ? undefined : cache?.get(key);
+      if (!task || left-- <= 0) continue;
+      this.#announced.add(uid);
+      const message = `waiting for a new machine from node pool "${pool}"`;
+      events.record(task, { type: 'Normal', reason: 'MachineAwaited', message });
+    }
+  }
+
+  async #writeStatus(pool: NodePool, decision: PoolDecision): Promise<void> {
+    const { client, events } = this.#options;
+    const { name } = pool.metadata;
+    const { wanted, leaving, reason } = decision;
+    const { status } = pool;
+    this.#lastDecisions.set(name, decision);
+    const isKnown = status.wanted === wanted && areEqual(status.leaving ?? [], leaving);
+    if (isKnown && (reason === undefined || reason === status.reason)) return;
+    const body = { status: { wanted, leaving, ...(reason === undefined ? {} : { reason }) } };
+    try {
+      await client.patch(NodePool, { name }, { type: 'merge', body }, { subresource: 'status' });
+    } catch (error) {
+      // Ignore a node pool that was deleted in the meantime.
+      if (!hasReason(error, 'NotFound')) throw error;
+    }
+    if (reason !== undefined && reason !== status.reason)
+      events.record(pool, {
+        type: 'Normal',
+        reason: 'Scaled',
+        message: `${wanted} ${wanted === 1 ? 'machine' : 'machines'}: ${reason}`,
+      });
+  }
+
+  #makeCopy(): Copy {
+    const { informers, profile } = this.#options;
+    const fork = new ClusterCopy();
+    const subscriptions = informers.map((informer) =>
+      informer.onChange(({ type, object }) => (type === 'deleted' ? fork.remove(object) : fork.set(object))),
+    );
+    return { scaler: new PoolScaler(fork, profile), leave: () => subscriptions.map((leave) => leave()) };
+  }
+
+  #dropCopy(): void {
+    this.#copy?.leave();
+    this.#copy = undefined;
+    this.#lastDecisions.clear();
+  }
+}
+
+function areEqual(left: readonly string[], right: readonly string[]): boolean {
+  return left.length === right.length && left.every((one, at) => one === right[at]);
+}

@@ -1,0 +1,141 @@
+/**
+ * Finds machines that can be scaled down: empty machines, and machines whose tasks can all be rescheduled
+ * elsewhere within their disruption budgets. Each machine found is treated as removed when the next is
+ * evaluated, so all of them can be removed together.
+ */
+
+import type { Task } from '../../api/kinds/resources.ts';
+import { affectsClusterAutoscaling } from '../../api/kinds/scheduling/priority-bands.ts';
+import { BudgetUse } from '../core/budgets.ts';
+import { isTied } from '../core/class-index.ts';
+import type { NodeFacts } from '../core/snapshot/node-facts.ts';
+import { type SchedulingTask, schedulingTask } from '../core/snapshot/scheduling-task.ts';
+import { unbound } from '../placed-task.ts';
+import { forbidsEviction } from '../rebalance/movable.ts';
+import type { ClusterCopy } from './cluster-copy.ts';
+import type { PlacementSimulation } from './placement-simulation.ts';
+
+export interface DrainRules {
+  /** Reports whether the task may be moved to another node for a scale-down. */
+  mayMove: (task: Task) => boolean;
+  /**
+   * The number of failed drain simulations after which the remaining machines wait for the next iteration.
+   * Defaults to 10.
+   */
+  maxFailures?: number;
+}
+
+const defaultMaxFailures = 10;
+
+export class DrainSimulation {
+  readonly #fork: ClusterCopy;
+  readonly #trial: PlacementSimulation;
+  readonly #budgets: BudgetUse;
+  readonly #rules: DrainRules;
+  readonly #closed = new Map<string, NodeFacts>();
+  readonly #moved: Task[] = [];
+  #failures = 0;
+
+  constructor(fork: ClusterCopy, trial: PlacementSimulation, rules: DrainRules = { mayMove: isMovable }) {
+    this.#rules = rules;
+    this.#fork = fork;
+    this.#trial = trial;
+    this.#budgets = new BudgetUse(fork.state.budgets);
+  }
+
+  /** Cordons the node in the simulation. */
+  close(node: string): void {
+    const facts = this.#fork.facts(node);
+    if (!facts || facts.unschedulable || this.#closed.has(node)) return;
+    this.#closed.set(node, facts);
+    this.#fork.state.setNode({ ...facts, unschedulable: true });
+  }
+
+  /**
+   * Returns the tasks that prevent the node from being removed immediately. Per-node (DaemonSet-style) tasks
+   * and tasks of very low priority do not count.
+   */
+  heldBy(node: string): Task[] {
+    return this.#fork.tasksOn(node).filter((task) => !isLeftBehind(task));
+  }
+
+  /**
+   * Reports whether all of the node's tasks fit elsewhere. If so, the simulation keeps them on their new
+   * nodes and cordons this node.
+   */
+  empty(node: string, tasks: readonly Task[]): boolean {
+    if (this.#failures >= (this.#rules.maxFailures ?? defaultMaxFailures) || this.#trial.isUsed(node))
+      return false;
+    if (this.#tryEmptying(node, tasks)) return true;
+    this.#failures++;
+    return false;
+  }
+
+  #tryEmptying(node: string, tasks: readonly Task[]): boolean {
+    if (!tasks.every(this.#rules.mayMove)) return false;
+    const { state } = this.#fork;
+    const toReschedule = tasks.map((task) => this.#trial.profile.sign(asUnboundTask(task)));
+    if (!toReschedule.every((task) => this.#spares(task))) return false;
+    const facts = this.#fork.facts(node);
+    if (!facts) return false;
+    state.setNode({ ...facts, unschedulable: true });
+    for (const { uid } of toReschedule) state.removeTask(uid);
+    const refused = this.#trial.place(toReschedule);
+    if (refused.length === 0 && toReschedule.every(({ uid }) => this.#isThere(this.#trial.nodeOf(uid)))) {
+      this.#closed.set(node, facts);
+      this.#moved.push(...tasks);
+      return true;
+    }
+    this.#trial.takeBack(toReschedule.map(({ uid }) => uid));
+    for (const task of tasks) state.setTask(task);
+    state.setNode(facts);
+    return false;
+  }
+
+  /**
+   * Reports whether the node already exists. Tasks are never moved to a machine that is still being
+   * provisioned.
+   */
+  #isThere(node: string | undefined): boolean {
+    return node !== undefined && this.#fork.facts(node) !== undefined;
+  }
+
+  #spares({ job, identity }: SchedulingTask): boolean {
+    return this.#budgets.spares({ job, identity });
+  }
+
+  /** Restores the simulated cluster. Call this after the simulation has reverted all of its placements. */
+  undo(): void {
+    for (const task of this.#moved.splice(0)) this.#fork.state.setTask(task);
+    for (const facts of this.#closed.values()) this.#fork.state.setNode(facts);
+    this.#closed.clear();
+  }
+}
+
+const forms = new WeakMap<Task, SchedulingTask>();
+
+/** Returns the task as an unbound task to reschedule, cached per task object. */
+function asUnboundTask(task: Task): SchedulingTask {
+  let known = forms.get(task);
+  if (!known) forms.set(task, (known = schedulingTask(unbound(task))));
+  return known;
+}
+
+/** Reports whether the task simply terminates with its machine and needs no capacity elsewhere. */
+function isLeftBehind(task: Task): boolean {
+  if (task.metadata.deletionTimestamp !== undefined) return true;
+  if (task.spec.reservation !== undefined) return false;
+  const priority = task.spec.priority;
+  if (priority !== undefined && !affectsClusterAutoscaling(priority)) return true;
+  return isTied({ nodeAffinity: task.spec.affinity?.nodeAffinity ?? {} });
+}
+
+/**
+ * Reports whether the task can be moved safely. Tasks that always restart lose nothing, whereas other tasks
+ * would lose their work, and a reservation guarantees capacity on its current node.
+ */
+function isMovable(task: Task): boolean {
+  const { spec } = task;
+  if (spec.restartPolicy !== 'Always' || spec.gang || spec.reservation !== undefined) return false;
+  return !forbidsEviction(task);
+}

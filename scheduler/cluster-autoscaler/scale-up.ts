@@ -1,0 +1,115 @@
+/**
+ * Decides which machines to provision for unschedulable tasks. An estimate from resource totals picks the
+ * cheapest machines (machine-cover.ts). The scheduler then places the tasks on simulated machines of those
+ * types, and the machines that it uses are provisioned. Tasks that remain, because of constraints that totals
+ * cannot express, go through another round.
+ */
+import { classesOf, machinesFor, type Supply, simulatedNode, type TaskClass } from './demand.ts';
+import type { PlacementSimulation, UnplacedTask } from './placement-simulation.ts';
+
+export interface ScaleUpPlan {
+  /** The node pool of each machine to provision, by the name of its simulated node. */
+  machines: ReadonlyMap<string, string>;
+  /** The tasks that no new machine would help, each with the reason. */
+  unserved: readonly UnplacedTask[];
+}
+
+/**
+ * The maximum number of planning rounds. Remaining tasks are reconsidered once the new machines have joined.
+ */
+const maxRounds = 12;
+
+/**
+ * Plans new machines for the unschedulable tasks. The planned machines and the tasks placed on them stay in
+ * the simulation.
+ */
+export function planScaleUp(
+  trial: PlacementSimulation,
+  refused: readonly UnplacedTask[],
+  supplies: readonly Supply[],
+): ScaleUpPlan {
+  const planned = new PlannedMachines(trial, supplies);
+  /** The maximum number of tasks per machine, by task class. */
+  const limits = new Map<string, number>();
+  const refusedTwice: UnplacedTask[] = [];
+  let refusedOnce = new Set<string>();
+  let waiting = refused;
+  for (let round = 0; round < maxRounds && waiting.length > 0; round++) {
+    const tasks = waiting.map(({ task }) => task);
+    const classes = classesOf(trial, tasks);
+    const added = planned.add(machinesFor(trial, classes, { supplies: planned.left(), limits }));
+    if (added.size === 0) break;
+    const still = new Map(trial.place(tasks).map((one) => [one.task.uid, one]));
+    planned.dropUnused(added);
+    const gotNone = new Set<string>();
+    for (const one of classes) {
+      const left = one.tasks.flatMap(({ uid }) => still.get(uid) ?? []);
+      if (left.length === 0) continue;
+      limits.set(one.key, Math.max(1, mostOnOne(trial, one, added)));
+      if (left.length < one.tasks.length) continue;
+      gotNone.add(one.key);
+      if (!refusedOnce.has(one.key)) continue;
+      refusedTwice.push(...left);
+      for (const { task } of left) still.delete(task.uid);
+    }
+    refusedOnce = gotNone;
+    waiting = [...still.values()];
+  }
+  return { machines: planned.machines, unserved: [...refusedTwice, ...waiting] };
+}
+
+function mostOnOne(trial: PlacementSimulation, { tasks }: TaskClass, machines: ReadonlySet<string>): number {
+  const counts = new Map<string, number>();
+  let most = 0;
+  for (const { uid } of tasks) {
+    const node = trial.nodeOf(uid);
+    if (node === undefined || !machines.has(node)) continue;
+    const count = (counts.get(node) ?? 0) + 1;
+    counts.set(node, count);
+    most = Math.max(most, count);
+  }
+  return most;
+}
+
+class PlannedMachines {
+  readonly machines = new Map<string, string>();
+  readonly #trial: PlacementSimulation;
+  readonly #supplies: readonly Supply[];
+
+  constructor(trial: PlacementSimulation, supplies: readonly Supply[]) {
+    this.#trial = trial;
+    this.#supplies = supplies;
+  }
+
+  /** Returns the supplies, reduced by the machines that are already planned. */
+  left(): Supply[] {
+    const planned = new Map<string, number>();
+    for (const pool of this.machines.values()) planned.set(pool, (planned.get(pool) ?? 0) + 1);
+    return this.#supplies.map((supply) => ({
+      ...supply,
+      atMost: supply.atMost - (planned.get(supply.pool) ?? 0),
+    }));
+  }
+
+  /** Adds `counts[i]` simulated machines of supply `i` and returns their names. */
+  add(counts: readonly number[]): Set<string> {
+    const added = new Set<string>();
+    for (const [at, count] of counts.entries()) {
+      for (let one = 0; one < count; one++) {
+        const facts = simulatedNode(this.#supplies[at]!);
+        this.#trial.state.setNode(facts);
+        this.machines.set(facts.name, this.#supplies[at]!.pool);
+        added.add(facts.name);
+      }
+    }
+    return added;
+  }
+
+  dropUnused(names: ReadonlySet<string>): void {
+    for (const name of names) {
+      if (this.#trial.isUsed(name)) continue;
+      this.#trial.state.removeNode(name);
+      this.machines.delete(name);
+    }
+  }
+}

@@ -1,0 +1,106 @@
+/**
+ * Applies objects other than tasks (nodes, volumes, jobs and so on) to the scheduler's cluster state. Used
+ * for live clusters, plans and traces.
+ */
+import { disruptionBudget, jobDeadlineMs } from '../api/kinds/jobs/job-state.ts';
+import {
+  Job,
+  Namespace,
+  Node,
+  PersistentVolume,
+  PersistentVolumeClaim,
+  PodDisruptionBudget,
+  type PriorityClass,
+  type Resource,
+  StorageClass,
+} from '../api/kinds/resources.ts';
+import { type KubeObject, keyOf } from '../api/meta/object-meta.ts';
+import type { ClusterState } from './cluster-state.ts';
+import { selectingBudget } from './core/budgets.ts';
+
+type Observer<T> = (state: ClusterState, object: T, isDeleted: boolean) => void;
+
+interface ObservedKind {
+  resource: Resource<KubeObject>;
+  observe: Observer<KubeObject>;
+}
+
+function observed<T extends KubeObject>(resource: Resource<T>, observe: Observer<T>): ObservedKind {
+  return { resource, observe: observe as Observer<never> as Observer<KubeObject> };
+}
+
+/**
+ * The kinds that the scheduler tracks, in the order in which a copy of the state is populated, so that a
+ * provisioned volume finds its claim and node.
+ */
+export const observedKinds: readonly ObservedKind[] = [
+  observed(Namespace, (state, { metadata }) => state.setNamespace(metadata.name, metadata.labels ?? {})),
+  observed(Node, (state, node, isDeleted) =>
+    isDeleted ? state.removeNode(node.metadata.name) : state.setNode(node),
+  ),
+  observed(StorageClass, (state, storageClass, isDeleted) =>
+    state.claims.setStorageClass(storageClass, isDeleted),
+  ),
+  observed(PersistentVolumeClaim, (state, claim, isDeleted) => state.claims.setClaim(claim, isDeleted)),
+  observed(PersistentVolume, (state, volume, isDeleted) => state.claims.setVolume(volume, isDeleted)),
+  observed(Job, (state, job, isDeleted) => {
+    state.setSucceeded(keyOf(job), isDeleted ? 0 : (job.status.succeeded ?? 0));
+    state.setBudget(keyOf(job), isDeleted ? undefined : disruptionBudget(job));
+    const endMs = jobDeadlineMs(job);
+    if (isDeleted || endMs === undefined) state.rooms.jobEnds.delete(keyOf(job));
+    else state.rooms.jobEnds.set(keyOf(job), endMs);
+  }),
+  observed(PodDisruptionBudget, (state, budget, isDeleted) =>
+    state.budgets.select(keyOf(budget), isDeleted ? undefined : selectingBudget(budget)),
+  ),
+];
+
+const observers = new Map(observedKinds.map(({ resource, observe }) => [resource.kind, observe]));
+
+/** Applies an object from the API server, or its deletion, to the cluster state. */
+export function observe(state: ClusterState, object: KubeObject, isDeleted = false): void {
+  observers.get(object.kind)?.(state, object, isDeleted);
+}
+
+export interface StorageObjects {
+  claims: readonly PersistentVolumeClaim[];
+  volumes: readonly PersistentVolume[];
+  classes: readonly StorageClass[];
+}
+
+export interface ClusterObjects {
+  nodes: readonly Node[];
+  /** Needed because affinity terms can select tasks by the labels of their namespace. */
+  namespaces?: readonly Namespace[];
+  /** Needed for the jobs' disruption budgets. */
+  jobs?: readonly Job[];
+  podBudgets?: readonly PodDisruptionBudget[];
+  /** Needed to identify the priority classes that never preempt. */
+  priorityClasses?: readonly PriorityClass[];
+  claims?: StorageObjects;
+}
+
+/**
+ * Returns the objects in an order in which they can be applied to the cluster state. Apply them before any
+ * task.
+ */
+export function objectsOf({
+  nodes,
+  namespaces = [],
+  jobs = [],
+  podBudgets = [],
+  priorityClasses = [],
+  claims: storage,
+}: ClusterObjects): KubeObject[] {
+  const { classes, claims, volumes } = storage ?? { classes: [], claims: [], volumes: [] };
+  return [
+    ...namespaces,
+    ...nodes,
+    ...classes,
+    ...claims,
+    ...volumes,
+    ...jobs,
+    ...podBudgets,
+    ...priorityClasses,
+  ];
+}

@@ -1,0 +1,176 @@
+/**
+ * Finds the best node when every placement can change the feasibility and score of whole topology domains.
+ * Nodes that are equivalent for topology spread and affinity are stored in small groups, each of which tracks
+ * its best node. Those plugins run once per group, so a decision scans the list of groups and opens only a
+ * few, and a placement updates one.
+ *
+ * Invariant: all nodes in a group have the same key, and between calls each group knows its best feasible
+ * node. Ranks may be renumbered between calls as long as the order of the nodes is preserved.
+ */
+import { infeasible, type Ranking, type ScorePenalty } from './score-tree.ts';
+
+export interface GroupRules {
+  /** Returns the node's grouping key. `judge` must treat nodes with the same key identically. */
+  keyOf(slot: number): string | number;
+  /**
+   * Adds each group's score adjustment to `raises`, given one representative node per group, or sets it to
+   * `closed` if the group is infeasible. Groups that are already `closed` have no representative and must be
+   * skipped.
+   */
+  judge(slots: readonly number[], raises: number[]): void;
+}
+
+interface Group {
+  key: string | number;
+  slots: number[];
+}
+
+export const closed = Number.NEGATIVE_INFINITY;
+
+const unset = -1;
+/**
+ * The maximum number of nodes per group. Larger groups make it more expensive to find a new best node, and
+ * smaller groups mean more groups to evaluate.
+ */
+const groupSize = 32;
+
+export class GroupRanking implements Ranking {
+  readonly values: Float64Array;
+  readonly #rules: GroupRules;
+  /** The group number of each node slot, or -1 if the node has never been feasible. */
+  readonly #groupOf: Int32Array;
+  /** The numbers of the groups that are not full, by grouping key. */
+  readonly #open = new Map<string | number, Set<number>>();
+  readonly #groups: Group[] = [];
+  readonly #empty: number[] = [];
+  /**
+   * Indexed by group: its best node slot (-1 if none), that node's value, and the group's score adjustment in
+   * the current decision.
+   */
+  readonly #firsts: number[] = [];
+  readonly #tops: number[] = [];
+  readonly #raises: number[] = [];
+
+  constructor(capacity: number, rules: GroupRules) {
+    this.values = new Float64Array(capacity).fill(infeasible);
+    this.#groupOf = new Int32Array(capacity).fill(unset);
+    this.#rules = rules;
+  }
+
+  set(slot: number, value: number, rank: Int32Array): void {
+    // Skip only infeasible slots. Even if the value is unchanged, the slot may now hold a different node with
+    // a different rank.
+    if (value === infeasible && this.values[slot] === infeasible) return;
+    this.values[slot] = value;
+    const group = this.#groupOf[slot]!;
+    if (group === unset) this.#enter(slot, rank);
+    else if (this.#firsts[group] === slot && value <= this.#tops[group]!) this.#chooseAgain(group, rank);
+    else this.#compare(group, slot, rank);
+  }
+
+  build(rank: Int32Array): void {
+    for (let slot = 0; slot < this.values.length; slot++)
+      if (this.values[slot] !== infeasible) this.#enter(slot, rank);
+  }
+
+  /** Moves the node to another group if its grouping key has changed. */
+  move(slot: number, rank: Int32Array): void {
+    const group = this.#groupOf[slot]!;
+    if (group === unset || this.#groups[group]!.key === this.#rules.keyOf(slot)) return;
+    this.#leave(slot, group, rank);
+    this.#enter(slot, rank);
+  }
+
+  bestWith(handicap: ScorePenalty | undefined, rank: Int32Array): number {
+    const firsts = this.#firsts;
+    const tops = this.#tops;
+    const raises = this.#raises;
+    for (let at = 0; at < firsts.length; at++) raises[at] = firsts[at] === unset ? closed : 0;
+    this.#rules.judge(firsts, raises);
+    const start = this.#mostPromising();
+    let best = unset;
+    let bestValue = closed;
+    const beatsBest = (slot: number, value: number): boolean =>
+      value > bestValue || (value === bestValue && rank[slot]! < rank[best]!);
+    for (let count = 0; count < firsts.length; count++) {
+      const at = (start + count) % firsts.length;
+      const raise = raises[at]!;
+      if (raise === closed || !beatsBest(firsts[at]!, tops[at]! + raise)) continue;
+      for (const slot of this.#groups[at]!.slots) {
+        const value = this.values[slot]! + raise;
+        if (this.values[slot] === infeasible || !beatsBest(slot, value)) continue;
+        const lowered = value + (handicap?.(slot) ?? 0);
+        if (!beatsBest(slot, lowered)) continue;
+        best = slot;
+        bestValue = lowered;
+      }
+    }
+    return best;
+  }
+
+  /**
+   * Returns the group with the highest adjusted value. Searching it first allows most other groups to be
+   * skipped.
+   */
+  #mostPromising(): number {
+    const tops = this.#tops;
+    const raises = this.#raises;
+    let most = 0;
+    for (let at = 1; at < tops.length; at++)
+      if (tops[at]! + raises[at]! > tops[most]! + raises[most]!) most = at;
+    return most;
+  }
+
+  #enter(slot: number, rank: Int32Array): void {
+    const key = this.#rules.keyOf(slot);
+    const open = this.#openOf(key);
+    const [group = this.#newGroup(key)] = open;
+    if (this.#groups[group]!.slots.push(slot) < groupSize) open.add(group);
+    else open.delete(group);
+    this.#groupOf[slot] = group;
+    this.#compare(group, slot, rank);
+  }
+
+  #leave(slot: number, group: number, rank: Int32Array): void {
+    const { key, slots } = this.#groups[group]!;
+    slots[slots.indexOf(slot)] = slots.at(-1)!;
+    slots.pop();
+    if (this.#firsts[group] === slot) this.#chooseAgain(group, rank);
+    const open = this.#openOf(key);
+    open.add(group);
+    if (slots.length > 0) return;
+    open.delete(group);
+    this.#empty.push(group);
+    if (open.size === 0) this.#open.delete(key);
+  }
+
+  #openOf(key: string | number): Set<number> {
+    let open = this.#open.get(key);
+    if (!open) this.#open.set(key, (open = new Set()));
+    return open;
+  }
+
+  #newGroup(key: string | number): number {
+    const group = this.#empty.pop() ?? this.#groups.length;
+    this.#groups[group] = { key, slots: [] };
+    this.#firsts[group] = unset;
+    this.#tops[group] = infeasible;
+    return group;
+  }
+
+  #chooseAgain(group: number, rank: Int32Array): void {
+    this.#firsts[group] = unset;
+    this.#tops[group] = infeasible;
+    for (const slot of this.#groups[group]!.slots) this.#compare(group, slot, rank);
+  }
+
+  /** Makes the node its group's best node if it beats the current best. */
+  #compare(group: number, slot: number, rank: Int32Array): void {
+    const value = this.values[slot]!;
+    const top = this.#tops[group]!;
+    if (value === infeasible || value < top) return;
+    if (value === top && rank[slot]! > rank[this.#firsts[group]!]!) return;
+    this.#firsts[group] = slot;
+    this.#tops[group] = value;
+  }
+}

@@ -1,0 +1,27 @@
+/**
+ * Converts a task to request reclaimed resources: CPU and memory that other tasks request but do not use. The
+ * scheduler treats these as ordinary resources with different names, so all filters, scores and caches work
+ * for both forms.
+ */
+import {
+  asReclaimedRequests,
+  mayBorrow,
+  reclaimedResourceNames,
+} from '../../api/kinds/scheduling/reclaimed-resources.ts';
+import type { SchedulingTask } from './snapshot/scheduling-task.ts';
+import type { Snapshot } from './snapshot/snapshot.ts';
+
+/**
+ * Returns the task with its CPU and memory requests converted to reclaimed resources. Returns undefined if
+ * the task may not use them, requests neither resource, or no node offers any. Gang members and tasks with a
+ * reservation never qualify.
+ */
+export function onReclaimedResources(task: SchedulingTask, snapshot: Snapshot): SchedulingTask | undefined {
+  const { requests, gang, reservation, signature } = task;
+  const { cpu = 0, memory = 0 } = requests;
+  const isLent =
+    (cpu > 0 && snapshot.resource(reclaimedResourceNames.cpu) !== undefined) ||
+    (memory > 0 && snapshot.resource(reclaimedResourceNames.memory) !== undefined);
+  if (!isLent || gang || reservation !== undefined || !mayBorrow(task)) return undefined;
+  return { ...task, requests: asReclaimedRequests(requests), signature: `${signature}\nlent` };
+}

@@ -1,0 +1,409 @@
+/**
+ * Stores all nodes as a structure of arrays, with one row (slot) per node and one typed array per attribute.
+ * The cluster state writes it from watch events and assumed binds, and plugins read it as a Snapshot.
+ *
+ * Invariants: a node keeps its slot until it is removed; `used` is the sum of the task footprints currently
+ * charged; free = allocatable − used. A task can be charged to a node that has not been seen yet (its watch
+ * event arrived first) or was removed. The slot then exists but is not `present`.
+ */
+
+import {
+  chooseDevices,
+  chosenDeviceShares,
+  type DeviceShares,
+  gpuMilli,
+} from '../../../api/kinds/tasks/devices.ts';
+import type { Labels } from '../../../api/meta/label-selector.ts';
+import { AffinityTermIndex } from './affinity-term-index.ts';
+import { type ClaimState, ClaimTable } from './claim-table.ts';
+import { CrashRecord } from './crash-record.ts';
+import { DeviceTable } from './device-table.ts';
+import { GpuDemandMix, type TypicalDemand } from './gpu-demand.ts';
+import { PresenceTable, type TaskChange, type TasksWithIdentity } from './identity-counts.ts';
+import { JobTable } from './job-table.ts';
+import { MachineTimes } from './machine-join-times.ts';
+import type { NodeFacts } from './node-facts.ts';
+import { byName, type NodeOrder } from './node-order.ts';
+import { PortTable } from './port-table.ts';
+import { UnitTable } from './reservation-unit-table.ts';
+import { Residents } from './residents.ts';
+import { Columns, enlarged } from './resource-columns.ts';
+import type { Footprint } from './scheduling-task.ts';
+import type { ResourceColumns, Snapshot } from './snapshot.ts';
+import { TaintSets } from './taint-sets.ts';
+import type { Tally } from './tally.ts';
+import type { PlacedTaskTerm, TaskIdentity } from './task-identity.ts';
+import { Topology } from './topology.ts';
+
+const firstCapacity = 64;
+
+/**
+ * The length of the change log. For a reader that falls further behind, rereading the whole table is cheaper.
+ */
+const changesKept = (capacity: number): number => 2 * Math.max(1024, capacity);
+
+export class NodeTable implements Snapshot {
+  size = 0;
+  nodeCount = 0;
+  reliefs = 0;
+  topologyChanges = 0;
+  readonly resources = new Map<string, Columns>();
+  readonly names: string[] = [];
+  readonly labels: Labels[] = [];
+  readonly imageBytes: ReadonlyMap<string, number>[] = [];
+  readonly crashes = new CrashRecord();
+  readonly #taintSets = new TaintSets(() => this.layout++);
+  readonly taintSets = this.#taintSets.all;
+  present = new Uint8Array(firstCapacity);
+  ready = new Uint8Array(firstCapacity);
+  unschedulable = new Uint8Array(firstCapacity);
+  givesVolumes = new Uint8Array(firstCapacity);
+  taintSet = new Int32Array(firstCapacity);
+  generation = new Float64Array(firstCapacity);
+  factsGeneration = new Float64Array(firstCapacity);
+  longLived = new Int32Array(firstCapacity);
+  shortLived = new Int32Array(firstCapacity);
+  changes = 0;
+  layout = 0;
+  /**
+   * A ring buffer of the node slots that changed most recently. Change n is at index n modulo the length,
+   * which is a power of two.
+   */
+  #log = new Int32Array(changesKept(firstCapacity));
+  #logTasks: (TaskChange | undefined)[] = [];
+  #logStart = 0;
+  #capacity = firstCapacity;
+  /** The number of tasks and volumes charged to each node slot. */
+  #tasks = new Int32Array(firstCapacity);
+  #rank = new Int32Array(firstCapacity);
+  #rankIsStale = false;
+  readonly #slots = new Map<string, number>();
+  readonly #freeSlots: number[] = [];
+  readonly #ports = new PortTable();
+  readonly #jobs = new JobTable();
+  readonly #devices = new DeviceTable();
+  readonly #gpuDemand = new GpuDemandMix();
+  readonly #presence = new PresenceTable();
+  readonly #terms = new AffinityTermIndex();
+  readonly #topologies = new Map<string, Topology>();
+  readonly #namespaces = new Map<string, Labels>();
+  readonly claims = new ClaimTable((node, bytes) => this.#chargeDisk(node, bytes));
+  readonly units = new UnitTable();
+  readonly machines = new MachineTimes(() => this.layout++);
+  readonly residents = new Residents();
+  readonly #order: NodeOrder;
+
+  constructor(order: NodeOrder = byName) {
+    this.#order = order;
+  }
+
+  resource(name: string): ResourceColumns | undefined {
+    return this.resources.get(name);
+  }
+
+  get forgottenChanges(): number {
+    return Math.max(this.#logStart, this.changes - this.#log.length);
+  }
+
+  changedSlot(number: number): number {
+    return this.#log[number & (this.#log.length - 1)]!;
+  }
+
+  taskChange(number: number): TaskChange | undefined {
+    return this.#logTasks[number & (this.#log.length - 1)];
+  }
+
+  tasksAlike(): Iterable<TasksWithIdentity> {
+    return this.#presence.all();
+  }
+
+  termsSelecting(task: TaskIdentity): readonly PlacedTaskTerm[] {
+    return this.#terms.selecting(task, this.#namespaces);
+  }
+
+  claim(key: string): ClaimState {
+    return this.claims.of(key);
+  }
+
+  get namespaces(): ReadonlyMap<string, Labels> {
+    return this.#namespaces;
+  }
+
+  topology(key: string): Topology {
+    let topology = this.#topologies.get(key);
+    if (!topology) {
+      this.#topologies.set(key, (topology = new Topology(key, this.#capacity)));
+      for (let slot = 0; slot < this.size; slot++)
+        if (this.present[slot] === 1) topology.set(slot, this.labels[slot]);
+    }
+    return topology;
+  }
+
+  deviceFree(slot: number, returned?: ReadonlySet<DeviceShares>): readonly number[] {
+    return this.#devices.free(slot, returned);
+  }
+
+  get gpuDemand(): readonly TypicalDemand[] {
+    return this.#gpuDemand.typicals;
+  }
+
+  crashesOf(work: string): ReadonlyMap<number, number> {
+    const slots = new Map<number, number>();
+    for (const [node, attempts] of this.crashes.of(work)) {
+      const slot = this.#slots.get(node);
+      if (slot !== undefined) slots.set(slot, attempts);
+    }
+    return slots;
+  }
+
+  /**
+   * Returns the GPUs that the API server would assign to the task on this node, or undefined if the task
+   * requests none. Shares in `returned` are treated as released.
+   */
+  devicesFor(
+    name: string,
+    { requests }: Pick<Footprint, 'requests'>,
+    returned?: ReadonlySet<DeviceShares>,
+  ): DeviceShares | undefined {
+    const milli = requests[gpuMilli] ?? 0;
+    if (milli === 0) return undefined;
+    const slot = this.#slotFor(name);
+    const chosen = chooseDevices(this.#devices.free(slot, returned), milli) ?? [];
+    return chosenDeviceShares(this.#devices.names(slot), chosen, milli);
+  }
+
+  portHolders(port: string): Iterable<number> {
+    return this.#ports.holders(port);
+  }
+
+  isPortTaken(port: string, slot: number): boolean {
+    return this.#ports.isTaken(port, slot);
+  }
+
+  tasksOfJob(job: string): Tally {
+    return this.#jobs.holders(job);
+  }
+
+  tasksOfJobIn(job: string, topology: Topology): Tally {
+    return this.#jobs.inDomains(job, topology, this.topologyChanges);
+  }
+
+  get rank(): Int32Array {
+    if (this.#rankIsStale) this.#sortNodes();
+    return this.#rank;
+  }
+
+  /** Returns the node's slot. A missing node still has a slot while tasks are charged to it. */
+  slotOf(name: string): number | undefined {
+    return this.#slots.get(name);
+  }
+
+  /** Adds or updates the node and returns its slot. */
+  setNode(facts: NodeFacts): number {
+    const slot = this.#slotFor(facts.name);
+    if (this.present[slot] === 0) this.nodeCount++;
+    this.present[slot] = 1;
+    this.ready[slot] = Number(facts.ready);
+    this.unschedulable[slot] = Number(facts.unschedulable);
+    this.givesVolumes[slot] = Number(facts.givesVolumes);
+    this.machines.set(slot, facts.joinedMs);
+    this.taintSet[slot] = this.#taintSets.numberOf(facts.taints);
+    this.labels[slot] = facts.labels;
+    this.#setDomains(slot, facts.labels);
+    this.#devices.setNames(slot, facts.devices);
+    this.imageBytes[slot] = facts.images;
+    // A node that reports no `pods` limit accepts any number of tasks, as in the API server's check.
+    this.#setAllocatable(slot, { pods: Number.POSITIVE_INFINITY, ...facts.allocatable });
+    this.#touch(slot);
+    this.factsGeneration[slot] = this.changes;
+    this.reliefs++;
+    return slot;
+  }
+
+  removeNode(name: string): void {
+    const slot = this.#slots.get(name);
+    if (slot === undefined || this.present[slot] === 0) return;
+    this.nodeCount--;
+    this.present[slot] = 0;
+    this.machines.set(slot, undefined);
+    this.#setDomains(slot, undefined);
+    this.#devices.setNames(slot, []);
+    this.#setAllocatable(slot, {});
+    this.#touch(slot);
+    this.reliefs++;
+    this.factsGeneration[slot] = this.changes;
+    this.#releaseSlot(slot);
+  }
+
+  /** Charges a task's resources, ports, GPUs and claims to the node. */
+  charge(name: string, footprint: Footprint): void {
+    const { requests, ports, job, devices, claims, gpuDemand, identity, unitUse } = footprint;
+    const slot = this.#slotFor(name);
+    if (claims) for (const claim of claims) this.claims.take(claim, name);
+    const taken = unitUse ? this.units.change(slot, { use: unitUse, requests }, 1) : requests;
+    for (const resource in taken) this.#columns(resource).use(slot, taken[resource] ?? 0);
+    for (const port of ports) this.#ports.take(port, slot);
+    this.#jobs.take(job, slot);
+    if (devices) this.#devices.charge(slot, devices);
+    if (gpuDemand && this.#gpuDemand.change(gpuDemand, 1)) this.layout++;
+    this.#tasks[slot]!++;
+    (footprint.livesLong ? this.longLived : this.shortLived)[slot]!++;
+    this.#terms.add(identity);
+    this.#touch(slot, { identity, count: 1, ending: 0 });
+  }
+
+  /**
+   * Reverses `charge` and returns the node's slot. `ending` is whether the task had been marked as
+   * terminating.
+   */
+  discharge(name: string, footprint: Footprint, ending = false): number {
+    const { requests, ports, job, devices, claims, gpuDemand, identity, unitUse } = footprint;
+    const slot = this.#slotFor(name);
+    if (claims) for (const claim of claims) this.claims.release(claim);
+    const given = unitUse ? this.units.change(slot, { use: unitUse, requests }, -1) : undefined;
+    if (given) for (const resource in given) this.#columns(resource).use(slot, given[resource] ?? 0);
+    else for (const resource in requests) this.#columns(resource).use(slot, -(requests[resource] ?? 0));
+    for (const port of ports) this.#ports.giveBack(port, slot);
+    this.#jobs.giveBack(job, slot);
+    if (devices) this.#devices.discharge(slot, devices);
+    if (gpuDemand && this.#gpuDemand.change(gpuDemand, -1)) this.layout++;
+    this.#tasks[slot]!--;
+    (footprint.livesLong ? this.longLived : this.shortLived)[slot]!--;
+    this.#terms.remove(identity);
+    this.#touch(slot, { identity, count: -1, ending: ending ? -1 : 0 });
+    this.reliefs++;
+    this.#releaseSlot(slot);
+    return slot;
+  }
+
+  /**
+   * Marks a task on the node as terminating, or clears the mark. This does not increment `reliefs`: it frees
+   * no capacity, and topology spreading, which ignores terminating tasks, follows the change log instead.
+   */
+  markEnding(name: string, { identity }: Footprint, ending: boolean): void {
+    this.#touch(this.#slotFor(name), { identity, count: 0, ending: ending ? 1 : -1 });
+  }
+
+  setNamespace(name: string, labels: Labels): void {
+    if (JSON.stringify(this.#namespaces.get(name)) === JSON.stringify(labels)) return;
+    this.#namespaces.set(name, labels);
+    this.layout++;
+    this.reliefs++;
+  }
+
+  /** Invalidates all cached filter results and scores after a plugin has been disabled. */
+  voidAnswers(): void {
+    this.layout++;
+    this.reliefs++;
+  }
+
+  /**
+   * Logs a change to the node's tasks that no column reflects, so that readers of the change log reevaluate
+   * the node.
+   */
+  noteChange(name: string): void {
+    const slot = this.#slots.get(name);
+    if (slot !== undefined) this.#touch(slot);
+  }
+
+  /** Records that the cost of preempting the job's tasks has changed, on every node that runs them. */
+  noteJob(job: string): void {
+    if (this.#jobs.holders(job).counts.size > 0) this.#jobs.changed.add(job);
+  }
+
+  /**
+   * Logs a change for each node that runs a job passed to `noteJob`, once per job however often it was noted.
+   */
+  settleJobs(): void {
+    for (const job of this.#jobs.changed)
+      for (const slot of this.#jobs.holders(job).counts.keys()) this.#touch(slot);
+    this.#jobs.changed.clear();
+  }
+
+  /**
+   * Charges a volume's disk space to the node, or releases it if `bytes` is negative. Like a task, a volume
+   * keeps the node's slot allocated.
+   */
+  #chargeDisk(name: string, bytes: number): void {
+    const slot = this.#slotFor(name);
+    this.#columns('ephemeral-storage').use(slot, bytes);
+    this.#tasks[slot]! += Math.sign(bytes);
+    this.#touch(slot);
+    if (bytes > 0) return;
+    this.reliefs++;
+    this.#releaseSlot(slot);
+  }
+
+  #touch(slot: number, change?: TaskChange): void {
+    this.generation[slot] = ++this.changes;
+    const at = this.changes & (this.#log.length - 1);
+    this.#log[at] = slot;
+    this.#logTasks[at] = change && this.#presence.change(slot, change);
+  }
+
+  #slotFor(name: string): number {
+    const known = this.#slots.get(name);
+    if (known !== undefined) return known;
+    const slot = this.#freeSlots.pop() ?? this.size++;
+    if (slot >= this.#capacity) this.#grow();
+    this.#slots.set(name, slot);
+    this.names[slot] = name;
+    this.labels[slot] = {};
+    this.imageBytes[slot] = new Map();
+    this.#rankIsStale = true;
+    return slot;
+  }
+
+  #releaseSlot(slot: number): void {
+    if (this.present[slot] === 1 || this.#tasks[slot] !== 0) return;
+    this.#slots.delete(this.names[slot] ?? '');
+    this.names[slot] = '';
+    this.#freeSlots.push(slot);
+    this.#rankIsStale = true;
+  }
+
+  #setAllocatable(slot: number, allocatable: Readonly<Record<string, number>>): void {
+    for (const resource in allocatable) this.#columns(resource);
+    for (const [resource, columns] of this.resources) columns.offer(slot, allocatable[resource] ?? 0);
+  }
+
+  #columns(resource: string): Columns {
+    let columns = this.resources.get(resource);
+    if (!columns) {
+      this.resources.set(resource, (columns = new Columns(this.#capacity)));
+      this.layout++;
+    }
+    return columns;
+  }
+
+  #setDomains(slot: number, labels: Labels | undefined): void {
+    for (const topology of this.#topologies.values()) if (topology.set(slot, labels)) this.topologyChanges++;
+  }
+
+  #sortNodes(): void {
+    const slots = [...this.#slots].sort(([left], [right]) => this.#order(left, right));
+    for (const [position, [, slot]] of slots.entries()) this.#rank[slot] = position;
+    this.#rankIsStale = false;
+  }
+
+  #grow(): void {
+    this.#capacity *= 2;
+    this.present = enlarged(this.present);
+    this.ready = enlarged(this.ready);
+    this.unschedulable = enlarged(this.unschedulable);
+    this.givesVolumes = enlarged(this.givesVolumes);
+    this.taintSet = enlarged(this.taintSet);
+    this.generation = enlarged(this.generation);
+    this.factsGeneration = enlarged(this.factsGeneration);
+    this.#log = new Int32Array(changesKept(this.#capacity));
+    this.#logTasks = [];
+    this.#logStart = this.changes;
+    this.layout++;
+    this.#tasks = enlarged(this.#tasks);
+    this.longLived = enlarged(this.longLived);
+    this.shortLived = enlarged(this.shortLived);
+    this.#rank = enlarged(this.#rank);
+    for (const columns of this.resources.values()) columns.grow();
+    for (const topology of this.#topologies.values()) topology.grow();
+  }
+}

@@ -1,0 +1,213 @@
+/**
+ * Converts a Task into the scheduler's internal form, with its requests parsed into numbers once on arrival.
+ * This is the first step of the pipeline: Task → SchedulingTask → queue → scheduleTask → node.
+ */
+
+import {
+  nonPreemptingAnnotation,
+  reservationFor,
+  reservationOf,
+} from '../../../api/kinds/reservations/reservation-units.ts';
+import { asReclaimedRequests } from '../../../api/kinds/scheduling/reclaimed-resources.ts';
+import { type DeviceShares, gpuMilli } from '../../../api/kinds/tasks/devices.ts';
+import type { Gang } from '../../../api/kinds/tasks/gang.ts';
+import { normalReference } from '../../../api/kinds/tasks/image-reference.ts';
+import type { Task } from '../../../api/kinds/tasks/task.ts';
+import { commonSpec } from '../../../api/kinds/tasks/task-changes.ts';
+import { claimKeysOf } from '../../../api/kinds/tasks/task-references.ts';
+import { taskHostPorts, taskRequests } from '../../../api/kinds/tasks/task-request.ts';
+import { admittedSpec, isAdmitted } from '../../../api/kinds/tasks/task-resize.ts';
+import type { Affinity, Toleration } from '../../../api/kinds/tasks/task-spec.ts';
+import { keyOf } from '../../../api/meta/object-meta.ts';
+import type { ResourceAmounts } from '../../../api/meta/quantity.ts';
+import { JsonMemo } from '../../../lib/memo.ts';
+import { attemptKeyOf } from './crash-record.ts';
+import type { GpuDemand } from './gpu-demand.ts';
+import type { UnitUse } from './reservation-unit-table.ts';
+import { type TaskIdentity, type TaskRelations, taskIdentity, taskRelations } from './task-identity.ts';
+
+/** Everything that a task occupies on a node from its bind until it terminates. */
+export interface Footprint {
+  /** CPU is in millicores and everything else in whole units. Zero amounts are omitted. */
+  requests: ResourceAmounts;
+  /** The task's host ports, formatted by hostPortKey. */
+  ports: readonly string[];
+  /** The `namespace/name` of the task's job. */
+  job?: string;
+  /** Set if the task is gang-scheduled, which means that it cannot run without the job's other tasks. */
+  gang?: Gang;
+  /** The thousandths of each GPU that are assigned to the task, by device name. */
+  devices?: DeviceShares;
+  /** The `namespace/name` of each PersistentVolumeClaim that the task mounts. */
+  claims?: readonly string[];
+  /** The reservation unit that this task represents or runs in. */
+  unitUse?: UnitUse;
+  /** The shape under which a GPU task is counted in the forecast of GPU demand. */
+  gpuDemand?: GpuDemand;
+  /**
+   * Whether the task is a service, which restarts whenever it exits, as opposed to a batch task, which runs
+   * to completion.
+   */
+  livesLong: boolean;
+  /** The task's `activeDeadlineSeconds`, in milliseconds: how long after its start it is terminated. */
+  lastsMs?: number;
+  /** The namespace, labels and affinity terms that matter when other tasks are scheduled. */
+  identity: TaskIdentity;
+}
+
+export interface SchedulingTask extends Footprint {
+  /** The task's `namespace/name`. */
+  key: string;
+  uid: string;
+  /** Tasks with a higher priority are scheduled first. */
+  priority: number;
+  /** The priority class, which determines whether the task may preempt other tasks. */
+  priorityClassName?: string;
+  /** The creation timestamp in RFC 3339 format, which sorts correctly as a string. */
+  created: string;
+  nodeSelector: Record<string, string>;
+  nodeAffinity: NonNullable<Affinity['nodeAffinity']>;
+  tolerations: readonly Toleration[];
+  relations: TaskRelations;
+  /** Whether the task may run on reclaimed resources. `Never` forbids it. */
+  lentRoom?: 'Allowed' | 'Never';
+  /** The normalized names of the task's container images. */
+  images: readonly string[];
+  /** The `namespace/name` of the reservation whose capacity the task may use. */
+  reservation?: string;
+  /** Whether the task never preempts, regardless of its priority class. */
+  isPatient?: boolean;
+  /** The names of the task's scheduling gates. */
+  gates?: readonly string[];
+  /** A key shared by all attempts of this task index, used to look up earlier failures (crash-record.ts). */
+  work?: string;
+  /**
+   * The equivalence class of the task, as in Borg and kube-scheduler. Tasks with the same signature get the
+   * same filter results and scores, except for scores that depend on where the rest of their job runs, so
+   * results can be shared.
+   */
+  signature: string;
+}
+
+export function schedulingTask(task: Task): SchedulingTask {
+  const { metadata } = task;
+  const work = attemptKeyOf(task);
+  const common = commonPart(task);
+  const unitUse = unitUseOf(task);
+  return {
+    ...common,
+    ...(unitUse ? { unitUse } : {}),
+    ...(isNonPreemptingUnit(task) ? { isPatient: true, signature: `${common.signature}\npatient` } : {}),
+    identity: taskIdentity(task, common.relations),
+    ...(work === undefined ? {} : { work }),
+    key: keyOf(task),
+    uid: metadata.uid ?? '',
+    created: metadata.creationTimestamp ?? '',
+  };
+}
+
+/** The fields that are the same for all tasks of a job, which are computed once and cached. */
+type CommonPart = Omit<SchedulingTask, 'key' | 'uid' | 'created' | 'work' | 'identity'>;
+
+const commonParts = new JsonMemo<CommonPart>(1000);
+
+function commonPart(task: Task): CommonPart {
+  const { metadata, spec } = task;
+  if (!isAdmitted(task)) return commonPartOf(task);
+  // Each task of a job has a unique label, so include labels in the cache key only if affinity or spread
+  // rules can refer to them.
+  const labels = hasInterTaskRules(spec) ? metadata.labels : undefined;
+  const key = [metadata.namespace, labels, commonSpec(spec), reservationFor(task)];
+  return commonParts.get(key, () => commonPartOf(task));
+}
+
+function hasInterTaskRules({ affinity, topologySpreadConstraints }: Task['spec']): boolean {
+  return Boolean(affinity?.podAffinity ?? affinity?.podAntiAffinity ?? topologySpreadConstraints);
+}
+
+function commonPartOf(task: Task): CommonPart {
+  const { metadata, spec } = task;
+  const relations = taskRelations(task);
+  const {
+    job,
+    identity: _own,
+    gpuDemand,
+    unitUse: _unit,
+    lastsMs,
+    ...footprint
+  } = footprintOf(task, relations);
+  const reservation = reservationFor(task);
+  const signedFields = {
+    ...footprint,
+    relations,
+    images: spec.containers.flatMap(({ image = '' }) => normalReference(image) ?? []),
+    ...(spec.schedulingGates?.length ? { gates: spec.schedulingGates.map(({ name }) => name) } : {}),
+    ...(reservation === undefined ? {} : { reservation }),
+    ...(spec.lentRoom === undefined ? {} : { lentRoom: spec.lentRoom }),
+    priority: spec.priority ?? 0,
+    ...(spec.priorityClassName === undefined ? {} : { priorityClassName: spec.priorityClassName }),
+    nodeSelector: spec.nodeSelector ?? {},
+    nodeAffinity: spec.affinity?.nodeAffinity ?? {},
+    tolerations: spec.tolerations ?? [],
+  };
+  return {
+    ...signedFields,
+    ...(job === undefined ? {} : { job }),
+    ...(gpuDemand ? { gpuDemand } : {}),
+    ...(lastsMs === undefined ? {} : { lastsMs }),
+    signature: JSON.stringify(isRelated(relations) ? [signedFields, metadata.namespace] : signedFields),
+  };
+}
+
+/**
+ * Reports whether the task has inter-task affinity or spread rules, whose meaning depends on the task's
+ * namespace.
+ */
+function isRelated({ near, far, preferred, spread }: TaskRelations): boolean {
+  return near.length + far.length + preferred.length + spread.length > 0;
+}
+
+export function footprintOf(task: Task, relations = taskRelations(task)): Footprint {
+  const { metadata, spec } = task;
+  const taken = taskRequests(admittedSpec(task));
+  const nonZeroRequests = Object.entries(spec.lent ? asReclaimedRequests(taken) : taken).filter(
+    ([, amount]) => amount > 0,
+  );
+  const requests = Object.fromEntries(nonZeroRequests);
+  const job = spec.job === undefined ? {} : { job: `${metadata.namespace}/${spec.job}` };
+  const gang = spec.job === undefined || !spec.gang ? {} : { gang: spec.gang };
+  const devices = spec.devices === undefined ? {} : { devices: spec.devices };
+  const claims = claimKeysOf(task);
+  const unitUse = unitUseOf(task);
+  return {
+    requests,
+    ...(requests[gpuMilli] === undefined ? {} : { gpuDemand: gpuDemandOf(spec, requests) }),
+    ports: taskHostPorts(spec),
+    livesLong: spec.restartPolicy === 'Always',
+    identity: taskIdentity(task, relations),
+    ...job,
+    ...gang,
+    ...devices,
+    ...(claims.length > 0 ? { claims } : {}),
+    ...(unitUse ? { unitUse } : {}),
+    ...(spec.activeDeadlineSeconds === undefined ? {} : { lastsMs: spec.activeDeadlineSeconds * 1000 }),
+  };
+}
+
+function isNonPreemptingUnit({ metadata, spec }: Task): boolean {
+  return spec.reservation !== undefined && metadata.annotations?.[nonPreemptingAnnotation] !== undefined;
+}
+
+function unitUseOf(task: Task): UnitUse | undefined {
+  const { metadata, spec } = task;
+  const reservation = reservationOf(task);
+  if (reservation !== undefined) return { unit: keyOf(task), reservation };
+  return spec.unit === undefined ? undefined : { unit: `${metadata.namespace}/${spec.unit}` };
+}
+
+function gpuDemandOf({ nodeSelector = {}, affinity }: Task['spec'], requests: ResourceAmounts): GpuDemand {
+  const { cpu: cpuMilli = 0, [gpuMilli]: milli = 0 } = requests;
+  const nodeAffinity = affinity?.nodeAffinity ?? {};
+  const key = JSON.stringify([cpuMilli, milli, nodeSelector, nodeAffinity]);
+  return { key, cpuMilli, milli, nodeSelector, nodeAffinity };
+}

@@ -1,0 +1,136 @@
+/**
+ * The read-only view of the node table that scheduling decisions use.
+ *
+ * Each node is a row, addressed by its slot (0 ≤ slot < size). Each node attribute is a column: a typed array
+ * indexed by slot. Plugins loop directly over the columns that they need, so that nothing is allocated or
+ * dereferenced per node. Slots of removed nodes are marked `absent` in the filter results (plugin.ts).
+ */
+
+import type { Taint } from '../../../api/kinds/nodes/node.ts';
+import type { DeviceShares } from '../../../api/kinds/tasks/devices.ts';
+import type { Labels } from '../../../api/meta/label-selector.ts';
+import type { ClaimState } from './claim-table.ts';
+import type { TypicalDemand } from './gpu-demand.ts';
+import type { TaskChange, TasksWithIdentity } from './identity-counts.ts';
+import type { MachineTimes } from './machine-join-times.ts';
+import type { UnitTable } from './reservation-unit-table.ts';
+import type { Residents } from './residents.ts';
+import type { Tally } from './tally.ts';
+import type { PlacedTaskTerm, TaskIdentity } from './task-identity.ts';
+import type { Topology } from './topology.ts';
+
+/** The amounts of one resource on all nodes. CPU is in millicores and everything else in whole units. */
+export interface ResourceColumns {
+  readonly allocatable: Float64Array;
+  /** The total requests of the tasks on each node. */
+  readonly used: Float64Array;
+  /**
+   * Equal to allocatable − used. Negative if the node's allocatable amount dropped below its tasks' requests.
+   */
+  readonly free: Float64Array;
+  /**
+   * Equal to 1 / allocatable, or 0 if the node has none of the resource. Precomputed to avoid a division in
+   * scoring loops.
+   */
+  readonly inverse: Float64Array;
+}
+
+export interface Snapshot {
+  /** The upper bound for iterating over node slots: every node's slot is less than this. */
+  readonly size: number;
+  /** The number of nodes in the cluster. */
+  readonly nodeCount: number;
+  readonly names: readonly string[];
+  readonly labels: readonly Labels[];
+  /** 1 for each slot that holds a node, 0 for unused slots. */
+  readonly present: Uint8Array;
+  readonly ready: Uint8Array;
+  /** 1 for each node that is cordoned. */
+  readonly unschedulable: Uint8Array;
+  /** 1 for each node that can provision local volumes for PersistentVolumeClaims. */
+  readonly givesVolumes: Uint8Array;
+  /** The number of service tasks on each node. `shortLived` counts batch tasks. */
+  readonly longLived: Int32Array;
+  readonly shortLived: Int32Array;
+  /** Each node's index into `taintSets`. Nodes with the same taints share an entry. */
+  readonly taintSet: Int32Array;
+  readonly taintSets: readonly (readonly Taint[])[];
+  /** The total number of changes to the table, which is also the sequence number of the latest change. */
+  readonly changes: number;
+  /** The sequence number of the latest change to each node slot. */
+  readonly generation: Float64Array;
+  /** The sequence number of the latest change to each Node object, ignoring changes to its tasks. */
+  readonly factsGeneration: Float64Array;
+  /**
+   * Incremented when columns are replaced or added, or a taint set is added. Plugin state computed earlier is
+   * then invalid.
+   */
+  readonly layout: number;
+  /** Changes up to and including this sequence number have been dropped from the change log. */
+  readonly forgottenChanges: number;
+  /** Each node's position in the scheduler's tie-breaking order. */
+  readonly rank: Int32Array;
+  /**
+   * Counts the changes that may free capacity, such as node updates and task removals. While it is unchanged,
+   * an unschedulable task stays unschedulable.
+   */
+  readonly reliefs: number;
+  /** Returns the node slot that a change affected. Requires `forgottenChanges` < number ≤ `changes`. */
+  changedSlot(number: number): number;
+  /**
+   * Returns how a change affected the task counts on its node, or undefined if it affected only the node or
+   * uncounted task details.
+   */
+  taskChange(number: number): TaskChange | undefined;
+  /** The columns of every resource that any node offers or any task uses, by resource name. */
+  readonly resources: ReadonlyMap<string, ResourceColumns>;
+  /** Returns the resource's columns, or undefined if no node offers it and no task uses it. */
+  resource(name: string): ResourceColumns | undefined;
+  readonly units: Pick<UnitTable, 'choose'>;
+  /**
+   * The autoscaled machines. `layout` is incremented when the first is added and when the last is removed.
+   */
+  readonly machines: Pick<MachineTimes, 'count' | 'joinedMs'>;
+  /** The tasks on each node slot, with their start times. */
+  readonly residents: Pick<Residents, 'on'>;
+  /** The images on each node slot, with their sizes in bytes. */
+  readonly imageBytes: readonly ReadonlyMap<string, number>[];
+  /**
+   * Returns the number of failed attempts of a task (see `SchedulingTask.work`) by node slot, omitting nodes
+   * without failures.
+   */
+  crashesOf(work: string): ReadonlyMap<number, number>;
+  /** Returns the free thousandths of each of the node's GPUs, treating the `returned` shares as released. */
+  deviceFree(slot: number, returned?: ReadonlySet<DeviceShares>): readonly number[];
+  /** Returns the state of the PersistentVolumeClaim with this `namespace/name`. */
+  claim(key: string): ClaimState;
+  /**
+   * The forecast mix of GPU tasks, which is empty if the cluster runs none. `layout` is incremented when it
+   * changes.
+   */
+  readonly gpuDemand: readonly TypicalDemand[];
+  /**
+   * Returns the node slots on which a host port (formatted by hostPortKey), or a conflicting port, is in use.
+   */
+  portHolders(port: string): Iterable<number>;
+  isPortTaken(port: string, slot: number): boolean;
+  /** Returns the number of tasks of a job (`namespace/name`) on each node slot. */
+  tasksOfJob(job: string): Tally;
+  /**
+   * Returns the number of a job's tasks in each topology domain. Domain -1 holds the nodes that lack the
+   * topology label.
+   */
+  tasksOfJobIn(job: string, topology: Topology): Tally;
+  /** Returns all placed tasks, grouped by identity (namespace, labels and affinity terms). */
+  tasksAlike(): Iterable<TasksWithIdentity>;
+  /** Returns the distinct affinity terms of placed tasks that select this task, in a stable order. */
+  termsSelecting(task: TaskIdentity): readonly PlacedTaskTerm[];
+  topology(key: string): Topology;
+  /**
+   * Incremented when a node joins, leaves or changes a topology domain, which invalidates results computed
+   * per domain.
+   */
+  readonly topologyChanges: number;
+  /** The labels of each known namespace. */
+  readonly namespaces: ReadonlyMap<string, Labels>;
+}

@@ -1,0 +1,48 @@
+/**
+ * Simulates removing some tasks from a node. The simulation runs on the cluster state and is rolled back
+ * afterwards.
+ */
+import type { ClusterState } from './cluster-state.ts';
+import type { Decision } from './core/schedule.ts';
+import { type SchedulingTask, schedulingTask } from './core/snapshot/scheduling-task.ts';
+import { type PlacedTask, unbound } from './placed-task.ts';
+
+export interface SimulationContext {
+  state: ClusterState;
+  /** Runs the real scheduling algorithm for one task. Callers here need no explanation if no node fits. */
+  schedule(task: SchedulingTask): Decision | undefined;
+}
+
+interface Trial {
+  slot: number;
+  leaving: readonly PlacedTask[];
+  /** The subset of `leaving` that must fit on another node. */
+  moving?: readonly PlacedTask[];
+}
+
+/**
+ * Reports whether the task is scheduled to the node once the `leaving` tasks are removed, and every `moving`
+ * task fits on another node.
+ */
+export function fitsWithout(
+  { state, schedule }: SimulationContext,
+  task: SchedulingTask,
+  { slot, leaving, moving = [] }: Trial,
+): boolean {
+  const node = state.snapshot.names[slot] ?? '';
+  let isPossible = false;
+  state.attempt(() => {
+    for (const { uid } of leaving) state.setAside(uid);
+    if (schedule(task)?.node !== node) return false;
+    state.assume(task, node);
+    isPossible = moving.every((placed) => {
+      const moved = schedulingTask(unbound(placed.task!));
+      const place = schedule(moved)?.node;
+      if (place === undefined || place === node) return false;
+      state.assume(moved, place);
+      return true;
+    });
+    return false;
+  });
+  return isPossible;
+}

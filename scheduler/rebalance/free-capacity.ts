@@ -1,0 +1,101 @@
+/**
+ * The `room` rebalancing objective: frees capacity for a pending task by moving as few tasks as possible off
+ * one node.
+ */
+import type { Task } from '../../api/kinds/resources.ts';
+import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
+import { keyOf } from '../../api/meta/object-meta.ts';
+import { formatAmount } from '../../api/meta/quantity.ts';
+import type { Movable } from './movable.ts';
+import type { MoveSimulation, Relocation } from './move-simulation.ts';
+import type { Objective } from './objective.ts';
+
+/**
+ * The maximum number of tasks to move in each round. Small moves are tried on all nodes before larger moves.
+ */
+const rounds = [1, 3, 8] as const;
+/**
+ * The maximum number of nodes to try per round, emptiest first. Trying all nodes would take too long in a
+ * large cluster.
+ */
+const maxNodes = 100;
+const maxSingles = 500;
+
+/**
+ * Creates the objective. Each task in `waiting` is placed in the simulation as soon as it fits, and needs no
+ * further moves.
+ */
+export function freeCapacityFor(waiting: readonly Task[]): Objective {
+  const left = new Set(waiting);
+  const placeIfFits = (cell: MoveSimulation, task: Task): string | undefined => {
+    const node = cell.nodeFor(task);
+    if (node === undefined) return undefined;
+    cell.place(task, node);
+    left.delete(task);
+    return node;
+  };
+  return {
+    next(cell, atMost) {
+      for (const task of left) placeIfFits(cell, task);
+      for (const task of left) {
+        for (const most of rounds.filter((count) => count === 1 || count <= atMost)) {
+          for (const movables of groupsOf(byNode(cell), most)) {
+            const relocations = clear(cell, movables, task);
+            if (!relocations) continue;
+            const node = placeIfFits(cell, task);
+            return { relocations, gain: `frees capacity on ${node} for ${keyOf(task)} (${sizeOf(task)})` };
+          }
+        }
+      }
+      return undefined;
+    },
+  };
+}
+
+/** Groups the movable tasks by node, emptiest node first. */
+function byNode(cell: MoveSimulation): Movable[][] {
+  const nodes = new Map<string, Movable[]>();
+  for (const movable of cell.movables) {
+    if (!cell.mayMove(movable)) continue;
+    const node = cell.placeOf(movable.task);
+    const there = nodes.get(node);
+    if (there) there.push(movable);
+    else nodes.set(node, [movable]);
+  }
+  const emptiest = [...nodes].map(([node, there]) => ({ node, there, fullness: cell.fullness(node) }));
+  emptiest.sort((left, right) => left.fullness - right.fullness || (left.node < right.node ? -1 : 1));
+  return emptiest.slice(0, maxNodes).map(({ there }) => there);
+}
+
+/**
+ * Returns the sets of tasks to try moving: the first `most` tasks of each node or, if `most` is 1, every task
+ * individually.
+ */
+function groupsOf(nodes: readonly Movable[][], most: number): Movable[][] {
+  return most === 1
+    ? nodes.flatMap((there) => there.map((movable) => [movable])).slice(0, maxSingles)
+    : nodes.map((there) => there.slice(0, most));
+}
+
+/**
+ * Moves tasks one at a time until the pending task fits. If it never fits, undoes the moves and returns
+ * undefined.
+ */
+function clear(cell: MoveSimulation, movables: readonly Movable[], task: Task): Relocation[] | undefined {
+  const relocations: Relocation[] = [];
+  for (const movable of movables) {
+    const relocation = cell.move(movable);
+    if (!relocation) continue;
+    relocations.push(relocation);
+    if (cell.nodeFor(task) !== undefined) return relocations;
+  }
+  for (const relocation of relocations.reverse()) cell.takeBack(relocation);
+  return undefined;
+}
+
+function sizeOf({ spec }: Task): string {
+  return Object.entries(taskRequests(spec))
+    .filter(([name, amount]) => name !== 'pods' && amount > 0)
+    .map(([name, amount]) => `${name} ${formatAmount(name, amount)}`)
+    .join(', ');
+}

@@ -1,0 +1,47 @@
+/**
+ * Caches why each class of tasks is unschedulable, and whether preemption can help it. An entry is valid
+ * until something frees capacity (`snapshot.reliefs`). For tasks that depend on other tasks' placement, any
+ * change invalidates it.
+ */
+
+import type { Explanation } from './core/explain.ts';
+import { waitsForOthers } from './core/plugins/inter-task-affinity.ts';
+import type { SchedulingTask } from './core/snapshot/scheduling-task.ts';
+import type { Snapshot } from './core/snapshot/snapshot.ts';
+
+export class RejectionCache {
+  readonly #snapshot: Snapshot;
+  /** The cached explanations, by equivalence class key. */
+  readonly #explanations = new Map<string, { explanation: Explanation; changes: number }>();
+  readonly #hopeless = new Set<string>();
+  #reliefs = -1;
+
+  constructor(snapshot: Snapshot) {
+    this.#snapshot = snapshot;
+  }
+
+  /** Returns the cached explanation for the task's equivalence class `key`, if it is still valid. */
+  of(task: SchedulingTask, key: string): Explanation | undefined {
+    const { reliefs, changes } = this.#snapshot;
+    if (reliefs !== this.#reliefs) {
+      this.#explanations.clear();
+      this.#hopeless.clear();
+      this.#reliefs = reliefs;
+    }
+    const known = this.#explanations.get(key);
+    return known && (known.changes === changes || !waitsForOthers(task)) ? known.explanation : undefined;
+  }
+
+  add(key: string, explanation: Explanation): void {
+    this.#explanations.set(key, { explanation, changes: this.#snapshot.changes });
+  }
+
+  isHopeless(key: string): boolean {
+    return this.#hopeless.has(key);
+  }
+
+  /** Records that preemption cannot help the task's equivalence class. */
+  giveUp(task: SchedulingTask, key: string): void {
+    if (!waitsForOthers(task)) this.#hopeless.add(key);
+  }
+}

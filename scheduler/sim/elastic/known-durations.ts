@@ -1,0 +1,95 @@
+/**
+ * Computes the machine time of an idealized scheduler that knows when each task finishes, and places it where
+ * it extends a machine's lifetime the least. Tasks cannot move. Machines are provisioned instantly and
+ * removed when their last task finishes.
+ *
+ * This is not a lower bound, because a better schedule may exist. It shows how much of the gap to the lower
+ * bound (lower-bound.ts) is caused by tasks that cannot move.
+ */
+import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
+import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/quantity.ts';
+import { nodeFacts } from '../../core/snapshot/node-facts.ts';
+import type { SimTask } from '../trace.ts';
+import type { SimPool } from './elastic-simulation.ts';
+
+interface Run {
+  endsAt: number;
+  requests: ResourceAmounts;
+}
+
+interface Machine {
+  since: number;
+  /** The time at which the machine's last task finishes. */
+  until: number;
+  free: ResourceAmounts;
+  runs: Run[];
+}
+
+/**
+ * The duration of a task that never finishes. It is finite because end times are subtracted from each other.
+ */
+const forEver = 1e12;
+
+/** Returns the machine-seconds for a single machine type, weighted by its cost. */
+export function knownEndsMachineSeconds(
+  trace: readonly SimTask[],
+  { node, cost }: Pick<SimPool, 'node' | 'cost'>,
+  untilSeconds: number,
+): number {
+  const room = nodeFacts(node).allocatable;
+  let machines: Machine[] = [];
+  let sum = 0;
+  const retire = (at: number): void => {
+    const [gone, staying] = [
+      machines.filter(({ until }) => until <= at),
+      machines.filter(({ until }) => until > at),
+    ];
+    for (const { since, until } of gone) sum += Math.min(until, untilSeconds) - since;
+    machines = staying;
+  };
+  for (const { task, arrival, duration = forEver } of longestFirst(trace)) {
+    retire(arrival);
+    const run = { endsAt: arrival + duration, requests: { ...taskRequests(task.spec), pods: 1 } };
+    if (!isWithin(run.requests, room)) continue;
+    for (const machine of machines) endRuns(machine, arrival);
+    const machine = bestFor(run, arrival, machines) ?? {
+      since: arrival,
+      until: 0,
+      free: { ...room },
+      runs: [],
+    };
+    if (machine.runs.length === 0) machines.push(machine);
+    machine.runs.push(run);
+    machine.until = Math.max(machine.until, run.endsAt);
+    addAmounts(machine.free, run.requests, -1);
+  }
+  retire(Number.POSITIVE_INFINITY);
+  return sum * cost;
+}
+
+/** Sorts tasks by arrival, and tasks that arrive together by longest duration first. */
+function longestFirst(trace: readonly SimTask[]): SimTask[] {
+  const lengthOf = ({ duration = Number.MAX_VALUE }: SimTask): number => duration;
+  return [...trace].sort((one, other) => one.arrival - other.arrival || lengthOf(other) - lengthOf(one));
+}
+
+function endRuns({ runs, free }: Machine, at: number): void {
+  for (let index = runs.length - 1; index >= 0; index--)
+    if (runs[index]!.endsAt <= at) for (const run of runs.splice(index, 1)) addAmounts(free, run.requests);
+}
+
+/**
+ * Returns the machine whose lifetime the task extends the least, or undefined if a new machine costs no more.
+ */
+function bestFor({ endsAt, requests }: Run, at: number, machines: readonly Machine[]): Machine | undefined {
+  let best: Machine | undefined;
+  let least = endsAt - at;
+  for (const machine of machines) {
+    const longer = Math.max(0, endsAt - machine.until);
+    const isFuller = best !== undefined && longer === least && freeCpu(machine) < freeCpu(best);
+    if ((longer < least || isFuller) && isWithin(requests, machine.free)) [best, least] = [machine, longer];
+  }
+  return best;
+}
+
+const freeCpu = ({ free }: Machine): number => free['cpu'] ?? 0;

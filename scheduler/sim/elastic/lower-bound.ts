@@ -1,0 +1,79 @@
+/**
+ * Computes a lower bound on machine time for any autoscaling policy, even one that knows the future. At every
+ * instant it charges for the cheapest whole machines that cover the total requests, as if tasks could be
+ * split and moved for free and machines were provisioned and removed instantly.
+ */
+import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
+import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/quantity.ts';
+import type { MachineKind } from '../../cluster-autoscaler/machine-cover.ts';
+import { nodeFacts } from '../../core/snapshot/node-facts.ts';
+import type { SimTask } from '../trace.ts';
+import { CheapestCapacity } from './cheapest-capacity.ts';
+import type { SimPool } from './elastic-simulation.ts';
+
+/** Returns the lower bound in machine-seconds, weighted by machine cost. */
+export function leastMachineSeconds(
+  trace: readonly SimTask[],
+  pools: readonly SimPool[],
+  untilSeconds: number,
+): number {
+  const kinds = pools.map(({ node, cost, max }) => ({
+    room: nodeFacts(node).allocatable,
+    cost,
+    atMost: max,
+  }));
+  const running = new RunningCosts(kinds);
+  const changes = trace.flatMap(({ task, arrival, duration = Number.POSITIVE_INFINITY }) => {
+    const requests = taskRequests(task.spec);
+    return [
+      { at: arrival, requests, sign: 1 },
+      { at: arrival + duration, requests, sign: -1 },
+    ];
+  });
+  changes.sort((left, right) => left.at - right.at);
+  let sum = 0;
+  let last = changes[0]?.at ?? 0;
+  for (const { at, requests, sign } of changes) {
+    const until = Math.min(at, untilSeconds);
+    if (until > last) {
+      sum += (until - last) * running.least();
+      last = until;
+    }
+    running.change(requests, sign);
+  }
+  return sum;
+}
+
+/** Tracks the minimum cost of machines for the currently running tasks. */
+class RunningCosts {
+  readonly #kinds: readonly MachineKind[];
+  readonly #room: CheapestCapacity;
+  readonly #used: ResourceAmounts = {};
+  /** The number of running tasks, keyed by the cost of the cheapest machine that fits the task. */
+  readonly #singles = new Map<number, number>();
+
+  constructor(kinds: readonly MachineKind[]) {
+    this.#kinds = kinds;
+    this.#room = new CheapestCapacity(kinds);
+  }
+
+  change({ pods: _pods, ...requests }: ResourceAmounts, sign: number): void {
+    addAmounts(this.#used, requests, sign);
+    const single = Math.min(
+      ...this.#kinds.filter(({ room }) => fits(requests, room)).map(({ cost }) => cost),
+    );
+    const count = (this.#singles.get(single) ?? 0) + sign;
+    if (count > 0) this.#singles.set(single, count);
+    else this.#singles.delete(single);
+  }
+
+  /** Returns the minimum cost, which is at least that of one machine that fits the largest task. */
+  least(): number {
+    const singles = [...this.#singles.keys()].filter(Number.isFinite);
+    return Math.max(this.#room.costFor(this.#used), ...singles);
+  }
+}
+
+export function fits({ pods: _pods, ...requests }: ResourceAmounts, room: ResourceAmounts): boolean {
+  return isWithin(requests, room);
+}

@@ -1,0 +1,62 @@
+/**
+ * Suggests overcommit changes for a pending task: that a node reclaims more of what its production tasks
+ * request, or that the task accepts reclaimed resources.
+ */
+
+import type { Node, Task } from '../../api/kinds/resources.ts';
+import { hasDedicatedCapacity, mayBorrow } from '../../api/kinds/scheduling/reclaimed-resources.ts';
+import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
+import { isConditionTrue } from '../../api/meta/conditions.ts';
+import {
+  addAmounts,
+  formatAmount,
+  type ResourceAmounts,
+  resourceAmounts,
+  resourceList,
+} from '../../api/meta/quantity.ts';
+import type { Idea } from './counterfactual.ts';
+import type { WhatIfCluster } from './what-if-cluster.ts';
+
+export function overcommitIdeas(cell: WhatIfCluster, { spec }: Task): Idea[] {
+  if (hasDedicatedCapacity(spec)) return [];
+  if (!mayBorrow(spec)) return cell.nodes.some(({ status }) => status.reclaimable) ? [borrowing] : [];
+  const reserved = reservedByOwners(cell);
+  const { cpu = 0, memory = 0 } = taskRequests(spec);
+  return cell.nodes.flatMap((node) => {
+    const { cpu: cpuThere = 0, memory: memoryThere = 0 } = reserved.get(node.metadata.name) ?? {};
+    const isEnough = cpu + memory > 0 && cpuThere >= cpu && memoryThere >= memory;
+    const lends = !isConditionTrue(node.status.conditions, 'Unconfined');
+    return isEnough && lends ? [lendingAll(node, { cpu: cpuThere, memory: memoryThere })] : [];
+  });
+}
+
+const borrowing: Idea = {
+  kind: 'borrow',
+  text: 'if it accepted reclaimed resources (lentRoom: Allowed)',
+  assumption: { lent: true, task: (task) => ({ ...task, spec: { ...task.spec, lentRoom: 'Allowed' } }) },
+};
+
+/** Returns the total requests, by node, of the tasks whose unused resources can be reclaimed. */
+function reservedByOwners({ tasks }: WhatIfCluster): Map<string, ResourceAmounts> {
+  const reserved = new Map<string, ResourceAmounts>();
+  for (const { spec } of tasks) {
+    if (spec.nodeName === undefined || !hasDedicatedCapacity(spec)) continue;
+    const sum = reserved.get(spec.nodeName) ?? {};
+    addAmounts(sum, taskRequests(spec));
+    reserved.set(spec.nodeName, sum);
+  }
+  return reserved;
+}
+
+function lendingAll(node: Node, reserved: ResourceAmounts): Idea {
+  const { cpu = 0, memory = 0 } = resourceAmounts(node.status.reclaimable);
+  const now = `cpu ${formatAmount('cpu', cpu)}, memory ${formatAmount('memory', memory)}`;
+  return {
+    kind: 'nodeLends',
+    text: `if node ${node.metadata.name} reclaimed more unused resources from production tasks (now ${now})`,
+    assumption: {
+      lent: true,
+      nodes: [{ ...node, status: { ...node.status, reclaimable: resourceList(reserved) } }],
+    },
+  };
+}

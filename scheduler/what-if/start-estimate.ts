@@ -1,0 +1,245 @@
+/**
+ * Estimates when a pending task will start, from how the scheduler treats long-pending tasks: it moves other
+ * tasks away, or holds capacity on the node whose tasks finish first. Has no side effects.
+ */
+import { desiredTaskCount, isFinished } from '../../api/kinds/jobs/job-state.ts';
+import type { Job, Task } from '../../api/kinds/resources.ts';
+import { keyOf } from '../../api/meta/object-meta.ts';
+import { soonestFreeNode } from '../backfill/deadline-holds.ts';
+import { findMoves } from '../backfill/move-search.ts';
+import { clearableDomains, type Domain, withinDomain } from '../core/gang-domains.ts';
+import { type SchedulingTask, schedulingTask } from '../core/snapshot/scheduling-task.ts';
+import type { PlacedTask } from '../placed-task.ts';
+import { formatNameList } from './name-list.ts';
+import type { WhatIfCluster } from './what-if-cluster.ts';
+
+export interface StartEstimate {
+  /**
+   * The earliest start, in milliseconds from now. `toMs` is the latest start, assuming that nothing else
+   * changes.
+   */
+  fromMs: number;
+  toMs: number;
+  node: string;
+  /** What the task is waiting for, phrased to follow "when", such as "job/a finishes". */
+  event: string;
+}
+
+export interface StartEstimateTimes {
+  nowMs: number;
+  /** How long a task must be pending before other tasks may be moved for it. */
+  movesAfterMs: number;
+  /**
+   * The longest deadline of any task that could be placed before capacity is held (see longestCompetingDeadlineMs).
+   * Unset if no such task is expected.
+   */
+  toComeLastsMs?: number | undefined;
+}
+
+/** A start estimate for one task, with the tasks that must leave its node. */
+interface Prospect extends Omit<StartEstimate, 'event'> {
+  leaving: readonly PlacedTask[];
+  how: 'move' | 'end';
+}
+
+/**
+ * Returns the longest deadline among other pending tasks and the tasks that batch jobs have yet to create, or
+ * undefined if none has a deadline.
+ */
+export function longestCompetingDeadlineMs(
+  asked: Task,
+  { waiting, jobs }: { waiting: readonly Task[]; jobs: readonly Job[] },
+): number | undefined {
+  const own = jobOf(asked);
+  const isOther = (task: Task): boolean =>
+    task.metadata.uid !== asked.metadata.uid && (own === undefined || jobOf(task) !== own);
+  const specs = [
+    ...waiting.filter(isOther).map(({ spec }) => spec),
+    ...jobs.filter((job) => keyOf(job) !== own && makesMore(job)).map(({ spec }) => spec.template.spec),
+  ];
+  const seconds = specs.reduce(
+    (most, { activeDeadlineSeconds = 0 }) => Math.max(most, activeDeadlineSeconds),
+    0,
+  );
+  return seconds === 0 ? undefined : seconds * 1000;
+}
+
+function makesMore(job: Job): boolean {
+  const { succeeded = 0, replicas = 0 } = job.status;
+  return job.spec.type === 'Batch' && !isFinished(job) && succeeded + replicas < desiredTaskCount(job);
+}
+
+/** Estimates when the task will start. Returns undefined if no known event would free capacity for it. */
+export function estimateStart(
+  cell: WhatIfCluster,
+  task: Task,
+  times: StartEstimateTimes,
+): StartEstimate | undefined {
+  const prospect = prospectOf(cell, schedulingTask(task), times);
+  return prospect && combinedEstimate([prospect]);
+}
+
+/** Combines the estimates for several tasks into the time at which all of them can start. */
+function combinedEstimate(prospects: readonly Prospect[]): StartEstimate {
+  const tasksLeavingBy = (how: Prospect['how']): readonly PlacedTask[] =>
+    prospects.filter((one) => one.how === how).flatMap(({ leaving }) => leaving);
+  const ending = tasksLeavingBy('end').map(({ job, key }) =>
+    job === undefined ? `task/${nameOf(key)}` : `job/${nameOf(job)}`,
+  );
+  const moving = tasksLeavingBy('move').map(({ key }) => `task/${nameOf(key)}`);
+  const events = [
+    ...clauseOf(ending, { one: 'finishes', many: 'finish' }),
+    ...clauseOf(moving, { one: 'has moved to another node', many: 'have moved to other nodes' }),
+  ];
+  return {
+    fromMs: Math.max(...prospects.map(({ fromMs }) => fromMs)),
+    toMs: Math.max(...prospects.map(({ toMs }) => toMs)),
+    node: formatNameList(prospects.map(({ node }) => node)),
+    event: events.join(' and '),
+  };
+}
+
+function clauseOf(names: readonly string[], { one, many }: { one: string; many: string }): string[] {
+  return names.length === 0 ? [] : [`${formatNameList(names)} ${new Set(names).size === 1 ? one : many}`];
+}
+
+/**
+ * Estimates when a gang will start, which is when enough members fit at the same time. `members` are its
+ * pending tasks.
+ */
+export function estimateGangStart(
+  cell: WhatIfCluster,
+  members: readonly Task[],
+  times: StartEstimateTimes,
+): StartEstimate | undefined {
+  const asked = members.map(schedulingTask);
+  const [first] = asked;
+  const needed = neededOf(cell, first);
+  if (!first?.gang || asked.length < needed) return undefined;
+  const domains =
+    first.gang.topologyKey === undefined ? [undefined] : clearableDomains(cell.tools.state, first, needed);
+  return domains
+    .slice(0, maxDomains)
+    .flatMap((domain) => togetherIn(cell, { asked: asked.slice(0, needed), domain, times }) ?? [])
+    .sort((left, right) => left.toMs - right.toMs)[0];
+}
+
+const maxDomains = 16;
+
+/**
+ * Returns the number of additional members that the gang needs, after counting running and succeeded members.
+ */
+function neededOf({ tasks, finished }: WhatIfCluster, asked: SchedulingTask | undefined): number {
+  const there = [...tasks, ...finished.filter(({ status }) => status.phase === 'Succeeded')];
+  return (asked?.gang?.minMember ?? 0) - there.filter((task) => jobOf(task) === asked?.job).length;
+}
+
+/**
+ * Estimates the gang's start within one domain. Each member sees the earlier members' placements, as when the
+ * scheduler holds capacity.
+ */
+function togetherIn(
+  cell: WhatIfCluster,
+  {
+    asked,
+    domain,
+    times,
+  }: { asked: readonly SchedulingTask[]; domain: Domain | undefined; times: StartEstimateTimes },
+): StartEstimate | undefined {
+  const { state, schedule } = cell.tools;
+  const prospects: Prospect[] = [];
+  let isWhole = false;
+  state.attempt(() => {
+    isWhole = asked.every((member) => {
+      const task = withinDomain(member, domain);
+      const free = schedule(task)?.node;
+      const prospect = free === undefined ? prospectOf(cell, task, times) : undefined;
+      const node = free ?? prospect?.node;
+      if (node === undefined) return false;
+      if (prospect) prospects.push(prospect);
+      for (const { uid } of prospect?.leaving ?? []) state.setAside(uid);
+      state.assume(task, node);
+      return true;
+    });
+    return false;
+  });
+  return isWhole && prospects.length > 0 ? combinedEstimate(prospects) : undefined;
+}
+
+function prospectOf(
+  cell: WhatIfCluster,
+  task: SchedulingTask,
+  times: StartEstimateTimes,
+): Prospect | undefined {
+  return byMoves(cell, task, times) ?? byEnds(cell, task, times);
+}
+
+function byMoves(
+  cell: WhatIfCluster,
+  task: SchedulingTask,
+  { nowMs, movesAfterMs }: StartEstimateTimes,
+): Prospect | undefined {
+  const room = findMoves(cell.tools, task);
+  if (!room) return undefined;
+  const createdMs = Date.parse(task.created) || nowMs;
+  const fromMs = Math.max(0, createdMs + movesAfterMs - nowMs);
+  const leaving = room.victims.flatMap(({ uid }) => cell.tools.state.placedTask(uid) ?? []);
+  const graceSeconds = Math.max(
+    0,
+    ...leaving.map((one) => one.task?.spec.terminationGracePeriodSeconds ?? 0),
+  );
+  // The scheduler retries a long-pending task once every `movesAfterMs`, so allow for one more interval.
+  const toMs = fromMs + movesAfterMs + graceSeconds * 1000;
+  return { fromMs, toMs, node: room.node, how: 'move', leaving };
+}
+
+function byEnds(cell: WhatIfCluster, task: SchedulingTask, times: StartEstimateTimes): Prospect | undefined {
+  const soonest = soonestFreeNode(cell.tools, task);
+  if (!soonest) return undefined;
+  const { leaving, endsByMs, slot } = soonest;
+  const fromMs = Math.max(0, ...leaving.map((placed) => shortestLeft(cell, placed, times.nowMs)));
+  const toMs = Math.max(0, endsByMs - times.nowMs, overtakenForMs(task, times));
+  return { fromMs: Math.min(fromMs, toMs), toMs, node: cell.snapshot.names[slot] ?? '', how: 'end', leaving };
+}
+
+/**
+ * Returns how long other tasks can delay this task. Capacity is only held from its first retry after a long
+ * wait, and tasks placed before that may run until their deadlines.
+ */
+function overtakenForMs(
+  { created }: SchedulingTask,
+  { nowMs, movesAfterMs, toComeLastsMs }: StartEstimateTimes,
+): number {
+  const keptInMs = (Date.parse(created) || nowMs) + 2 * movesAfterMs - nowMs;
+  return toComeLastsMs === undefined || keptInMs <= 0 ? 0 : keptInMs + toComeLastsMs;
+}
+
+function nameOf(key: string): string {
+  return key.slice(key.indexOf('/') + 1);
+}
+
+/**
+ * Estimates the task's minimum remaining runtime from the shortest successful run in its job. Returns 0 if no
+ * task of the job has succeeded.
+ */
+function shortestLeft({ finished }: WhatIfCluster, { job, startedMs }: PlacedTask, nowMs: number): number {
+  const runs = finished
+    .filter((task) => job !== undefined && task.status.phase === 'Succeeded' && jobOf(task) === job)
+    .map(({ status }) => Date.parse(status.finishTime ?? '') - Date.parse(status.startTime ?? ''))
+    .filter((ms) => ms >= 0);
+  return runs.length === 0 ? 0 : startedMs + Math.min(...runs) - nowMs;
+}
+
+function jobOf(task: Task): string | undefined {
+  const { namespace } = task.metadata;
+  return task.spec.job === undefined
+    ? undefined
+    : keyOf({ metadata: { namespace: namespace ?? '', name: task.spec.job } });
+}
+
+/** Formats a start estimate, such as "in 10 to 60 minutes, when job/a finishes, on n1". */
+export function formatStartEstimate({ fromMs, toMs, event, node }: StartEstimate): string {
+  const [from, to] = [Math.floor(fromMs / 60_000), Math.max(1, Math.ceil(toMs / 60_000))];
+  const minutes = `${to} ${to === 1 ? 'minute' : 'minutes'}`;
+  return `${from > 0 && from < to ? `in ${from} to ${minutes}` : `within ${minutes}`}, when ${event}, on ${node}`;
+}

@@ -1,0 +1,78 @@
+/** The incrementally updated selector cache returns the same objects as a full scan. */
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { taskKind } from '../../../../api/kinds/tasks/task.ts';
+import { CachedObject } from '../../../../api/server/objects/cached-object.ts';
+import { KindCache } from '../../../../api/server/watch/kind-cache.ts';
+import { parseSelection, type Selection, selects } from '../../../../api/server/watch/selection.ts';
+import { selected } from '../../../../api/server/watch/selector-cache.ts';
+
+function task(key: string, app: string, phase = 'Running'): CachedObject {
+  const object = { metadata: { labels: { app } }, spec: {}, status: { phase } };
+  return new CachedObject(key, 1, Buffer.from(JSON.stringify(object)));
+}
+
+const selection = (query: string, namespace?: string): Selection =>
+  parseSelection(taskKind as never, namespace, new URLSearchParams(query));
+
+const selections = [
+  selection('labelSelector=app=web'),
+  selection('labelSelector=app=web', 'a'),
+  selection('labelSelector=app!=web&fieldSelector=status.phase=Pending'),
+];
+const key = fc.tuple(fc.constantFrom('a', 'a-b'), fc.nat(12)).map((parts) => parts.join('/'));
+const object = fc
+  .tuple(key, fc.constantFrom('web', 'db'), fc.constantFrom('Pending', 'Running'))
+  .map((parts) => task(...parts));
+const step = fc.oneof(
+  { weight: 4, arbitrary: fc.record({ put: object }) },
+  fc.record({ remove: key }),
+  fc.record({ reset: fc.uniqueArray(object, { selector: (one) => one.key }) }),
+  {
+    weight: 4,
+    arbitrary: fc.record({ ask: fc.constantFrom(...selections), most: fc.constantFrom(1, 100, 100) }),
+  },
+);
+
+test('a cached selection equals a full scan after any changes and partial reads', () => {
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
+      const cache = new KindCache(0);
+      for (const one of steps) {
+        if ('put' in one) cache.put(one.put);
+        else if ('remove' in one) cache.remove(one.remove, 1);
+        else if ('reset' in one) cache.reset(one.reset, 1);
+        else {
+          const found: CachedObject[] = [];
+          for (const each of selected(cache, one.ask)) if (found.push(each) === one.most) break;
+          const all = [...cache.list()].filter((each) => selects(one.ask, each));
+          expect(found.length).toBe(Math.min(all.length, one.most));
+          expect(found.every((each, at) => each === all[at])).toBe(true);
+        }
+      }
+    }),
+    { seed: 17, numRuns: 200 },
+  );
+});
+
+test('a repeated query does not evaluate unchanged objects again', () => {
+  const cache = new KindCache(0);
+  let looks = 0;
+  class Counted extends CachedObject {
+    override labels(): Record<string, string> {
+      looks++;
+      return { app: 'db' };
+    }
+  }
+  for (let index = 0; index < 500; index++) cache.put(new Counted(`a/${index}`, 1, Buffer.alloc(0)));
+  const ask = (): string[] => [...selected(cache, selections[0]!)].map((one) => one.key);
+  expect([ask(), looks]).toEqual([[], 500]);
+  cache.put(task('a/new', 'web'));
+  expect([ask(), looks]).toEqual([['a/new'], 500]);
+});
+
+test('a selection that is too large to cache is still complete', () => {
+  const cache = new KindCache(0);
+  for (let index = 0; index < 1200; index++) cache.put(task(`a/${index}`, 'web'));
+  for (const _time of [1, 2]) expect([...selected(cache, selections[0]!)]).toHaveLength(1200);
+});

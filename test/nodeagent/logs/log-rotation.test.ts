@@ -1,0 +1,127 @@
+import { spawn } from 'node:child_process';
+import {
+  closeSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { silentLogger } from '../../../lib/logger.ts';
+import { logPaths } from '../../../nodeagent/logs/log-files.ts';
+import { readLog } from '../../../nodeagent/logs/log-reader.ts';
+import { logRotation, rotateLog } from '../../../nodeagent/logs/log-rotation.ts';
+import type { Runtime } from '../../../nodeagent/runtime/runtime.ts';
+import type { ContainerLife } from '../../../nodeagent/task/task-record.ts';
+import { patience } from '../../kit/eventually.ts';
+import { record, task } from '../../kit/nodeagent-objects.ts';
+
+test('copy-and-truncate rotation loses no lines of a process that keeps its log file open', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'gantry-rotation-'));
+  const path = join(directory, 'log');
+  // The file is large enough that several lines are written while it is being copied.
+  writeFileSync(path, `${'.'.repeat(100 * 1024 ** 2)}\n`);
+  const log = openSync(path, 'a');
+  const script = "let line = 0; setInterval(() => console.log('line', ++line), 4);";
+  const writer = spawn(process.execPath, ['-e', script], { stdio: ['ignore', log, log] });
+  closeSync(log);
+  try {
+    const linesIn = (file: string): string[] => {
+      const bytes = readFileSync(file);
+      return bytes.toString('latin1', bytes.lastIndexOf('.') + 1).match(/line \d+(?=\n)/g) ?? [];
+    };
+    await expect.poll(() => linesIn(path).length, patience).toBeGreaterThan(0);
+    await rotateLog({ logRotation: 'truncate' } as Runtime, 'cid', path);
+    const before = linesIn(`${path}.1`);
+    await expect.poll(() => linesIn(path).length, patience).toBeGreaterThan(2);
+    const all = [...before, ...linesIn(path)];
+    expect(all).toEqual(all.map((_, index) => `line ${index + 1}`));
+  } finally {
+    const ended = new Promise((resolve) => writer.once('exit', resolve));
+    writer.kill('SIGKILL');
+    await ended;
+    rmSync(directory, { recursive: true });
+  }
+});
+
+test('rotation finishes even if a process writes faster than its log is copied', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'gantry-rotation-'));
+  const path = join(directory, 'log');
+  const log = openSync(path, 'a');
+  // The file size limit stops the writer at about 500 MB.
+  const script = 'ulimit -f 1000000; exec cat /dev/zero';
+  const writer = spawn('/bin/sh', ['-c', script], { stdio: ['ignore', log, 'ignore'] });
+  closeSync(log);
+  const ended = new Promise<string>((resolve) => writer.once('exit', () => resolve('ended')));
+  try {
+    await expect.poll(() => statSync(path).size, patience).toBeGreaterThan(0);
+    await rotateLog({ logRotation: 'truncate' } as Runtime, 'cid', path);
+    expect(await Promise.race([ended, setTimeout(50, 'writes on')])).toBe('writes on');
+  } finally {
+    writer.kill('SIGKILL');
+    await ended;
+    rmSync(directory, { recursive: true });
+  }
+});
+
+test('a log is reopened after an interrupted rotation, even if reopening another log fails', async () => {
+  const reopened: string[] = [];
+  const reopenLog = async (cid: string): Promise<void> => {
+    reopened.push(cid);
+    if (cid === 'unsupervised') throw new Error('ENXIO');
+  };
+  const running = (cid: string): ContainerLife => ({ state: 'running', cid, pid: 1, startedAtMs: 0 });
+  const rotation = logRotation({
+    runtime: { logRotation: 'reopen', reopenLog } as Partial<Runtime> as Runtime,
+    records: () =>
+      ['unsupervised', 'renamed'].map((cid) => record(task(), {}, { life: running(cid), starts: 1 })),
+    logDirectory: '/nowhere',
+    logger: silentLogger,
+  }).start();
+  await expect.poll(() => reopened, patience).toEqual(['unsupervised', 'renamed']);
+  await rotation.stop();
+});
+
+test('a failed copy, for example on a full disk, does not delete older log files', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'gantry-rotation-'));
+  const path = join(directory, 'log');
+  writeFileSync(`${path}.1`, 'older');
+  try {
+    await expect(rotateLog({ logRotation: 'truncate' } as Runtime, 'cid', path)).rejects.toThrow('ENOENT');
+    expect(readdirSync(directory)).toEqual(['log.1']);
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+});
+
+test('an oversized log is trimmed after its container exits, and an open reader still gets all of it', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'gantry-rotation-'));
+  const entry = (text: string): string => `2030-01-01T00:00:01.0+00:00 stdout F ${text}\n`;
+  const ended = { state: 'ended', termination: { cid: 'c' } } as ContainerLife;
+  const known = record(task(), {}, { life: ended, starts: 1 });
+  const path = logPaths(directory, known.uid, known.containers[0]?.name ?? '').current(0);
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, Array.from({ length: 10_000 }, (_, line) => entry(`${line}`)).join(''));
+  const reading = readLog({ files: [path], format: 'k8s-file', isLive: () => false }, {});
+  const first = String((await reading.next()).value);
+  const runtime = { logRotation: 'reopen' } as Runtime;
+  const options = { runtime, records: () => [known], logDirectory: directory, logger: silentLogger };
+  const rotation = logRotation({ ...options, maxBytes: 1000 }).start();
+  try {
+    await expect.poll(() => statSync(path).size, patience).toBeLessThanOrEqual(5000);
+    expect(readFileSync(path, 'utf8')).toMatch(/^2030.* 9\d+\n/);
+    let rest = '';
+    for await (const text of reading) rest += text;
+    expect(first + rest).toBe(Array.from({ length: 10_000 }, (_, line) => `${line}\n`).join(''));
+  } finally {
+    await rotation.stop();
+    rmSync(directory, { recursive: true });
+  }
+});

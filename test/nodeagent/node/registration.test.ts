@@ -1,0 +1,113 @@
+/** Tests node registration, including labels that the node may not change and deleted nodes. */
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { Node } from '../../../api/kinds/resources.ts';
+import { hasReason } from '../../../api/meta/api-error.ts';
+import type { Client } from '../../../client/client.ts';
+import { type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
+import { silentLogger } from '../../../lib/logger.ts';
+import { nodeInfo } from '../../../nodeagent/node/machine.ts';
+import { Registration } from '../../../nodeagent/node/registration.ts';
+
+const key = { name: 'n1' };
+
+let cluster: TestCluster;
+let registration: Registration;
+
+beforeEach(async () => {
+  cluster = await testCluster();
+});
+afterEach(async () => {
+  await registration.stop();
+  await cluster.stop();
+});
+
+async function start(client: Client = nodeClient()): Promise<void> {
+  registration = new Registration({
+    client,
+    identity: {
+      name: 'n1',
+      address: '127.0.0.1',
+      port: 1,
+      labels: { disk: 'ssd' },
+      allocatable: { cpu: '1' },
+      capacity: { cpu: '1' },
+      nodeInfo: await nodeInfo('oci'),
+      driver: 'oci',
+      driverReason: 'it works',
+    },
+    observe: async () => ({ conditions: [], images: [] }),
+    logger: silentLogger,
+    clock: cluster.clock,
+  });
+  registration.start();
+}
+
+function nodeClient(of = cluster): Client {
+  return of.clientAs({ name: 'system:node:n1', groups: ['system:nodes', 'system:authenticated'] });
+}
+
+async function node(of = cluster): Promise<Node | undefined> {
+  try {
+    return await of.client.get(Node, key);
+  } catch (error) {
+    if (hasReason(error, 'NotFound')) return undefined;
+    throw error;
+  }
+}
+
+const isReported = async (): Promise<boolean> => (await node())?.status?.capacity?.['cpu'] === '1';
+
+it('the agent reports its status even if the API server rejects labels that an operator changed', async () => {
+  await cluster.client.create(Node, {
+    metadata: { name: 'n1', labels: { disk: 'hdd' } },
+    spec: {},
+    status: {},
+  });
+  await start();
+  await cluster.until(isReported);
+  expect((await node())?.metadata.labels).toMatchObject({ disk: 'hdd' });
+});
+
+describe('a node that was deleted', () => {
+  beforeEach(async () => {
+    await start();
+    await cluster.until(isReported);
+    await cluster.client.delete(Node, key);
+    await cluster.clock.advance(60_000);
+  });
+
+  it('registers again only when its agent restarts', async () => {
+    expect(await node()).toBeUndefined();
+    await registration.stop();
+    await start();
+    await cluster.until(isReported);
+  });
+
+  it('reports its status again once its Node object is recreated', async () => {
+    await cluster.client.create(Node, { metadata: key, spec: { unschedulable: true }, status: {} });
+    await cluster.until(isReported);
+    expect((await node())?.spec.unschedulable).toBe(true);
+  });
+});
+
+it('a node that is missing from a restored store registers again', async () => {
+  const restored = await testCluster({ clock: cluster.clock });
+  let current = cluster;
+  const switching = new Proxy({} as Client, {
+    get: (_target, verb) => {
+      const client = nodeClient(current) as unknown as Record<
+        string | symbol,
+        (...call: unknown[]) => unknown
+      >;
+      return (...call: unknown[]) => client[verb]?.(...call);
+    },
+  });
+  await start(switching);
+  await cluster.until(isReported);
+  for (let at = 0; at < 20; at++) await cluster.client.create(Node, { metadata: { name: `other-${at}` } });
+  await cluster.clock.advance(20_000);
+  current = restored;
+  await cluster.server.close();
+  await restored.until(async () => (await node(restored))?.status?.capacity);
+  await restored.stop();
+});

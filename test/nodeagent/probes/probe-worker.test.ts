@@ -1,0 +1,132 @@
+import { afterEach, describe, expect, it } from 'vitest';
+import type { Probe } from '../../../api/kinds/tasks/task-probes.ts';
+import { VirtualClock } from '../../../lib/clock.ts';
+import { silentLogger } from '../../../lib/logger.ts';
+import { firstHealth } from '../../../nodeagent/probes/decide-probe.ts';
+import { ProbeWorker } from '../../../nodeagent/probes/probe-worker.ts';
+import { container } from '../../kit/nodeagent-objects.ts';
+
+const probe = (changes: Partial<Probe> = {}): Probe => ({
+  initialDelaySeconds: 0,
+  periodSeconds: 10,
+  timeoutSeconds: 1,
+  successThreshold: 1,
+  failureThreshold: 3,
+  tcpSocket: { port: 1 },
+  ...changes,
+});
+
+describe('ProbeWorker', () => {
+  const clock = new VirtualClock();
+  let worker: ProbeWorker | undefined;
+  afterEach(async () => {
+    await worker?.stop();
+    expect(clock.pendingTimers).toBe(0);
+  });
+
+  /** Starts a probe worker whose attempts return `answers` in order, repeating the last one. */
+  function watch(probes: Parameters<typeof container>[0], answers: (boolean | 'unknown')[]) {
+    const asked: number[] = [];
+    const failures: string[] = [];
+    const warnings: string[] = [];
+    const startMs = clock.now();
+    const spec = container(probes);
+    worker = new ProbeWorker({
+      container: spec,
+      health: firstHealth(spec),
+      startedAtMs: startMs,
+      attempt: async () => {
+        asked.push((clock.now() - startMs) / 1000);
+        const answer = (answers.length > 1 ? answers.shift() : answers[0]) ?? true;
+        return { good: answer === true, message: 'no', ...(answer === 'unknown' ? { isUnknown: true } : {}) };
+      },
+      onChange: () => {},
+      onFailure: (kind) => failures.push(kind),
+      onWarning: (kind) => warnings.push(kind),
+      clock,
+      logger: silentLogger,
+    }).start();
+    return { worker, asked, failures, warnings };
+  }
+
+  it('probes after the initial delay, then once per period', async () => {
+    const { asked } = watch({ livenessProbe: probe({ initialDelaySeconds: 3, periodSeconds: 5 }) }, [true]);
+    await clock.advance(14_000);
+    expect(asked).toEqual([3, 8, 13]);
+  });
+
+  it('reports a warning attached to a success, and still counts the success', async () => {
+    const { worker, failures, warnings } = watch({ readinessProbe: probe() }, [true]);
+    await clock.advance(0);
+    expect([failures, warnings, worker.health.ready]).toEqual([[], ['readiness'], true]);
+  });
+
+  it('reports a fatal failure at the liveness failure threshold, and stops probing', async () => {
+    const { worker, asked, failures } = watch({ livenessProbe: probe({ failureThreshold: 2 }) }, [
+      true,
+      false,
+    ]);
+    await clock.advance(15_000);
+    expect(worker.fatal).toBeUndefined();
+    await clock.advance(40_000);
+    expect(worker.fatal).toEqual({ kind: 'liveness', message: 'no' });
+    expect(asked).toEqual([0, 10, 20]);
+    expect(failures).toEqual(['liveness', 'liveness']);
+  });
+
+  it('does not count an attempt that the node could not run', async () => {
+    const { worker, failures, warnings } = watch({ livenessProbe: probe({ failureThreshold: 2 }) }, [
+      false,
+      'unknown',
+    ]);
+    await clock.advance(60_000);
+    expect(worker.fatal).toBeUndefined();
+    expect([failures.length, warnings.length]).toEqual([1, 6]);
+  });
+
+  it('waits exactly the initial delay even if the clock is changed', async () => {
+    const { asked } = watch({ livenessProbe: probe({ initialDelaySeconds: 30 }) }, [true]);
+    clock.jump(-3_600_000);
+    await clock.advance(29_000);
+    expect(asked).toEqual([]);
+    await clock.advance(1000);
+    expect(asked.length).toBe(1);
+    clock.jump(3_600_000);
+  });
+
+  it('tracks readiness changes and never treats them as fatal', async () => {
+    const { worker } = watch({ readinessProbe: probe({ failureThreshold: 1, periodSeconds: 1 }) }, [
+      false,
+      true,
+      false,
+    ]);
+    await clock.advance(500);
+    expect(worker.health.ready).toBe(false);
+    await clock.advance(1000);
+    expect(worker.health.ready).toBe(true);
+    await clock.advance(60_000);
+    expect(worker.health.ready).toBe(false);
+    expect(worker.fatal).toBeUndefined();
+  });
+
+  it('runs no other probe until the startup probe has passed', async () => {
+    const { worker, failures } = watch(
+      {
+        startupProbe: probe({ periodSeconds: 1, failureThreshold: 9 }),
+        livenessProbe: probe({ failureThreshold: 1 }),
+      },
+      [false, false, true],
+    );
+    await clock.advance(1500);
+    expect(worker.health.started).toBe(false);
+    await clock.advance(1000);
+    expect(worker.health).toEqual({ started: true, ready: true });
+    expect(failures).toEqual(['startup', 'startup']);
+  });
+
+  it('marks the container ready after the first successful readiness probe', async () => {
+    const { worker } = watch({ readinessProbe: probe() }, [true]);
+    await clock.advance(0);
+    expect(worker.health.ready).toBe(true);
+  });
+});
