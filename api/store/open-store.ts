@@ -58,7 +58,7 @@ export async function openStore(url: string, options: OpenStoreOptions): Promise
       return openEmbeddedStore(address.directory, options);
     }
     case 'etcd': {
-      const [{ EtcdStore }, { ContinuedStore }] = await Promise.all([
+      const [{ EtcdStore }, { MigratedStore }] = await Promise.all([
         import('./etcd-store.ts'),
         import('./migrated-store.ts'),
       ]);
@@ -66,7 +66,7 @@ export async function openStore(url: string, options: OpenStoreOptions): Promise
       const tls = tlsFiles && (await readTls(tlsFiles));
       const compactEverySeconds = defaultCompactEverySeconds;
       const store = new EtcdStore({ ...rest, ...options, compactEverySeconds, ...(tls ? { tls } : {}) });
-      return options.isMoveTarget ? store : new ContinuedStore(store);
+      return options.isMoveTarget ? store : new MigratedStore(store);
     }
   }
 }

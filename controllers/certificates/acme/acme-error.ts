@@ -10,7 +10,7 @@ export interface AcmeProblem {
 const namespace = 'urn:ietf:params:acme:error:';
 
 export class AcmeError extends Error {
-  override name = 'Refusal';
+  override name = 'AcmeError';
   /** The ACME error type, such as `rateLimited` or `badNonce`. Empty for errors that ACME does not define. */
   readonly kind: string;
   /** How long the server asks the client to wait before retrying. */
