@@ -114,7 +114,7 @@ describe('task bandwidth on a real cluster', () => {
   it('keeps a task pending if no node has enough, and why explains it', async () => {
     const resources = { requests: { 'gantry.dev/network-bandwidth': '40G' } };
     await cluster.gantry(['apply', '-f', '-'], { input: task('flood', 'true', resources) });
-    await eventually('it is told', async () => {
+    await eventually('gantry why reports the bandwidth request', async () => {
       const { stdout } = await cluster.gantry(['why', 'task/flood']);
       return stdout.includes('network-bandwidth') && stdout.includes('40G');
     });

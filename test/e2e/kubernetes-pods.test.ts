@@ -77,7 +77,7 @@ describe.each(binaries)('%s', (binary) => {
     expect(described).toMatch(/Ready +True/);
     expect(described).toMatch(/IPs:\n +IP: +[\d.]+/);
     // Events are written asynchronously and in no fixed order.
-    await eventually('its events are told', async () => {
+    await eventually('kubectl describe shows the events of the pod', async () => {
       const told = await kubectl.run('describe', 'pod', 'web');
       return /Normal +Scheduled/.test(told) && /Normal +Started/.test(told);
     });

@@ -49,7 +49,7 @@ it('a Mesos scheduler launches tasks, fails over, scales and tears down', async 
 
   const before = await pids();
   await first.lines.end();
-  await eventually('nobody listens', async () => !(await frameworks())[0]?.status.connected);
+  await eventually('the framework is disconnected', async () => !(await frameworks())[0]?.status.connected);
   const second = new Scheduler(1, metadata.uid);
   await second.lines.until(new RegExp(`heard: subscribed ${metadata.uid}`));
   // The existing tasks keep running, and one more starts because the client does not remember them.

@@ -59,7 +59,7 @@ it("a component's port stays reserved while the component restarts", async () =>
   signal(supervisor!, 'SIGSTOP');
   try {
     signal(parts['apiserver']!, 'SIGKILL');
-    await eventually('nobody listens', () => isPortFree(first.record.apiPort));
+    await eventually('the API port is free', () => isPortFree(first.record.apiPort));
     expect(await ports.tryReserve(first.record.apiPort)).toBe(false);
   } finally {
     ports.release();

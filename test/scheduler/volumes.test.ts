@@ -205,7 +205,7 @@ describe('a task with claims', () => {
     expect(free()).toBe(1024 ** 3);
   });
 
-  it('is told by gantry why that it would fit without a claim whose volume is on another node', () => {
+  it('would fit, according to gantry why, without a claim whose volume is on another node', () => {
     const task = taskOf('asked', { ...mounts('data'), nodeSelector: { 'kubernetes.io/hostname': 'n2' } });
     const claims = { claims: [claimOf('data')], volumes: [volumeOf('data', 'n1')], classes: [local] };
     const fork = new WhatIfCluster([nodeOf('n1', disk('6Gi')), nodeOf('n2', disk('6Gi'))], [], { claims });

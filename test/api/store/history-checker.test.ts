@@ -28,7 +28,7 @@ describe('the history checker', () => {
   test.each<[string, RecordedOperation[], StoreEvent[], string]>([
     ['an acknowledged write that is not there', good, [event(2, 'one')], 'not in the watch'],
     ['an event that comes twice', good, [...watched, event(3, 'two')], 'repeats'],
-    ['a write nobody made', good, [...watched, event(4, 'ghost')], 'nobody tried'],
+    ['a write that no client sent', good, [...watched, event(4, 'ghost')], 'nobody tried'],
     ['a stale read', change(2, { revision: 2, modRevision: 2, value: 'one' }), watched, 'had been returned'],
     ['a read of the wrong value', change(2, { value: 'one' }), watched, 'does not fit'],
     ['a write on a compare that did not hold', change(1, { modRevision: 0 }), watched, 'does not fit'],

@@ -55,7 +55,7 @@ describe.each(['oci', 'cri'] as const)('an executor of mesos-framework, driver %
     const limits = (): Promise<Task> =>
       node.until(
         'one',
-        'it has room',
+        'its memory limit is 192Mi',
         ({ status }) => status.containerStatuses?.[0]?.resources?.limits?.['memory'] === '192Mi',
       );
     await limits();

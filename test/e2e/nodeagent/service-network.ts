@@ -200,7 +200,7 @@ const lost = '02:00:00:00:00:99';
 await far('neighbour', 'replace', contested[1], 'dev', 'far', 'lladdr', lost, 'nud', 'stale');
 await answer({ isHeard: true });
 answers['own source'] = await ip('route', 'get', '2001:db8::211');
-await eventually('the neighbour is told', async () =>
+await eventually('the neighbour drops the stale MAC address', async () =>
   (await far('neighbour', 'show', contested[1])).includes(lost) ? undefined : true,
 );
 answers['known as'] = /lladdr (\S+)/.exec(await far('neighbour', 'show', contested[1]))?.[1] ?? 'nobody';

@@ -47,7 +47,7 @@ const hears = (words: string): Promise<true> =>
     return lines.includes(words) && lines.includes(`${words}, by IPv6`);
   });
 
-await eventually('somebody who listens', async () => {
+await eventually('the listener receives a message', async () => {
   await say(forger, 'as itself');
   return readFileSync(heard, 'utf8') !== '';
 });

@@ -13,13 +13,19 @@ describe('ACLs', () => {
   it.each([
     ['without rules', {}, 'foo', 'analytics', true],
     ['without rules, and not permissive', { permissive: false }, 'foo', 'analytics', false],
-    ['where foo alone may, foo', onlyFoo, 'foo', 'analytics', true],
-    ['where foo alone may, another', onlyFoo, 'bar', 'analytics', false],
-    ['where foo alone may, nobody', onlyFoo, undefined, 'analytics', false],
-    ['where foo alone may, another for another role', onlyFoo, 'bar', 'ads', true],
-    ['where foo may nothing else', onlyAnalytics, 'foo', 'ads', false],
-    ['where foo may nothing else, another', onlyAnalytics, 'bar', 'ads', true],
-    ['where anybody may', acls(rule({ type: 'ANY' }, { type: 'ANY' })), 'foo', 'ads', true],
+    ['allows foo a role reserved for foo', onlyFoo, 'foo', 'analytics', true],
+    ['denies bar a role reserved for foo', onlyFoo, 'bar', 'analytics', false],
+    ['denies an anonymous framework a role reserved for foo', onlyFoo, undefined, 'analytics', false],
+    ['allows bar a role that is not reserved', onlyFoo, 'bar', 'ads', true],
+    ['denies foo a second role if foo is limited to one', onlyAnalytics, 'foo', 'ads', false],
+    ['allows bar any role if only foo is limited', onlyAnalytics, 'bar', 'ads', true],
+    [
+      'allows any principal under an ANY rule',
+      acls(rule({ type: 'ANY' }, { type: 'ANY' })),
+      'foo',
+      'ads',
+      true,
+    ],
   ])('%s', (_case, given, principal, role, expected) => {
     expect(parseAcls(JSON.stringify(given))(principal, role)).toBe(expected);
   });

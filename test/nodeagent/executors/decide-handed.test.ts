@@ -120,7 +120,7 @@ describe('a task that runs in an executor', () => {
     ['by itself', {}, {}, 'TASK_FAILED', 'REASON_EXECUTOR_TERMINATED'],
     ['out of memory', {}, { reason: 'OOMKilled' }, 'TASK_FAILED', 'REASON_CONTAINER_LIMITATION_MEMORY'],
     [
-      'because it was told to',
+      'after a stop request',
       { stop: { sinceMs: 1, graceSeconds: 5 } },
       {},
       'TASK_LOST',

@@ -58,7 +58,7 @@ describe('userOf', () => {
 
   it.each<[string, (passwd: string) => void]>([
     ['a file of the node', (passwd) => symlinkSync('/etc/passwd', passwd)],
-    ['a pipe that nobody writes to', (passwd) => execFileSync('mkfifo', [passwd])],
+    ['a named pipe without a writer', (passwd) => execFileSync('mkfifo', [passwd])],
     ['a link to itself', (passwd) => symlinkSync('passwd', passwd)],
     ['larger than any list of users', (passwd) => writeFileSync(passwd, `${'\n'.repeat(2 ** 21)}root:x:0:0`)],
   ])('resolves no user name if /etc/passwd is %s', async (_what, make) => {

@@ -56,7 +56,7 @@ describe('a layer', () => {
     ['a block device', { path: 'disk', type: '4' }, /"disk" is a device/],
     ['a character device', { path: 'mem', type: '3' }, /"mem" is a device/],
     ['a sparse file', { type: 'S' }, /sparse file/],
-    ['a kind nobody knows', { type: 'Z' }, /unknown type/],
+    ['an unknown entry type', { type: 'Z' }, /unknown type/],
   ])('with %s is rejected', async (_case, header, problem) => {
     await expect(check(Buffer.concat([entry(header), end]))).rejects.toThrow(problem);
   });

@@ -332,7 +332,7 @@ describe('the agent refuses', () => {
     await open(other);
     expect((await refused(other)).status).toBe(429);
     first?.socket.terminate();
-    await eventually('there is room', async () => {
+    await eventually('the server accepts a new stream', async () => {
       const { stream } = await open(command(['true'])).catch(() => ({ stream: undefined }));
       return stream && (await outcome(stream)).code === 0;
     });

@@ -83,7 +83,7 @@ describe('a pool scales down', () => {
     ['a unit of a reservation', serviceOf('t', { reservation: 'night' })],
     ['a task too large for the others', serviceOf('t', { requests: { cpu: '2' } })],
     [
-      'a task that autoscalers are told to leave alone',
+      'a task with the do-not-disrupt annotation',
       {
         ...serviceOf('t'),
         metadata: { ...serviceOf('t').metadata, annotations: { 'karpenter.sh/do-not-disrupt': 'true' } },

@@ -264,7 +264,7 @@ it.each<[string, Record<string, string>, string | undefined]>([
     { cpu: '1' },
     "the task's label refers to reservation default/nihgt, which does not exist or holds no capacity",
   ],
-])('a task with the label %s that requests %j is told why no unit fits it', (name, requests, said) => {
+])('explains why no unit fits a task with the label %s that requests %j', (name, requests, said) => {
   const labelsOf = (reservation: string) => ({ 'gantry.dev/reservation': reservation });
   const { nodes, tasks } = objectsOf({
     nodes: { n1: small },

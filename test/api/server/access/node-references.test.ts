@@ -70,7 +70,7 @@ describe('node access to ConfigMaps and Secrets', () => {
     ['in another namespace', 'a', 'other', 'secrets', 'a-volume', 403],
     ['of a task that is over', 'a', 'default', 'secrets', 'over-volume', 403],
     ['that its task needs and is not there', 'a', 'default', 'secrets', 'nowhere-key', 404],
-    ['that is not there and nobody of its tasks needs', 'a', 'default', 'secrets', 'guessed', 403],
+    ['that does not exist and that none of its tasks uses', 'a', 'default', 'secrets', 'guessed', 403],
     ['by a node without tasks', 'c', 'default', 'configmaps', 'a-volume', 403],
   ])('reading an object %s', async (_what, node, namespace, plural, name, status) => {
     const answer = await server.get(core(namespace, plural, name), { user: nodeUser(node) });

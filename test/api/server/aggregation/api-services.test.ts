@@ -117,7 +117,7 @@ describe('an APIService', () => {
   });
 
   it('appears in every discovery format', async () => {
-    const { body } = await eventually('the group is told', async () => {
+    const { body } = await eventually('discovery lists the group', async () => {
       const answer = await server.get('/apis', discovery);
       return (
         answer.body.items.some(({ metadata }: { metadata: { name: string } }) => metadata.name === group) &&

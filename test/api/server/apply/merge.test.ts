@@ -165,7 +165,7 @@ describe('removing fields that a manager no longer applies', () => {
 
   test.each<[what: string, live: object, before: object, owned: object, result: object]>([
     ['takes a value', { replicas: 1, paused: true }, { replicas: 1 }, {}, { paused: true }],
-    ['leaves what somebody owns', { replicas: 1 }, { replicas: 1 }, { replicas: 1 }, { replicas: 1 }],
+    ['keeps a field that a manager owns', { replicas: 1 }, { replicas: 1 }, { replicas: 1 }, { replicas: 1 }],
     [
       'takes an item with all that is inside',
       { containers: [{ name: 'a', image: 'x' }, { name: 'b' }] },
@@ -174,7 +174,7 @@ describe('removing fields that a manager no longer applies', () => {
       { containers: names('b') },
     ],
     [
-      'leaves an item that somebody owns',
+      'keeps an item that a manager owns',
       { containers: [{ name: 'a', image: 'x' }] },
       { containers: [{ name: 'a', image: 'x' }] },
       { containers: names('a') },

@@ -70,7 +70,7 @@ describe('a single unusual request gets the expected status:', () => {
       head(['Connection: Upgrade, HTTP2-Settings', 'Upgrade: h2c', 'HTTP2-Settings: AA'], '/readyz'),
       200,
     ],
-    ['an expectation nobody can meet', post([close, 'Expect: 200-maybe', 'Content-Length: 2'], '{}'), 417],
+    ['an unsupported Expect header', post([close, 'Expect: 200-maybe', 'Content-Length: 2'], '{}'), 417],
   ])('%s', async (_name, bytes, status) => {
     expect(await server.answerTo(bytes)).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
   });

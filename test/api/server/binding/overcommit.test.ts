@@ -143,7 +143,7 @@ async function capacityViolations(store: Store, start: number): Promise<{ lent: 
       const lent = used['lent cpu'] ?? 0;
       if ((used['cpu'] ?? 0) > room['cpu']!) broken.push(`${revision}: ${metadata.name} is over-committed`);
       if (lent > (before.get(metadata.name) ?? 0) && lent > (room['lent cpu'] ?? 0))
-        broken.push(`${revision}: ${metadata.name} lent what it did not have`);
+        broken.push(`${revision}: ${metadata.name} allocated more reclaimed CPU than it had`);
       before.set(metadata.name, lent);
     }
   }

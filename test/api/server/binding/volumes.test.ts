@@ -107,7 +107,7 @@ describe('a claim', () => {
       'StorageClass "fast" does not provision one',
     ],
     ['of a node unable to provision local volumes', 'plain', {}, 'node plain, which has no volume directory'],
-    ['that names a volume nobody has', 'n1', { volumeName: 'kept' }, 'is waiting for volume kept'],
+    ['that names a nonexistent volume', 'n1', { volumeName: 'kept' }, 'is waiting for volume kept'],
   ] as const)('%s prevents its task from binding', async (_case, node, spec, message) => {
     const name = `c${message.length}`;
     if (spec) await server.post(claims, claimDraft(name, spec));

@@ -155,7 +155,7 @@ describe('a stream', () => {
     expect(audit).toMatchObject([{ ...begun, command: ['ls', '-l'] }]);
     expect(audit[0]?.stage).toBeUndefined();
     socket.close();
-    await eventually('the end is told', () => audit.length === 2);
+    await eventually('the audit log records the end of the stream', () => audit.length === 2);
     expect(audit[1]).toMatchObject({ ...begun, command: ['ls', '-l'], stage: 'ended' });
   });
 
@@ -336,10 +336,10 @@ describe('a response over a WebSocket', () => {
 
 describe('a stream is rejected with an HTTP error and a closed connection', () => {
   it.each<[string, string, number, Asking?]>([
-    ['to nobody', exec, 401, { as: 'nobody' }],
-    ['to controllers', exec, 403, { as: 'controllers' }],
-    ['to the node itself', exec, 403, { as: 'node' }],
-    ['to a page of another origin', exec, 403, { headers: { origin: 'https://evil.example' } }],
+    ['for an unauthenticated client', exec, 401, { as: 'nobody' }],
+    ['for the controllers', exec, 403, { as: 'controllers' }],
+    ['for the node itself', exec, 403, { as: 'node' }],
+    ['for a page of another origin', exec, 403, { headers: { origin: 'https://evil.example' } }],
     ['with impersonation', exec, 403, { headers: { 'impersonate-user': 'x' } }],
     ['without a command', `${tasks}/t1/exec`, 400],
     ['for another container', `${exec}&container=other`, 400],

@@ -165,7 +165,7 @@ describe('a strategic merge patch', () => {
 
   test.each<[string, object, RegExp]>([
     ['an unknown directive', { $patch: 'merge' }, /unknown directive \$patch/],
-    ['a directive nobody knows', { $remove: [] }, /unknown directive "\$remove"/],
+    ['an unknown directive key', { $remove: [] }, /unknown directive "\$remove"/],
     ['an item without its key', { list: [{ value: 1 }] }, /merge key name/],
     ['a text for an item', { list: ['a'] }, /items of list must be objects/],
     ['an unknown directive in an item', { list: [{ name: 'a', $patch: 'merge' }] }, /unknown directive/],

@@ -265,7 +265,7 @@ describe("a command's streams", () => {
     ]);
     expect(client.control(type.reset)).toHaveLength(1);
     channels.close(1011, 'the other side of the stream was lost');
-    await eventually('it is told', () => client.isEnded(error));
+    await eventually('the error stream is closed', () => client.isEnded(error));
     client.socket.end();
     await served;
     expect(JSON.parse(client.data(error))).toMatchObject({

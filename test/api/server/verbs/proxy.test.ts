@@ -115,7 +115,7 @@ describe('a request to a port of a task', () => {
   });
 
   it.each([
-    ['nobody listens', () => `${pods}/web:1/proxy/`, 503],
+    ['no process listens on the port', () => `${pods}/web:1/proxy/`, 503],
     ['there is no such port', () => `${pods}/web:other/proxy/`, 400],
     ['there is no such task', () => `${pods}/none/proxy/`, 404],
     ['there is no such service', () => `${services}/none/proxy/`, 404],

@@ -183,7 +183,7 @@ const key = (name: string): string => `/registry/core/configmaps/default/${name}
 it.each<[string, (cache: WatchCache) => void, number]>([
   ['lost an object', (cache) => cache.kind(configMaps).remove('default/a', cache.revision), 1],
   [
-    'has an object nobody wrote',
+    'has an object that is not in the store',
     (cache) => {
       const kv = {
         value: Buffer.from('{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"x"}}'),

@@ -70,7 +70,7 @@ it.each([
   expect([await get('shop'), await look()]).toEqual([200, []]);
   expect([await get('mill'), await look()]).toEqual([200, ['mill']]);
   expect((await plane.client.get(Job, metadata)).status.scale?.lastDemandTime).toBeDefined();
-  await eventually('nothing more is told', async () => (await look()).length === 0 || undefined);
+  await eventually('no further demand is reported', async () => (await look()).length === 0 || undefined);
 });
 
 it('a request counts as demand while it is open, even if the job does not exist', async () => {

@@ -145,7 +145,7 @@ describe('pod and namespace selectors', () => {
       ['mineClient', 'mineOther', 'otherFrontend', 'node'],
     ],
     [
-      'find all pods of all namespaces when they are empty, and nobody outside',
+      'find all pods of all namespaces when they are empty, and no external address',
       [{ namespaceSelector: {} }],
       ['frontend', 'client', 'mineClient', 'mineOther', 'otherFrontend', 'node'],
     ],

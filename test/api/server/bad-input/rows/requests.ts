@@ -91,7 +91,7 @@ export const requestRows: readonly Row[] = [
     'BadRequest',
     /continue/i,
   ],
-  ['a method nobody has', { method: 'PUT', path: jobs, body: job() }, 405, 'MethodNotAllowed', /PUT/],
+  ['an unsupported method', { method: 'PUT', path: jobs, body: job() }, 405, 'MethodNotAllowed', /PUT/],
   ['no credentials', { method: 'GET', anonymous: true }, 401, 'Unauthorized', /^Unauthorized$/],
   [
     'a wrong token',
@@ -111,7 +111,7 @@ export const requestRows: readonly Row[] = [
   get('capitals in the path', `${jobs}/KEPT`, /./, notFound),
   get('a name of 4 KiB', `${jobs}/${'a'.repeat(4096)}`, /./),
   get('a path of 100 segments', `/apis${'/a'.repeat(100)}`, /./, notFound),
-  get('a subresource nobody has', `${jobs}/kept/__proto__`, /./, notFound),
+  get('a subresource named __proto__', `${jobs}/kept/__proto__`, /./, notFound),
   get('a namespace named like a method', '/api/v1/namespaces/constructor/secrets/x', /./, notFound),
   selector('(((', '((('),
   selector('that ends early', 'a in (b'),
@@ -130,7 +130,7 @@ export const requestRows: readonly Row[] = [
   get('a limit past all numbers', `${jobs}?limit=99999999999999999999`, /limit/),
   get('a timeout that is no number', `${jobs}?watch=true&timeoutSeconds=1e3`, /timeoutSeconds/),
   get(
-    'a match nobody knows',
+    'an unknown resourceVersionMatch',
     `${jobs}?resourceVersionMatch=Maybe&resourceVersion=1`,
     /resourceVersionMatch/,
     [422, 'Invalid'],
@@ -153,7 +153,7 @@ export const requestRows: readonly Row[] = [
   ]),
   ['a dry run of some sort', { path: `${jobs}?dryRun=Some`, body: job() }, 400, 'BadRequest', /dryRun/],
   [
-    'a validation nobody knows',
+    'an unknown fieldValidation',
     { path: `${jobs}?fieldValidation=Maybe`, body: job() },
     400,
     'BadRequest',
@@ -181,7 +181,7 @@ export const requestRows: readonly Row[] = [
     /gracePeriodSeconds/,
   ],
   [
-    'a policy nobody knows',
+    'an unknown propagationPolicy',
     { method: 'DELETE', path: `${jobs}/kept`, body: '{"propagationPolicy":"All"}' },
     400,
     'BadRequest',
