@@ -78,7 +78,7 @@ export const administrationRows: readonly CommandRow[] = [
   {
     name: 'certificate root',
     summary:
-      "print the root certificate of the cluster's ingress CA, for browsers and other clients to trust",
+      "print the root certificate of the cluster's ingress CA; install it in browsers and other clients so that they trust the cluster's ingress certificates",
     examples: '  gantry certificate root > root.crt\n  curl --cacert root.crt https://shop.example/',
     load: async () => (await import('./commands/certificate.ts')).root,
   },
@@ -140,7 +140,7 @@ export const administrationRows: readonly CommandRow[] = [
     name: 'kubeconfig',
     arguments: '[user]',
     summary:
-      'print a kubeconfig with a client certificate for a user; without a user, print one for gantry login',
+      'print a kubeconfig with a client certificate for a user; if no user is given, print one without credentials, for use with gantry login',
     flags: [
       {
         flags: '--group <name>',

@@ -52,5 +52,5 @@ export const ignoreNotFound: CommandFlag = {
 export const profile: CommandFlag = {
   flags: '--profile <name|file>',
   description:
-    "scheduling profile to use instead of the scheduler's current one, such as 'spread' or ours.yaml",
+    "scheduling profile to use instead of the scheduler's current one: a built-in name such as 'spread', or a YAML file",
 };

@@ -270,7 +270,7 @@ const writeRows: readonly CommandRow[] = [
           'patch type: merge (replaces lists), strategic or json (default: merge, but list items are merged by name)',
         choices: ['merge', 'strategic', 'json'],
       },
-      { flags: '--subresource <name>', description: 'subresource to patch: status or scale' },
+      { flags: '--subresource <name>', description: 'subresource to patch: status, scale or resize' },
       dryRun,
       output,
     ],

@@ -62,13 +62,13 @@ export const localClusterRows: readonly CommandRow[] = [
       {
         flags: '--scheduler <name=profile>',
         description:
-          "run an additional scheduler, or give 'default-scheduler' another profile (spread, ours.yaml); may be repeated",
+          "run an additional scheduler with a profile (a built-in name such as spread, or a YAML file), or change the profile of 'default-scheduler'; may be repeated",
         repeatable: true,
       },
       {
         flags: '--mount <directory>',
         description:
-          'mount this host directory at the same path in tasks without an image, read-only or, as DIR:rw, writable; may be repeated',
+          'mount this host directory at the same path in tasks that have no image; read-only unless written as DIR:rw; may be repeated',
         repeatable: true,
       },
       {

@@ -51,12 +51,13 @@ export const schedulingRows: readonly CommandRow[] = [
       { flags: '--no-ends', description: 'let tasks run forever, to see how many fit' },
       {
         flags: '--recording <file>',
-        description: "replay a scheduler's recording, and show the tasks that would be placed differently",
+        description:
+          'replay a file that the scheduler recorded, and show the tasks that would now be placed differently',
       },
       {
         flags: '--compaction [trials]',
         description:
-          'also find the minimum number of nodes that fits the tasks, in this many trials (default 11)',
+          'also find the minimum number of nodes that can hold the tasks, using this many trials (default 11)',
       },
       {
         flags: '--policies',
@@ -84,7 +85,7 @@ export const schedulingRows: readonly CommandRow[] = [
       {
         flags: '--hours <n>',
         description:
-          'with --policies or --live, hours of synthetic load (default 6), or the last hours of the trace to use',
+          'with --policies or --live, how many hours of synthetic load to generate (default 6), or how many hours to use from the end of the trace',
       },
       {
         flags: '--cores <n>',

@@ -16,7 +16,7 @@ export function boundLogs(
   { clock, logger }: { clock: Clock; logger: Logger },
 ): Loop {
   return new Loop({
-    name: 'bound component logs',
+    name: 'component log rotation',
     step: async () => {
       for (const file of files()) await boundLog(file, maxLogBytes);
     },

@@ -102,7 +102,7 @@ function quorumRow(members: readonly MemberReport[]): Row {
   const spare = healthy - (Math.floor(voters.length / 2) + 1);
   const [part, count] = ['etcd quorum', `${healthy} of ${voters.length} voting members healthy`];
   if (spare < 0)
-    return { part, isWell: false, words: `lost, ${count}: start the other members; ${recoveryAdvice}` };
+    return { part, isWell: false, words: `lost, ${count}: start the other etcd members; ${recoveryAdvice}` };
   const tolerance =
     spare === 0 ? 'cannot tolerate a failure' : `tolerates ${spare} failure${spare > 1 ? 's' : ''}`;
   // A single server never tolerates a failure, so it gets no warning.

@@ -143,7 +143,7 @@ export async function waitForJobs(
       const names = [...waiting].join(', ');
       throw new ApiError(
         'Timeout',
-        `not available within ${timeoutMs / 1000} s: ${names}; see 'gantry describe job ${[...waiting][0]}'`,
+        `these jobs were not available within ${timeoutMs / 1000} s: ${names}; see 'gantry describe job ${[...waiting][0]}'`,
       );
     }
     await sleep(clock, 50);

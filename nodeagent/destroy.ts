@@ -77,7 +77,10 @@ async function destroyEngine({
 
 async function recordStop(rootDirectory: string): Promise<void> {
   const records = new TaskRecords(rootDirectory, silentLogger);
-  const lost = { reason: 'StoppedWithCluster', message: 'stopped with the cluster' } as const;
+  const lost = {
+    reason: 'StoppedWithCluster',
+    message: 'the container was stopped because the cluster was stopped',
+  } as const;
   for (const record of await records.load()) if (!record.cleaned) await records.save({ ...record, lost });
 }
 

@@ -197,7 +197,7 @@ const rows = {
     '--shared-gpus <kind,…>',
     read.list,
     '',
-    'CDI device kinds of which tasks may request a fraction, such as nvidia.com/gpu',
+    'CDI device kinds that tasks may share by requesting a fraction of a device, such as nvidia.com/gpu',
   ),
 
   cell: flag(
@@ -284,7 +284,7 @@ const rows = {
     '--lending-half-life-seconds <n>',
     read.wholeNumber,
     '300',
-    "time after which half of a task's unused resource request becomes available for overcommit",
+    'half-life for reclaiming resources: after this time, half of what a task requests but does not use becomes available for overcommit',
   ),
   lendingEndsPerDay: flag(
     '--lending-ends-per-day <n>',

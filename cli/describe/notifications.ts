@@ -20,6 +20,6 @@ function outcome({ state, attempts = 0, lastAttemptTime, error }: Notification, 
   const last = lastAttemptTime === undefined ? '' : ` ${age(lastAttemptTime, nowMs)} ago`;
   if (state === 'Sent') return `sent${last}${error === undefined ? '' : `, but ${error}`}`;
   if (attempts === 0) return state === 'GivenUp' ? `abandoned: ${error}` : 'about to be sent';
-  const tries = attempts === 1 ? `tried${last}` : `tried ${attempts} times, last${last}`;
+  const tries = attempts === 1 ? `tried${last}` : `tried ${attempts} times, most recently${last}`;
   return `${state === 'GivenUp' ? 'abandoned' : 'not sent yet'}, ${tries}: ${error}`;
 }

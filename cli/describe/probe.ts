@@ -55,6 +55,6 @@ function asOf({ spec, status }: Probe, nowMs: number): string | undefined {
   const written = timestampWithAge(status.lastProbeTime, nowMs);
   return (
     written &&
-    `${written}; probed every ${spec.periodSeconds}s, recorded once a minute or when the state changes`
+    `${written}; the probe runs every ${spec.periodSeconds}s, but its status is written only once a minute or when the state changes`
   );
 }

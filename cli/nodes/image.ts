@@ -152,7 +152,8 @@ async function imageStores(
     wanted.length > 0
       ? nodes.filter(({ metadata }) => wanted.includes(metadata.name))
       : readyAgentNodes(nodes, context);
-  if (chosen.length === 0) throw new ApiError('NotFound', 'the cluster has no nodes with images');
+  if (chosen.length === 0)
+    throw new ApiError('NotFound', 'the cluster has no ready nodes that can store images');
   const stores = new Map<string, ImageStore>();
   for (const node of chosen) {
     const answer = await requestJson(session, [node], { method: 'GET', path: '/images' });

@@ -12,7 +12,8 @@ export const moveFlags: readonly CommandFlag[] = [
   },
   {
     flags: '--allow-gaps',
-    description: 'rebalance: also move tasks of services that cannot surge, within their disruption budgets',
+    description:
+      'rebalance: also move tasks of services that cannot start a replacement first; disruption budgets are still respected',
   },
 ];
 
@@ -20,7 +21,7 @@ const drainFlags: readonly CommandFlag[] = [
   {
     flags: '--deadline <duration>',
     description:
-      "total time for the drain, divided among the priority bands; tasks that remain after their band's share are deleted",
+      "total time for the drain, divided among the priority bands; tasks that are still running when their band's time is up are deleted",
   },
   { flags: '--timeout <duration>', description: 'give up after this time; the nodes stay cordoned' },
   { flags: '--force', description: 'also evict tasks that no controller would replace' },

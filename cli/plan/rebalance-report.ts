@@ -47,7 +47,7 @@ export function rebalanceResultText({ moved, failed, held }: RebalanceResult, go
 function summary(count: number, { objectives, atMost }: Goals, someStay: boolean): string {
   const aims = objectives.join(', ');
   if (count === 0 && !someStay) return `no beneficial moves found (${aims})`;
-  const more = count >= atMost ? '; more may follow' : '';
+  const more = count >= atMost ? '; the --moves limit was reached, so more moves may be possible' : '';
   return `${count} ${count === 1 ? 'move' : 'moves'} (${aims})${more}`;
 }
 

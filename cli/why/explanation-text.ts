@@ -58,8 +58,8 @@ function reservationText(explanation: ReservationExplanation): string {
   const { reservation, reason, message, placed, units, tasks, earliest } = explanation;
   return [
     `reservation ${reservation} is ${reason}${message ? `: ${message}` : ''}\n`,
-    `  units placed: ${placed} of ${units}; tasks in them: ${tasks}\n`,
-    earliest === undefined ? '' : `  all units could be placed at ${earliest}\n`,
+    `  placeholder tasks placed: ${placed} of ${units}; tasks using the reservation: ${tasks}\n`,
+    earliest === undefined ? '' : `  all placeholder tasks could be placed at ${earliest}\n`,
   ].join('');
 }
 

@@ -48,7 +48,7 @@ export async function rotateTokenKeys(context: RotationContext, graceMs: number)
     return patchTokenSecrets(context, { token: null });
   });
   for (const secret of secrets) output.out(`Secret ${secret} has a new token; copy it to where it is used\n`);
-  await steps.run('programs read their tokens', () => sleep(clock, graceMs));
+  await steps.run('wait for programs to reload their tokens', () => sleep(clock, graceMs));
   await steps.run('servers retire the old keys', () => enter('Retire', servers));
   output.out(
     `the service account keys are rotated after ${steps.elapsedSeconds} s; older tokens are refused\n`,

@@ -88,7 +88,7 @@ export async function recoverQuorum(machine: MachineRecord, context: MachineCont
     note(copy);
     return { copy, lost };
   });
-  await steps.run('make this the only member', () => forceNewCluster(machine, recovery, context));
+  await steps.run('make this server the only etcd member', () => forceNewCluster(machine, recovery, context));
   return recovery;
 }
 

@@ -114,7 +114,7 @@ const fitsMap = (path: string): boolean => path.length <= maxPathLength;
 function takenMessage(site: string, { ingress, host }: Pick<HostClaim, 'ingress' | 'host'>): string {
   const what = site === anySite ? 'the catch-all host (rules without a host)' : `host ${site}`;
   return host === site
-    ? `${what}: Ingress ${keyOf(ingress)} claimed it first, so only its namespace can use it`
+    ? `${what}: Ingress ${keyOf(ingress)} claimed it first, so only Ingresses in the same namespace can use it`
     : `${what}: Ingress ${keyOf(ingress)} claimed ${host} first; its owner can allow this namespace with the annotation ${shareWildcardAnnotation}`;
 }
 

@@ -44,7 +44,7 @@ function provisioned(max: number, summary: PoolSummary): NewCondition {
   if (lacking > 0 && machines.length >= max)
     return isNot(
       'AtMost',
-      `cannot add ${lacking} more: the pool is at its maximum size (${max}), counting machines that are not yet deprovisioned`,
+      `cannot add ${lacking} more ${lacking === 1 ? 'machine' : 'machines'}: the pool is at its maximum size (${max}), counting machines that are not yet deprovisioned`,
     );
   return {
     type: 'Provisioned',

@@ -114,7 +114,7 @@ function withQueue(acceptance: Acceptance, units: readonly Task[]): Acceptance {
   const waiting = units.filter(waitsForQueue);
   const queue = waiting[0]?.metadata.labels?.[queueLabel];
   if (queue === undefined) return acceptance;
-  const message = `queue ${JSON.stringify(queue)} has not admitted ${waiting.length} of its units; 'gantry get queues' shows the limit and the usage`;
+  const message = `queue ${JSON.stringify(queue)} has not admitted ${waiting.length} of the reservation's placeholder tasks; 'gantry get queues' shows the limit and the usage`;
   return { ...acceptance, isAccepted: false, reason: 'Waiting', message, earliestMs: undefined };
 }
 
@@ -127,7 +127,7 @@ export function withRefusal(
   { reservation, nowMs }: Pick<ReservationView, 'reservation' | 'nowMs'>,
   refusal: string,
 ): ReservationDecision {
-  const message = `cannot create a unit: ${refusal}`;
+  const message = `cannot create a placeholder task: ${refusal}`;
   const condition = { type: acceptedCondition, status: 'False', reason: 'NotAllowed', message } as const;
   return {
     ...decision,
@@ -159,38 +159,38 @@ function evaluate(
   const from = isEarly ? timestamp(window.fromMs) : undefined;
   if (placed === count)
     return from === undefined
-      ? { isAccepted: true, reason: 'Kept', message: 'capacity is reserved for all units' }
+      ? { isAccepted: true, reason: 'Kept', message: 'all requested capacity is reserved' }
       : {
           isAccepted: true,
           reason: 'Planned',
-          message: `capacity is reserved for all units; the reservation starts at ${from}`,
+          message: `all requested capacity is reserved; the reservation starts at ${from}`,
         };
   const atMs = Math.max(window.fromMs, nowMs);
   const { count: fitting, standing, most, lack, earliestMs, pools } = forecastAt(atMs);
   if (most < count) {
-    const message = `even an empty cluster${pools.length > 0 ? ' with all node pools at maximum size' : ''} has capacity for only ${most} of ${count} units${lack === undefined ? '' : `: ${lack}`}`;
+    const message = `even an empty cluster${pools.length > 0 ? ' with all node pools at maximum size' : ''} has capacity for only ${most} of ${count} placeholder tasks${lack === undefined ? '' : `: ${lack}`}`;
     return { isAccepted: false, reason: 'TooLarge', message };
   }
   const when =
     earliestMs === undefined
-      ? 'there is no known time at which all units fit'
-      : `all units fit from ${timestamp(earliestMs)}`;
+      ? 'there is no known time at which all placeholder tasks fit'
+      : `all placeholder tasks fit from ${timestamp(earliestMs)}`;
   if (from !== undefined) {
     if (isNew && fitting < count) {
-      const message = `there will be capacity for only ${fitting} of ${count} units at ${from}; ${when}`;
+      const message = `there will be capacity for only ${fitting} of ${count} placeholder tasks at ${from}; ${when}`;
       return { isAccepted: false, reason: 'NoRoom', message, earliestMs };
     }
     const arrivalMs = Math.max(0, ...pools.map((pool) => durationMs(pool.spec.arrivesWithin) ?? 0));
     const untilMs = window.fromMs - leadMs - arrivalMs;
     if (standing < count && pools.length > 0 && untilMs > nowMs) {
-      const message = `${placed} of ${count} units are placed; machines for the others will be provisioned at ${timestamp(untilMs)}`;
+      const message = `${placed} of ${count} placeholder tasks are placed; machines for the others will be provisioned at ${timestamp(untilMs)}`;
       return { isAccepted: true, reason: 'Planned', message, deferred: { meanwhile: standing, untilMs } };
     }
-    const message = `${placed} of ${count} units are placed; the others will be placed by ${from}`;
+    const message = `${placed} of ${count} placeholder tasks are placed; the others will be placed by ${from}`;
     return { isAccepted: true, reason: 'Planned', message };
   }
   const why = units.find(({ spec: { nodeName } }) => nodeName === undefined)?.status.pending?.message;
-  const message = `${placed} of ${count} units are placed${why === undefined ? '' : `; the next unit is pending: ${why}`}`;
+  const message = `${placed} of ${count} placeholder tasks are placed${why === undefined ? '' : `; the next one is pending: ${why}`}`;
   if (fitting >= count) return { isAccepted: false, reason: 'Waiting', message };
   return { isAccepted: false, reason: 'Waiting', message: `${message}; ${when}`, earliestMs };
 }

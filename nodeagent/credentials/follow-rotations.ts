@@ -58,7 +58,10 @@ export function followCaRotation(follower: NodeFollower, { caFile, certificates 
       if (isTrustedBy(await readFile(files.certificate, 'utf8'), root)) continue;
       const issued = await requestCertificate(client, wanted, { clock, signal });
       if (!isTrustedBy(issued.certPem, root))
-        throw new ApiError('Conflict', 'the controller leader still signs certificates with the previous CA');
+        throw new ApiError(
+          'Conflict',
+          'the leading controller manager still signs certificates with the previous CA',
+        );
       await replaceIdentity(files, issued);
     }
     if (rotation.phase === 'Finish') await trustOnly(caFile, root);

@@ -37,7 +37,7 @@ export const fetchHook: StartHook = async (start) => {
   spec.args = [`${place}/node`, `${place}/programs/${program}`, ...words];
   if (name !== fetchName || !words.includes('--cache')) return undefined;
   const cache = await node.fetchCaches?.open(record.task).catch((error: unknown) => {
-    const message = `${fetchName} downloads without the node's cache: ${messageOf(error)}`;
+    const message = `the node's download cache is unavailable, so ${fetchName} runs without it: ${messageOf(error)}`;
     start.onEvent('Warning', 'FetchCacheUnavailable', message);
   });
   if (!cache) return undefined;

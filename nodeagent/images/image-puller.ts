@@ -250,7 +250,7 @@ export function backoffMs(failures: number): number {
 }
 
 function notReference(image: string): string {
-  return `${JSON.stringify(image)} is not an image reference such as busybox, registry.example/app:1.2 or app@sha256:…`;
+  return `${JSON.stringify(image)} is not a valid image reference; expected a name such as busybox, registry.example/app:1.2 or app@sha256:…`;
 }
 
 function neverMessage(normal: string, here: ReadyImage | undefined): string {

@@ -56,7 +56,7 @@ export async function untilServed(client: Client, resource: ApiResource, clock: 
     if (clock.monotonicMs() >= giveUpMs)
       throw new ApiError(
         'Timeout',
-        `${resource.kind} of ${resource.apiVersion} is not served after ${servedTimeoutMs / 1000} s`,
+        `the API server did not start serving ${resource.kind} (${resource.apiVersion}) within ${servedTimeoutMs / 1000} s`,
       );
     await sleep(clock, pollMs);
   }

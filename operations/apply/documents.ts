@@ -165,7 +165,7 @@ export function plainValue({ document, source }: Pick<SourceDocument, 'document'
     const message =
       error instanceof ReferenceError
         ? `aliases are expanded too often (more than ${maxAliasCount} times)`
-        : 'an alias contains itself, or it is nested too deeply';
+        : 'a YAML alias refers to itself, or the document is nested too deeply';
     throw errorAt(place, message);
   }
 }

@@ -77,7 +77,7 @@ function desiredObject(
   if (options.namespace !== undefined && metadata.namespace && metadata.namespace !== options.namespace) {
     throw errorAt(
       manifest.place('metadata.namespace'),
-      `the namespace is "${metadata.namespace}" here, but "${options.namespace}" on the command line (-n)`,
+      `the manifest specifies namespace "${metadata.namespace}", but -n specifies "${options.namespace}"`,
     );
   }
   const object = {

@@ -31,7 +31,7 @@ export async function scaleObject(
     if (there !== current)
       throw new ApiError(
         'Conflict',
-        `${shownName(resource, key.name)} has ${there} replicas, not ${current}`,
+        `${shownName(resource, key.name)} has ${there} replicas, not the expected ${current}`,
       );
     precondition = { metadata: { resourceVersion: live.metadata.resourceVersion } };
   }

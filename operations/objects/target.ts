@@ -22,7 +22,9 @@ export async function parseTargets(args: readonly string[], discovery: Discovery
     throw new UsageError('specify which resources: a type (jobs), TYPE NAME or TYPE/NAME');
   if (args.every((arg) => arg.includes('/'))) return pairs(args, discovery);
   if (first.includes('/'))
-    throw new UsageError('name objects as TYPE NAME… or as TYPE/NAME…, not both in one command');
+    throw new UsageError(
+      'specify objects either as TYPE NAME… or as TYPE/NAME…; the two forms cannot be mixed',
+    );
   for (const name of rest) checkName(name);
   const types = first.split(',').filter((word) => word !== '');
   const resources = (await Promise.all(types.map((word) => discovery.named(word)))).flat();

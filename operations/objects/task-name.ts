@@ -36,7 +36,7 @@ export interface ObjectReference {
   text: string;
 }
 
-const expectedForms = 'name a task, task/NAME, job/NAME, deploy/NAME or svc/NAME';
+const expectedForms = 'specify a task as NAME, task/NAME, job/NAME, deploy/NAME or svc/NAME';
 
 /**
  * Returns whether the kind is Task or Pod. A Pod is a view of a task, so kubectl users can write

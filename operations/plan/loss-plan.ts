@@ -185,6 +185,6 @@ function heldBack({ jobs, podBudgets }: ClusterSnapshot, ending: readonly Task[]
     const count = ending.filter(isOurs).length;
     if (count <= allowed) return [];
     const pace = allowed === 0 ? 'allows no evictions now' : `allows evicting ${allowed} at a time`;
-    return [`${name} has ${count} ${count === 1 ? 'task' : 'tasks'} there, and ${pace}`];
+    return [`${name} covers ${count} ${count === 1 ? 'task' : 'tasks'} on these nodes, and ${pace}`];
   });
 }

@@ -35,7 +35,7 @@ export function progressOf(
   const progressing = conditionOf(status.conditions, 'Progressing');
   if (progressing?.status === 'False') return { state: 'stuck', text: `is stuck: ${progressing.message}` };
   if (progressing?.reason === 'CanariesReady') {
-    const text = `${serviceText(job, nowMs)}; the others wait for gantry rollout promote job/${metadata.name}`;
+    const text = `${serviceText(job, nowMs)}; to update the remaining tasks, run gantry rollout promote job/${metadata.name}`;
     return { state: 'done', text };
   }
   const isSettled = progressing?.reason === 'NewTasksAvailable';

@@ -57,7 +57,7 @@ function whatStops(workload: Workload): string | undefined {
     return workload.spec.updateStrategy.type === 'OnDelete'
       ? 'its strategy is OnDelete: pods are replaced only when you delete them'
       : undefined;
-  if (workload.spec.paused) return `it is paused: gantry rollout resume deployment/${name}`;
+  if (workload.spec.paused) return `it is paused; to continue, run gantry rollout resume deployment/${name}`;
   const progressing = conditionOf(workload.status.conditions, 'Progressing');
   return progressing?.status === 'False' ? progressing.message : undefined;
 }

@@ -42,7 +42,7 @@ export class PendingMachines {
     // and its controller already pauses between attempts.
     const hasFailed = outage !== undefined && sinceMs.length > 0 && nowMs >= expected.restsUntilMs;
     if (!isLate && !hasFailed) return;
-    expected.late = `${sinceMs.length} did not join (${outage ?? 'timed out'}); backing off, and using this pool only for tasks that no other pool can run`;
+    expected.late = `${sinceMs.length} ${sinceMs.length === 1 ? 'machine' : 'machines'} did not join (${outage ?? 'timed out'}); backing off, and using this pool only for tasks that no other pool can run`;
     sinceMs.length = 0;
     expected.restsUntilMs = nowMs + Math.min(maxBackoffMs, initialBackoffMs * 2 ** expected.failures++);
   }

@@ -194,8 +194,12 @@ function reasonOf({
   late: string | undefined;
 }): string {
   return [
-    ...(fetched > 0 ? [`adding ${fetched} for unschedulable tasks`] : []),
-    ...(more > 0 ? [`adding ${more} to satisfy spec.min and spec.warm`] : []),
+    ...(fetched > 0
+      ? [`adding ${fetched} ${fetched === 1 ? 'machine' : 'machines'} for unschedulable tasks`]
+      : []),
+    ...(more > 0
+      ? [`adding ${more} ${more === 1 ? 'machine' : 'machines'} to satisfy spec.min and spec.warm`]
+      : []),
     ...(going > 0 ? [`removing ${going} unneeded ${going === 1 ? 'machine' : 'machines'}`] : []),
     ...(late === undefined ? [] : [late]),
   ].join('; ');

@@ -63,9 +63,9 @@ export function whyNoUnit({ tasks }: WhatIfCluster, task: Task): string | undefi
     .filter(([name, amount]) => name !== 'pods' && amount > (first.size[name] ?? 0))
     .map(
       ([name, amount]) =>
-        `${name} ${formatAmount(name, amount)} requested, ${formatAmount(name, first.size[name] ?? 0)} per unit`,
+        `${name} ${formatAmount(name, amount)} requested, ${formatAmount(name, first.size[name] ?? 0)} reserved per placeholder task`,
     );
   return beyond.length > 0
-    ? `the task requests more than one unit of reservation ${reservation} provides: ${beyond.join('; ')}`
-    : `no unit of reservation ${reservation} has enough free capacity for the task`;
+    ? `the task is larger than a single placeholder task of reservation ${reservation}: ${beyond.join('; ')}`
+    : `no placeholder task of reservation ${reservation} has enough unused capacity for the task`;
 }

@@ -313,7 +313,7 @@ describe('scale, label, patch, cordon', () => {
     await apply(job('web'));
     expect((await line.gantry('scale job web --replicas 5')).out).toBe('job/web scaled\n');
     expect((await line.gantry('scale jobs/web --replicas=4 --current-replicas=2')).err).toContain(
-      'has 5 replicas, not 2',
+      'has 5 replicas, not the expected 2',
     );
     expect((await line.gantry('scale job/web --replicas=4 --current-replicas=5')).code).toBe(0);
     expect((await line.gantry(['get', 'job', 'web', '-o', 'jsonpath={.spec.replicas}'])).out).toBe('4');

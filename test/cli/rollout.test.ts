@@ -117,7 +117,7 @@ test('rollout status exits when canaries are ready, and rollout promote continue
   const { code, out } = await line.gantry('rollout status job/web');
   expect({ code, out }).toMatchObject({
     code: 0,
-    out: expect.stringContaining('the others wait for gantry rollout promote job/web'),
+    out: expect.stringContaining('to update the remaining tasks, run gantry rollout promote job/web'),
   });
   const status = { type: 'merge', body: { status: { templateHash: 'abc' } } } as const;
   await line.cluster.client.patch(Job, key, status, { subresource: 'status' });

@@ -61,7 +61,9 @@ it('a task terminates gracefully with its cluster, and restarts with it without 
   for (const restarts of [1, 2, 3]) {
     await restart();
     await eventually('it runs again', async () => (await container())?.restartCount === restarts);
-    expect((await container())?.lastState?.terminated).toMatchObject({ message: 'stopped with the cluster' });
+    expect((await container())?.lastState?.terminated).toMatchObject({
+      message: 'the container was stopped because the cluster was stopped',
+    });
   }
   await eventually('its data is there', async () => (await log()) === `${'begun\nended\n'.repeat(3)}begun`);
   const { items } = await cluster.json<{ items: Event[] }>('get', 'events');

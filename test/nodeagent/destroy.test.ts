@@ -17,7 +17,9 @@ it('stopping a node records why its containers exited, for the next agent to rep
   const records = new TaskRecords(place.rootDirectory, silentLogger);
   await records.save(record(task(), {}, { life: { state: 'running', cid: 'c', pid: 1, startedAtMs: 0 } }));
   await destroyNode({ ...place, cgroupParent: `/gantry/destroy-${process.pid}/n1` });
-  expect(await records.load()).toMatchObject([{ lost: { message: 'stopped with the cluster' } }]);
+  expect(await records.load()).toMatchObject([
+    { lost: { message: 'the container was stopped because the cluster was stopped' } },
+  ]);
 });
 
 /**

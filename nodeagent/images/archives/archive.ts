@@ -82,7 +82,10 @@ function named(images: ArchivedImage[], name: string | undefined): ArchivedImage
 function valid(name: string): string {
   const normal = normalReference(name);
   if (normal !== undefined) return normal;
-  throw new ApiError('BadRequest', `${JSON.stringify(name)} is not an image reference such as busybox:1.36`);
+  throw new ApiError(
+    'BadRequest',
+    `${JSON.stringify(name)} is not a valid image reference; expected a name such as busybox:1.36`,
+  );
 }
 
 async function member(path: string, name: string): Promise<string | undefined> {

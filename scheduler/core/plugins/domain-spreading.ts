@@ -44,7 +44,7 @@ export const domainSpreading = {
     levels
       .map(({ topology, holders: { counts, most } }) => {
         const count = counts.get(topology.domainOf[slot]!) ?? 0;
-        return `${count} of the job's tasks in the same ${topology.key} (highest: ${most})`;
+        return `${count} of the job's tasks in the same ${topology.key} (highest in any domain: ${most})`;
       })
       .join('; '),
 

@@ -21,7 +21,7 @@ export const jobSpreading = {
   },
 
   explainScore: ({ counts, most }, _snapshot, slot) =>
-    `${counts.get(slot) ?? 0} of the job's tasks on this node (highest: ${most})`,
+    `${counts.get(slot) ?? 0} of the job's tasks on this node (highest on any node: ${most})`,
 
   scoreSlot: (holders, _snapshot, slot) => scoreAt(holders, slot),
 

@@ -74,7 +74,7 @@ describe('a reservation that starts immediately', () => {
   test('is rejected if it is larger than the cluster, and accepted once the cluster has grown', async () => {
     await reserve({ count: 3 });
     expect(messageOf(await untilReason('TooLarge'))).toBe(
-      'even an empty cluster has capacity for only 2 of 3 units',
+      'even an empty cluster has capacity for only 2 of 3 placeholder tasks',
     );
     await testCluster.createNode('n3');
     await untilReason('Kept');
@@ -186,7 +186,7 @@ describe('a reservation with a future start', () => {
     const from = inMs(600_000);
     await reserve({ count: 1, from });
     expect(messageOf(await untilReason('NoRoom'))).toBe(
-      `there will be capacity for only 0 of 1 units at ${from}; there is no known time at which all units fit`,
+      `there will be capacity for only 0 of 1 placeholder tasks at ${from}; there is no known time at which all placeholder tasks fit`,
     );
   });
 });
@@ -210,7 +210,7 @@ test("the earliest start takes the deadline of a task's job into account", async
 
 test.each([
   [{ resources: { cpu: '1', memroy: '1Gi' } }, 'no node has any memroy'],
-  [{ resources: { cpu: '5' } }, 'each unit must fit on one node, and the largest node has cpu 4'],
+  [{ resources: { cpu: '5' } }, 'each placeholder task must fit on one node, and the largest node has cpu 4'],
   [
     { nodeSelector: { disk: 'ssd' } },
     "no node matches the reservation's nodeSelector, affinity and tolerations",
@@ -218,7 +218,7 @@ test.each([
 ])('a reservation that fits on no node reports why: %j', async (spec, lack) => {
   await reserve(spec);
   expect(messageOf(await untilReason('TooLarge'))).toBe(
-    `even an empty cluster has capacity for only 0 of 1 units: ${lack}`,
+    `even an empty cluster has capacity for only 0 of 1 placeholder tasks: ${lack}`,
   );
 });
 
@@ -240,7 +240,9 @@ test('a reservation that needs a cordoned node reports it, and is placed as soon
 
 test('a reservation whose units are rejected reports why, and is placed once its spec is fixed', async () => {
   await reserve({ priorityClassName: 'urgent' });
-  expect(messageOf(await untilReason('NotAllowed'))).toMatch(/^cannot create a unit: .*no PriorityClass/);
+  expect(messageOf(await untilReason('NotAllowed'))).toMatch(
+    /^cannot create a placeholder task: .*no PriorityClass/,
+  );
   await testCluster.cluster.client.patch(Reservation, key, { type: 'merge', body: { spec: production } });
   await untilReason('Kept');
 });
@@ -272,7 +274,7 @@ describe('a reservation in a cluster with a node pool', () => {
   test("is TooLarge if it exceeds the pool's maximum size", async () => {
     await reserve({ count: 5 });
     expect(messageOf(await untilReason('TooLarge'))).toBe(
-      'even an empty cluster with all node pools at maximum size has capacity for only 4 of 5 units',
+      'even an empty cluster with all node pools at maximum size has capacity for only 4 of 5 placeholder tasks',
     );
   });
 
@@ -284,7 +286,7 @@ describe('a reservation in a cluster with a node pool', () => {
     const planned = await untilReason('Planned');
     const fetchMs = Date.parse(planned.status.from ?? '') - 360_000;
     expect(messageOf(planned)).toBe(
-      `2 of 3 units are placed; machines for the others will be provisioned at ${timestamp(fetchMs)}`,
+      `2 of 3 placeholder tasks are placed; machines for the others will be provisioned at ${timestamp(fetchMs)}`,
     );
     await clock.advance(fetchMs - clock.now() - 5000);
     expect(await units()).toHaveLength(2);

@@ -70,7 +70,10 @@ describe('taskStatus', () => {
   });
 
   it('reports a task that stopped with its cluster and is not restarted as disrupted', () => {
-    const stopped = { reason: 'StoppedWithCluster', message: 'stopped with the cluster' };
+    const stopped = {
+      reason: 'StoppedWithCluster',
+      message: 'the container was stopped because the cluster was stopped',
+    };
     const end = termination({ exitCode: 255, ...stopped, isInterruption: true });
     const status = statusWith({ state: 'ended', termination: end });
     expect(status).toMatchObject({ phase: 'Failed', ...stopped });

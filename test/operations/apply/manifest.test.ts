@@ -154,7 +154,7 @@ describe('manifests', () => {
       `${job}extra: *nothing\n`,
       'a.yaml:14:8: anchor &nothing is not defined before this alias',
     ],
-    ['an alias that contains itself', `${job}extra: &a [*a]\n`, 'a.yaml:1:1: an alias contains itself'],
+    ['an alias that contains itself', `${job}extra: &a [*a]\n`, 'a.yaml:1:1: a YAML alias refers to itself'],
     ['a list as key', `${job}? [a, b]\n: c\n`, 'a.yaml:14:3: a key must be a string'],
     ['infinity', `${job}extra: .inf\n`, 'a.yaml:14:8: is not a finite number'],
     ['text', 'hello\n', 'a.yaml:1:1: expected an object'],

@@ -35,7 +35,7 @@ it('an unschedulable task scales its pool up, and an idle machine is removed', a
   cell.startScheduler();
   await createPool('big');
   await cell.createTask('waits', { requests: { cpu: '3' }, priority: 100_000 });
-  await statusBecomes('big', { wanted: 1, reason: 'adding 1 for unschedulable tasks' });
+  await statusBecomes('big', { wanted: 1, reason: 'adding 1 machine for unschedulable tasks' });
   await cell.cluster.until(async () => {
     const { items } = await cell.cluster.client.list(Event);
     return items.some(({ message }) => message === 'waiting for a new machine from node pool "big"');

@@ -253,11 +253,15 @@ describe('a task that is blocked by a reservation', () => {
 
 it.each<[string, Record<string, string>, string | undefined]>([
   ['night', { cpu: '500m' }, undefined],
-  ['night', { cpu: '2' }, 'no unit of reservation default/night has enough free capacity for the task'],
+  [
+    'night',
+    { cpu: '2' },
+    'no placeholder task of reservation default/night has enough unused capacity for the task',
+  ],
   [
     'night',
     { cpu: '1', memory: '1Gi' },
-    'the task requests more than one unit of reservation default/night provides: memory 1Gi requested, 0 per unit',
+    'the task is larger than a single placeholder task of reservation default/night: memory 1Gi requested, 0 reserved per placeholder task',
   ],
   [
     'nihgt',

@@ -58,9 +58,17 @@ describe('score explanations', () => {
       ?.scores.find((score) => score.plugin === plugin)?.why;
 
   it.each<[plugin: string, task: TestTaskOptions, words: string]>([
-    ['JobSpreading', { job: 'web' }, "2 of the job's tasks on this node (highest: 2)"],
-    ['DomainSpreading', { job: 'web' }, `2 of the job's tasks in the same ${zone} (highest: 2)`],
-    ['BestFit', { requests: { cpu: '1', memory: '2Gi' } }, 'cpu 75 %, memory 25 % allocated with this task'],
+    ['JobSpreading', { job: 'web' }, "2 of the job's tasks on this node (highest on any node: 2)"],
+    [
+      'DomainSpreading',
+      { job: 'web' },
+      `2 of the job's tasks in the same ${zone} (highest in any domain: 2)`,
+    ],
+    [
+      'BestFit',
+      { requests: { cpu: '1', memory: '2Gi' } },
+      'cpu 75 %, memory 25 % of the node would be allocated with this task',
+    ],
     ['TaintToleration', {}, '1 untolerated PreferNoSchedule taints'],
     [
       'TopologySpread',
@@ -133,7 +141,7 @@ describe('score explanations', () => {
     const spread = new Profile(pluginSets.get('spread'));
     const segregate = new Profile(pluginSets.get('segregate'));
     const task = { requests: { cpu: '1', memory: '2Gi' } };
-    const used = 'cpu 75 %, memory 25 % allocated with this task';
+    const used = 'cpu 75 %, memory 25 % of the node would be allocated with this task';
     expect(whyOn(cell, 'n1', 'LeastAllocated', task, spread)).toBe(used);
     expect(whyOn(cell, 'n1', 'BalancedAllocation', task, spread)).toBe(used);
     expect(whyOn(cell, 'n1', 'LifeSegregation', task, segregate)).toBe(
