@@ -113,7 +113,10 @@ export class ControllerLoop {
     if (hasReason(error, 'Conflict')) {
       // Conflicts are expected: the cache was stale, and the watch will deliver the newer object.
       this.metrics.conflicts++;
-      this.#logger.debug(fields, 'reconcile had an outdated object, retrying');
+      this.#logger.debug(
+        fields,
+        'reconcile failed with a conflict because the cached object was outdated, retrying',
+      );
     } else {
       this.metrics.errors++;
       this.#logger.warn(

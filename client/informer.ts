@@ -179,7 +179,10 @@ export class Informer<T extends KubeObject> {
     const report = (error: unknown): void => {
       this.handlerErrors++;
       const { plural } = this.resource;
-      this.#logger.error({ err: error, resource: plural, key: keyOf(change.object) }, 'change handler threw');
+      this.#logger.error(
+        { err: error, resource: plural, key: keyOf(change.object) },
+        'an informer event handler threw an error',
+      );
     };
     try {
       const result: unknown = handler(change);

@@ -273,7 +273,11 @@ export class LeaderElection {
     try {
       await this.#options.onStarted(signal);
     } catch (error) {
-      if (!signal.aborted) this.#logger.error({ err: error, identity: this.identity }, 'leader work failed');
+      if (!signal.aborted)
+        this.#logger.error(
+          { err: error, identity: this.identity },
+          'the onStarted callback of the elected leader failed',
+        );
     }
   }
 

@@ -127,7 +127,7 @@ export function addressRanges(text: string): BlockList {
     const prefix = bits === undefined ? (family === 4 ? 32 : 128) : Number(bits);
     if (family === 0 || prefix > (family === 4 ? 32 : 128))
       throw new Error(
-        `${JSON.stringify(range)} is not a valid CIDR or IP address, such as 10.0.0.0/8 or ::1`,
+        `${JSON.stringify(range)} is not a valid CIDR or IP address; expected a value such as 10.0.0.0/8 or ::1`,
       );
     ranges.addSubnet(address, prefix, family === 4 ? 'ipv4' : 'ipv6');
   }

@@ -78,6 +78,7 @@ export function durationMs(text: string): number | undefined {
 /** Returns a validation message if `text` is not a duration or exceeds `mostMs`, and otherwise undefined. */
 export function durationError(text: string, mostMs = Number.POSITIVE_INFINITY): string | undefined {
   const ms = durationMs(text);
-  if (ms === undefined) return `${JSON.stringify(text)} is not a duration such as 30s, 5m or 1h30m`;
+  if (ms === undefined)
+    return `${JSON.stringify(text)} is not a duration; expected a value such as 30s, 5m or 1h30m`;
   return ms > mostMs ? `must be no more than ${mostMs / 3_600_000}h` : undefined;
 }

@@ -100,7 +100,9 @@ export function rangeFamily({ base }: AddressRange): Family {
 export function parseRange(cidr: string): AddressRange {
   const range = networkOf(cidr);
   if (range && addressNumber(cidr.split('/')[0] ?? '') === range.base) return range;
-  throw new Error(`${JSON.stringify(cidr)} is not a valid CIDR such as 10.96.0.0/16 or fd96::/112`);
+  throw new Error(
+    `${JSON.stringify(cidr)} is not a valid CIDR; expected a range such as 10.96.0.0/16 or fd96::/112`,
+  );
 }
 
 /**

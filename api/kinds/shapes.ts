@@ -46,8 +46,10 @@ export const text = (
 export const templateMetadata = (what: string) =>
   withDefault(
     closedObject({
-      labels: optional(stringMap(`Labels of every ${what}.`)),
-      annotations: optional(stringMap(`Annotations of every ${what}.`)),
+      labels: optional(stringMap(`The labels to set on every ${what} that is created from this template.`)),
+      annotations: optional(
+        stringMap(`The annotations to set on every ${what} that is created from this template.`),
+      ),
     }),
     {},
   );
@@ -193,7 +195,7 @@ export const objectMetaShape = Type.Unsafe<ObjectMeta>(
       uid: optional(text('The unique identifier of the object, which is never reused. Set by the server.')),
       resourceVersion: optional(
         text(
-          'An opaque version of the object. An update that specifies it fails if the object has changed since.',
+          'An opaque value that changes whenever the object changes. If an update specifies it, the update fails unless it matches the stored object.',
         ),
       ),
       generation: optional(
@@ -219,7 +221,11 @@ export const objectMetaShape = Type.Unsafe<ObjectMeta>(
         }),
       ),
       labels: optional(stringMap('Key and value pairs to organise and select objects by.')),
-      annotations: optional(stringMap('Key and value pairs for tools and people; not selectable.')),
+      annotations: optional(
+        stringMap(
+          'Key-value pairs with arbitrary metadata for tools and people. Unlike labels, they cannot be used in selectors.',
+        ),
+      ),
       ownerReferences: optional(
         list(
           ownerReferenceShape,
@@ -261,7 +267,7 @@ export const conditionsShape = Type.Unsafe<Condition[]>(
         oneOf(['True', 'False', 'Unknown', ''], 'The status of the condition: True, False or Unknown.'),
         '',
       ),
-      lastTransitionTime: optional(time('When status last changed.')),
+      lastTransitionTime: optional(time('When the status of the condition last changed.')),
       lastHeartbeatTime: optional(time('When the condition was last checked.')),
       lastProbeTime: optional(
         time('When the condition was last checked. Used by pods and PersistentVolumeClaims.'),

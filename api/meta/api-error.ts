@@ -27,7 +27,7 @@ export const reasons = {
   NotFound: { status: 404, retryable: false, doc: 'No such object or path.' },
   MethodNotAllowed: { status: 405, retryable: false, doc: 'The resource does not support this verb.' },
   NotAcceptable: { status: 406, retryable: false, doc: 'None of the accepted media types can be served.' },
-  AlreadyExists: { status: 409, retryable: false, doc: 'An object of that name exists.' },
+  AlreadyExists: { status: 409, retryable: false, doc: 'An object with this name already exists.' },
   Conflict: {
     status: 409,
     retryable: true,
@@ -50,7 +50,11 @@ export const reasons = {
     retryable: false,
     doc: 'The object failed validation; the causes list the invalid fields.',
   },
-  TooManyRequests: { status: 429, retryable: true, doc: 'Overloaded: retry after the given seconds.' },
+  TooManyRequests: {
+    status: 429,
+    retryable: true,
+    doc: 'The server is overloaded; retry after the number of seconds given in the response.',
+  },
   InternalError: { status: 500, retryable: true, doc: 'The server hit a bug or an unexpected state.' },
   ServiceUnavailable: {
     status: 503,

@@ -82,7 +82,7 @@ const command = new Command('gantry-apiserver')
   .option('--oidc-username-claim <claim>', 'OIDC claim to use as the user name', 'sub')
   .option(
     '--oidc-username-prefix <text>',
-    'prefix for OIDC user names, or - for none (default: the issuer URL and #, or none for the email claim)',
+    'prefix for OIDC user names; "-" disables the prefix (default: "<issuer URL>#", or no prefix if the user name claim is email)',
   )
   .option('--oidc-groups-claim <claim>', "OIDC claim to use as the user's groups")
   .option('--oidc-groups-prefix <text>', 'prefix for OIDC group names')

@@ -196,7 +196,7 @@ export class LevelLog implements RevisionLog {
   }
 
   #explain(error: unknown): ApiError {
-    const advice = `no further write is accepted until the store in ${this.#directory} is opened again`;
+    const advice = `the store in ${this.#directory} rejects all writes until it is reopened`;
     if (this.#freeBytes() < fullBytes) {
       return new ApiError('InsufficientStorage', `the disk is full; ${advice}`, {}, error);
     }

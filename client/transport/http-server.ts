@@ -42,7 +42,7 @@ const maxParamLength = 16 * 1024;
  * schemas.
  */
 const noCompiler = () => () => {
-  throw new Error('routes of this server have no schemas');
+  throw new Error('this HTTP server does not support schemas on routes');
 };
 
 /** Creates a server. Add the routes, and then call `listenOn`. */

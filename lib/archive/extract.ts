@@ -91,7 +91,9 @@ async function unpack(
       if (pointsOutside(entry.linkPath, path)) {
         // The symlink is the only entry that was requested, so fail instead of skipping it.
         if (path === '') throw escapes(entry.path);
-        onSkip(`skipped ${entry.path}: a symbolic link that points outside the copy, to ${entry.linkPath}`);
+        onSkip(
+          `skipped ${entry.path}: it is a symbolic link to ${entry.linkPath}, which is outside the directory being copied`,
+        );
         return false;
       }
       await removeOld(target);

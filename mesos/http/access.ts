@@ -87,7 +87,7 @@ function requireLoopback({ host = '', origin }: MesosRequest['headers']): undefi
   if (isLoopback(host) && origin === undefined) return undefined;
   throw new MesosHttpError(
     403,
-    'without --credentials, this master accepts only requests to a loopback address, and none from web pages',
+    'without --credentials, this master accepts only requests that are addressed to a loopback host, and rejects requests from web pages (with an Origin header)',
   );
 }
 

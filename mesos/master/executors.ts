@@ -49,7 +49,7 @@ export class Executors {
     // Tasks refer to their executor by name.
     if (this.#isNameOfAnother(name))
       throw new LaunchError(
-        `ExecutorID ${executor.executor_id.value} gives the task name ${name}, which is in use outside this framework; choose another ID`,
+        `the task for ExecutorID ${executor.executor_id.value} would be named ${name}, but that name is in use outside this framework; choose another ID`,
         reason,
       );
     const resources = [executor, ...infos].flatMap(({ resources = [] }) => resources);

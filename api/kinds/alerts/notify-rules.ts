@@ -69,7 +69,8 @@ function problem(
 
 /** Returns why `text` is not a usable HTTP or HTTPS URL, or undefined if it is valid. */
 export function urlProblem(text: string): string | undefined {
-  if (!URL.canParse(text)) return 'is not a valid URL, such as https://hooks.example.com/alerts';
+  if (!URL.canParse(text))
+    return 'is not a valid URL; expected a URL such as https://hooks.example.com/alerts';
   const { protocol, username, password } = new URL(text);
   if (protocol !== 'http:' && protocol !== 'https:') return 'must begin with http:// or https://';
   return username || password
@@ -78,5 +79,7 @@ export function urlProblem(text: string): string | undefined {
 }
 
 function addressProblem(address: string): string | undefined {
-  return mailAddress.test(address) ? undefined : 'is not a valid email address, such as ops@example.com';
+  return mailAddress.test(address)
+    ? undefined
+    : 'is not a valid email address; expected an address such as ops@example.com';
 }

@@ -18,7 +18,7 @@ const webhookShape = closedObject(
       }),
     ),
     secret: secretName(
-      'Its key `url` is used in place of the `url` field. Every other key, such as Authorization, is sent as an HTTP header of that name.',
+      "The Secret's `url` key, if present, holds the webhook URL. Every other key, such as Authorization, is sent as an HTTP header of that name.",
     ),
   },
   {
@@ -50,7 +50,7 @@ const alertmanagerShape = closedObject(
       minLength: 1,
       maxLength: 2048,
     }),
-    secret: secretName('Every key is sent as an HTTP header of that name.'),
+    secret: secretName('Each key of the Secret is sent to the Alertmanager as an HTTP header of that name.'),
   },
   { description: 'Sends alerts to a Prometheus Alertmanager, and resolves them when the problem clears.' },
 );

@@ -90,7 +90,7 @@ export const recommendationShape = closedObject(
   },
   {
     description:
-      'The recommended resource requests for the tasks. For a Kubernetes workload such as a Deployment, it also holds the policy from the gantry.dev/resources annotation, which replaces spec.resources. Set by the vertical autoscaler (the right-size controller).',
+      'The resource requests that the vertical autoscaler (the right-size controller) recommends for the tasks. A Kubernetes workload such as a Deployment has no spec.resources, so it takes its autoscaling policy from the gantry.dev/resources annotation, and this field also holds that policy.',
   },
 );
 

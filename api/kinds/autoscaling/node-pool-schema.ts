@@ -169,7 +169,7 @@ const nodePoolStatusShape = closedObject(
     ),
     arrivalSeconds: optional(
       count(
-        'The number of seconds that the slowest recent machine took to join. If a new machine takes much longer, the pool provisions an additional one.',
+        'The longest time, in seconds, that a recently provisioned machine took to join the cluster. If a new machine takes much longer than this, the pool provisions an additional machine.',
       ),
     ),
     machines: optional(list(machineShape, 'The machines of the pool.', { mapKeys: ['id'], maxItems: 2000 })),

@@ -31,7 +31,9 @@ const leaseShape = objectShape(
         acquireTime: optional(
           text('When the holder acquired the lease, in RFC 3339 format with microseconds.'),
         ),
-        renewTime: optional(text('When the holder last renewed it; RFC 3339 with microseconds.')),
+        renewTime: optional(
+          text('When the holder last renewed the lease, in RFC 3339 format with microseconds.'),
+        ),
         strategy: optional(text('The strategy for choosing the holder in coordinated leader election.')),
         preferredHolder: optional(text('The identity that should hold the lease next.')),
         leaseTransitions: optional(count('The number of times that the holder has changed.')),

@@ -135,7 +135,7 @@ export const definitionShape = objectShape(
           conditions: optional(conditionsShape),
           storedVersions: optional(texts('Versions that objects have been stored in.')),
         },
-        { description: 'The observed state of the definition. Set by the API server.' },
+        { description: 'The observed state of the CustomResourceDefinition. Set by the API server.' },
       ),
     ),
   },

@@ -121,14 +121,21 @@ const specShape = closedObject(
         { description: 'Settings for the resources created for the Gateway.' },
       ),
     ),
-    allowedListeners: optional(opaqueObject('Stored for other controllers that support ListenerSets.')),
+    allowedListeners: optional(
+      opaqueObject(
+        'The ListenerSets that may attach to the Gateway. Gantry stores this field for other Gateway controllers and does not use it.',
+      ),
+    ),
     tls: optional(
       opaqueObject(
-        'Stored for other controllers that support client certificates on frontend or backend connections.',
+        'Client certificate settings for frontend and backend connections. Gantry stores this field for other Gateway controllers and does not use it.',
       ),
     ),
     defaultScope: optional(
-      oneOf(['All', 'None'], 'Stored for other controllers that support default Gateways.'),
+      oneOf(
+        ['All', 'None'],
+        'Which routes may use this Gateway as a default Gateway. Gantry stores this field for other Gateway controllers and does not use it.',
+      ),
     ),
   },
   { description: 'The class, listeners and addresses of the Gateway.' },
@@ -163,7 +170,11 @@ const statusShape = closedObject(
     listeners: optional(
       list(listenerStatusShape, 'The status of each listener.', { maxItems: 64, mapKeys: ['name'] }),
     ),
-    attachedListenerSets: optional(count('Stored for other controllers that support ListenerSets.')),
+    attachedListenerSets: optional(
+      count(
+        'The number of ListenerSets attached to the Gateway. Gantry stores this field for other Gateway controllers and does not use it.',
+      ),
+    ),
   },
   { description: 'The observed state of the Gateway. Set by its controller.' },
 );

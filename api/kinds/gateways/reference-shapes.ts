@@ -92,7 +92,10 @@ export type ParentReference = Static<typeof parentReference>;
 export const commonRouteFields = {
   parentRefs: optional(list(parentReference, 'The Gateways that the route attaches to.', { maxItems: 32 })),
   useDefaultGateways: optional(
-    oneOf(['All', 'None'], 'Stored for other controllers that support default Gateways.'),
+    oneOf(
+      ['All', 'None'],
+      'Whether the route attaches to default Gateways. Gantry stores this field for other Gateway controllers and does not use it.',
+    ),
   ),
 };
 

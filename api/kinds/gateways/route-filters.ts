@@ -174,7 +174,11 @@ export const httpFilters = list(
         { description: 'Configures cross-origin resource sharing (CORS).' },
       ),
     ),
-    externalAuth: optional(opaqueObject('Stored for other controllers that support external authorization.')),
+    externalAuth: optional(
+      opaqueObject(
+        'Configures external authorization of requests. Gantry stores this field for other Gateway controllers and does not use it.',
+      ),
+    ),
   }),
   'Filters that modify requests and responses.',
   { maxItems: 16 },

@@ -42,7 +42,11 @@ export const eventFields = {
   ),
 };
 
-const eventShape = objectShape(names.Event, eventFields, 'Something that happened to an object.');
+const eventShape = objectShape(
+  names.Event,
+  eventFields,
+  'An Event reports something that happened to an object in the cluster.',
+);
 
 export type Event = Static<typeof eventShape>;
 export type ObjectReference = Static<typeof objectReferenceShape>;
@@ -51,7 +55,7 @@ const sourceFields = ['source', 'reportingComponent', 'reportingController'];
 
 export const eventKind = defineKind<Event>({
   ...names.Event,
-  description: 'Something that happened to an object.',
+  description: 'An Event reports something that happened to an object in the cluster.',
   schema: eventShape,
   statusSubresource: false,
   selectableFields: {

@@ -60,7 +60,7 @@ export const newerEventKind = defineKind<NewerEvent>({
   schema: objectShape(
     names.NewerEvent,
     renameFields(eventFields, eventsV1FieldNames),
-    'Something that happened to an object.',
+    'An Event reports something that happened to an object in the cluster.',
   ),
   statusSubresource: false,
   view: { show: shown, store: stored },

@@ -64,7 +64,7 @@ const cronJobStatusShape = closedObject(
           reason: text('A machine-readable CamelCase reason for the failure.'),
           message: text('A human-readable description of the failure.'),
         },
-        { description: 'The most recent job that failed. The record remains after the job is deleted.' },
+        { description: 'The most recent job that failed. This field remains set after that job is deleted.' },
       ),
     ),
     notifications: optional(notificationsShape),

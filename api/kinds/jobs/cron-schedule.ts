@@ -70,7 +70,7 @@ export function timeZoneProblem(timeZone: string): string | undefined {
     new Intl.DateTimeFormat('en', { timeZone });
     return undefined;
   } catch {
-    return 'is not a valid IANA time zone name, such as Europe/Berlin';
+    return 'is not a valid IANA time zone name; expected a name such as Europe/Berlin';
   }
 }
 

@@ -39,7 +39,8 @@ export function rangesProblem(text: string, below: number): string | undefined {
   let next = 0;
   for (const written of text.split(',')) {
     const range = rangeOf(written);
-    if (!range) return `${JSON.stringify(written)} is not a valid index or range, such as 0-3`;
+    if (!range)
+      return `${JSON.stringify(written)} is not a valid index or range; expected a number such as 7 or a range such as 0-3`;
     if (range.from < next || range.to < range.from)
       return 'must list indexes in ascending order, without overlaps or duplicates';
     if (range.to >= below) return `index ${range.to} is out of range; the highest index is ${below - 1}`;

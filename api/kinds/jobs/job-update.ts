@@ -25,7 +25,7 @@ export const templateShape = closedObject(
 const keepShape = closedObject(
   {
     below: count(
-      'Indexes below this value use keep.template. This index and all higher ones use spec.template.',
+      'Tasks with an index below this value are created from keep.template. All other tasks are created from spec.template.',
     ),
     template: templateShape,
   },

@@ -151,11 +151,11 @@ const admissionShape = closedObject(
   {
     tasks: count('The number of tasks that the job may run concurrently. Set by the queue controller.'),
     held: count(
-      'The number of tasks that count against the queue: admitted tasks, and tasks that have not terminated yet. The queue controller increases it, and the job controller decreases it.',
+      "The number of this job's tasks that count against the queue's quota: the admitted tasks, and any other tasks that have not terminated yet. The queue controller increases this number, and the job controller decreases it.",
     ),
     reserved: optional(
       count(
-        'The number of additional tasks that will be admitted as soon as other tasks in the queues have terminated.',
+        'The number of additional tasks of this job that are waiting for quota to be freed. They are admitted as soon as the tasks that still hold that quota have terminated.',
       ),
     ),
     requests: quantities('The resources that each admitted task may request.'),

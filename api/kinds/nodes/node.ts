@@ -97,7 +97,7 @@ const nodeStatusShape = closedObject(
         ...(Object.fromEntries(
           nodeInfoFields.map((field) => [field, withDefault(Type.String(), '')]),
         ) as Record<(typeof nodeInfoFields)[number], Type.TString>),
-        swap: optional(opaqueObject('Swap of the node.')),
+        swap: optional(opaqueObject('Information about the swap memory of the node.')),
       }),
     ),
     devices: optional(
@@ -115,7 +115,9 @@ const nodeStatusShape = closedObject(
     ),
     config: optional(opaqueObject('Accepted for Kubernetes compatibility; not used.')),
     features: optional(opaqueObject("The features that the node's container runtime supports.")),
-    runtimeHandlers: optional(list(opaqueObject('A runtime.'), 'Runtimes of the node.')),
+    runtimeHandlers: optional(
+      list(opaqueObject('A runtime.'), 'The container runtime handlers that are available on the node.'),
+    ),
     volumesAttached: optional(list(opaqueObject('A volume.'), 'The volumes attached to the node.')),
     volumesInUse: optional(list(Type.String(), 'The volumes mounted by tasks on the node.')),
     images: optional(

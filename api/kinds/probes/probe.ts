@@ -269,7 +269,7 @@ function probeCauses({ spec }: Probe): Cause[] {
       : [
           {
             field: 'spec.dns.server',
-            message: `${JSON.stringify(dns.server)} is not a valid IP address with an optional port, such as 10.0.0.2 or 10.0.0.2:5353`,
+            message: `${JSON.stringify(dns.server)} is not a valid IP address; expected an address with an optional port, such as 10.0.0.2 or 10.0.0.2:5353`,
           },
         ]),
     ...(timeoutSeconds > periodSeconds

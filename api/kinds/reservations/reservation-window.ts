@@ -72,7 +72,7 @@ export function windowCauses(spec: WindowSpec): Cause[] {
       (timestampPattern.test(value) && !Number.isNaN(Date.parse(value)))
     )
       return [];
-    const message = `${JSON.stringify(value)} is not a valid timestamp (such as 2027-01-31T02:00:00Z) or time of day (such as 02:00)`;
+    const message = `${JSON.stringify(value)} is not a valid time; expected a timestamp such as 2027-01-31T02:00:00Z or a time of day such as 02:00`;
     return [{ field: `spec.${field}`, message }];
   });
   const zone = timeZone === undefined ? undefined : timeZoneProblem(timeZone);

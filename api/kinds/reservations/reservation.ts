@@ -34,14 +34,17 @@ const { nodeSelector, affinity, topologySpreadConstraints, tolerations } = templ
 const reservationSpecShape = closedObject(
   {
     count: withDefault(
-      count('The number of units to reserve. A unit is a block of resources on one node.', {
-        minimum: 1,
-        maximum: maxUnits,
-      }),
+      count(
+        'The number of units to reserve. Each unit is a placeholder task that holds spec.resources on one node.',
+        {
+          minimum: 1,
+          maximum: maxUnits,
+        },
+      ),
       1,
     ),
     resources: quantities(
-      'The resources of each unit, such as {cpu: 4, memory: 16Gi}. A unit must fit on one node.',
+      'The resources that each unit (placeholder task) of the Reservation holds, such as {cpu: 4, memory: 16Gi}. A unit must fit on one node.',
     ),
     from: optional(
       text(
@@ -58,7 +61,7 @@ const reservationSpecShape = closedObject(
     ),
     priorityClassName: withDefault(
       text(
-        'The PriorityClass of the units. When the reservation starts, they preempt tasks of lower priority if necessary.',
+        "The PriorityClass of the Reservation's placeholder tasks. When the Reservation starts, the placeholders preempt tasks of lower priority if necessary.",
       ),
       'production',
     ),
@@ -72,7 +75,10 @@ const reservationSpecShape = closedObject(
 
 const reservationStatusShape = closedObject(
   {
-    placed: withDefault(count('The number of units that are bound to a node.'), 0),
+    placed: withDefault(
+      count("The number of the Reservation's placeholder tasks that are bound to a node."),
+      0,
+    ),
     tasks: withDefault(count('The number of tasks that use the reserved capacity.'), 0),
     from: optional(time('The start of the current or next time window.')),
     until: optional(time('The end of the current or next time window.')),
@@ -113,13 +119,14 @@ export const reservationKind = defineKind<Reservation>({
     {
       name: 'Units',
       type: 'string',
-      description: 'The number of units that are bound to a node, out of the total.',
+      description:
+        "The number of the Reservation's placeholder tasks that are bound to a node, out of the total.",
       cell: ({ spec, status }) => `${status.placed}/${spec.count}`,
     },
     {
       name: 'Each',
       type: 'string',
-      description: 'The resources of each unit.',
+      description: 'The resources that each placeholder task of the Reservation holds.',
       cell: ({ spec }) =>
         Object.entries(spec.resources)
           .map(([name, amount]) => `${name} ${amount}`)

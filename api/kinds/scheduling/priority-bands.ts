@@ -8,7 +8,8 @@ export const bands = [
   {
     name: 'monitoring',
     priority: 300_000,
-    description: 'For monitoring and other infrastructure that observes the other workloads.',
+    description:
+      'The priority class for monitoring and other infrastructure that observes the other workloads.',
   },
   {
     name: 'production',

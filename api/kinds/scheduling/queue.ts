@@ -46,7 +46,7 @@ const queueStatusShape = closedObject(
     waiting: withDefault(count('The number of tasks that are waiting for admission.'), 0),
     turn: optional(
       count(
-        'A counter that increases with each admission decision. It makes a decision that is based on outdated state fail with a conflict.',
+        'A counter that the queue controller increments each time it admits tasks, so that an admission based on an outdated copy of the Queue fails with a conflict.',
       ),
     ),
   },

@@ -169,7 +169,11 @@ const serviceStatusShape = closedObject({
           closedObject({
             ip: optional(text('Address.')),
             hostname: optional(text('Name.')),
-            ipMode: optional(text('VIP or Proxy.')),
+            ipMode: optional(
+              text(
+                'How traffic to the load balancer IP is delivered: with that IP as its destination (VIP), or through a proxy (Proxy).',
+              ),
+            ),
             ports: optional(
               list(opaqueObject('The status of one port.'), 'The status of each port of the load balancer.'),
             ),

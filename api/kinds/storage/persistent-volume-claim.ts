@@ -66,7 +66,11 @@ export const claimSpecShape = closedObject({
     ),
   ),
   dataSourceRef: optional(opaqueObject('Like dataSource, and also not supported by the local provisioner.')),
-  volumeAttributesClassName: optional(text('Stored for external provisioners.')),
+  volumeAttributesClassName: optional(
+    text(
+      'The VolumeAttributesClass requested for the volume. Gantry stores this field for external provisioners and does not use it.',
+    ),
+  ),
 });
 
 export const claimStatusShape = withDefault(
@@ -79,8 +83,16 @@ export const claimStatusShape = withDefault(
     capacity: optional(quantities('The capacity of the bound volume.')),
     allocatedResources: optional(quantities('The size that the volume is being expanded to.')),
     allocatedResourceStatuses: optional(stringMap('The progress of the volume expansion.')),
-    currentVolumeAttributesClassName: optional(text('Stored for external provisioners.')),
-    modifyVolumeStatus: optional(opaqueObject('Stored for external provisioners.')),
+    currentVolumeAttributesClassName: optional(
+      text(
+        'The VolumeAttributesClass that currently applies to the volume. Gantry stores this field for external provisioners and does not use it.',
+      ),
+    ),
+    modifyVolumeStatus: optional(
+      opaqueObject(
+        'The progress of a change of the VolumeAttributesClass. Gantry stores this field for external provisioners and does not use it.',
+      ),
+    ),
     conditions: optional(conditionsShape),
   }),
   {},
@@ -132,7 +144,7 @@ export const persistentVolumeClaimKind = defineKind<PersistentVolumeClaim>({
     {
       name: 'StorageClass',
       type: 'string',
-      description: 'Class of the volume.',
+      description: 'The StorageClass of the volume.',
       cell: ({ spec }) => spec.storageClassName ?? '',
     },
     ageColumn,

@@ -52,18 +52,24 @@ const volumeShape = objectShape(
       local: optional(
         closedObject({
           path: text('Absolute path on the node.'),
-          fsType: optional(text('Stored but not used by Gantry.')),
+          fsType: optional(
+            text('The filesystem type of the volume. Gantry stores this field but does not use it.'),
+          ),
         }),
       ),
       ...foreignSources,
       mountOptions: optional(list(text('A mount option.'), 'Mount options. Stored but not used by Gantry.')),
-      volumeAttributesClassName: optional(text('Stored for external provisioners.')),
+      volumeAttributesClassName: optional(
+        text(
+          'The VolumeAttributesClass of the volume. Gantry stores this field for external provisioners and does not use it.',
+        ),
+      ),
       nodeAffinity: optional(
         closedObject({ required: optional(closedObject({ nodeSelectorTerms: nodeSelectorTermsShape })) }),
       ),
       claimRef: optional(objectReferenceShape),
       persistentVolumeReclaimPolicy: withDefault(reclaimPolicyShape, 'Retain'),
-      storageClassName: optional(text('Class of the volume.')),
+      storageClassName: optional(text('The StorageClass of the volume.')),
       volumeMode: volumeModeShape,
     }),
     status: withDefault(
@@ -155,7 +161,7 @@ export const persistentVolumeKind = defineKind<PersistentVolume>({
       ...(volume.spec.local && nodeOfVolume(volume) !== undefined
         ? []
         : [
-            'spec: tasks can only mount local volumes whose nodeAffinity names their node (kubernetes.io/hostname)',
+            "spec: tasks cannot mount this volume; it must be a local volume whose nodeAffinity selects the volume's node by kubernetes.io/hostname",
           ]),
       ...(volume.spec.persistentVolumeReclaimPolicy === 'Recycle'
         ? ['spec.persistentVolumeReclaimPolicy: Recycle is not supported and is treated as Retain']

@@ -119,7 +119,7 @@ export function validateContainerSecurity(security: ContainerSecurityContext, pa
     if (name !== allCapabilities && !capabilityNames.includes(name))
       causes.push({
         field: `${path}.capabilities.add[${index}]`,
-        message: `${JSON.stringify(capabilities.add?.[index])} is not a valid Linux capability, such as NET_ADMIN`,
+        message: `${JSON.stringify(capabilities.add?.[index])} is not a valid Linux capability; expected a name such as NET_ADMIN`,
       });
   const addsAdmin = added.some((name) => ['SYS_ADMIN', allCapabilities].includes(name));
   if (allowPrivilegeEscalation === false && (privileged || addsAdmin))

@@ -238,7 +238,7 @@ function portCauses({ ports = [] }: Container, path: string): Cause[] {
     if (hostIP && !isIpAddress(hostIP, 4) && !isIpAddress(hostIP, 6))
       causes.push({
         field: `${path}[${index}].hostIP`,
-        message: `${JSON.stringify(hostIP)} is not a valid IP address, such as 10.0.0.7`,
+        message: `${JSON.stringify(hostIP)} is not a valid IP address; expected an address such as 10.0.0.7`,
       });
     return causes;
   });

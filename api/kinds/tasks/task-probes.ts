@@ -210,7 +210,7 @@ export function validateProbes(container: ProbedContainer, path: string): Cause[
   if (signal === undefined || stopSignal(signal) !== undefined) return [...probes, ...hooks];
   const problem = {
     field: `${path}.lifecycle.stopSignal`,
-    message: 'is not a valid signal, such as SIGTERM',
+    message: 'is not a valid signal; expected a name such as SIGTERM',
   };
   return [...probes, ...hooks, problem];
 }

@@ -110,7 +110,7 @@ export const taskSpecShape = closedObject(
     ),
     unit: optional(
       text(
-        'The name of the reservation unit (a placeholder task) whose capacity this task uses. Set when the task is bound.',
+        'If the task runs in a Reservation, the name of the placeholder task whose reserved capacity it uses. Set when the task is bound.',
       ),
     ),
     offline: optional(

@@ -58,5 +58,5 @@ export const batchJobSpecShape = closedObject(
     ),
     template: podTemplateShape,
   },
-  { description: 'The desired state.' },
+  { description: 'The desired state of the Job.' },
 );

@@ -25,7 +25,7 @@ export const conditionsOfWorkload = list(
     type: text('The type of the condition, in CamelCase.'),
     status: oneOf(['True', 'False', 'Unknown'], 'The status of the condition: True, False or Unknown.'),
     lastUpdateTime: optional(time('When the condition was last updated.')),
-    lastTransitionTime: optional(time('When status last changed.')),
+    lastTransitionTime: optional(time('When the status of the condition last changed.')),
     reason: optional(text('A machine-readable reason for the status, as one CamelCase word.')),
     message: optional(text('A human-readable explanation of the status.')),
   }),

@@ -57,7 +57,7 @@ export function readJoinToken(text: string): JoinToken {
   if (hash === '')
     throw new ApiError(
       'BadRequest',
-      `the join token lacks its third part, the hash of the cluster CA, so it is truncated or is a kubeadm token; ${advice}`,
+      `the join token lacks its third part (the hash of the cluster CA); it is either truncated or a kubeadm token; ${advice}`,
     );
   if (hash.length < hashLength)
     throw new ApiError(

@@ -45,7 +45,7 @@ function unmigrated(objects: readonly CachedObject[], version: string): string[]
   const keys = objects.filter(({ storedVersion }) => storedVersion === version).map(({ key }) => key);
   if (keys.length === 0) return [];
   return [
-    `status.storedVersions: objects are still stored in version ${version} (${some(keys)}); write each of them once before you remove that version from spec.versions`,
+    `status.storedVersions: objects are still stored in version ${version} (${some(keys)}); update each of them to migrate it to the current storage version before you remove ${version} from spec.versions`,
   ];
 }
 
@@ -66,7 +66,7 @@ function prunedFields(
   }
   if (keys.length === 0) return [];
   return [
-    `spec.versions: the new schema does not have fields that stored objects use (${some([...fields])}); these objects lose them at their next write: ${some(keys)}`,
+    `spec.versions: the new schema omits fields that stored objects use (${some([...fields])}); these objects lose those fields when they are next updated: ${some(keys)}`,
   ];
 }
 

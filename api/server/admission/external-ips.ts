@@ -28,7 +28,7 @@ export function admitExternalAddresses(call: Call, object: AnyObject, old?: AnyO
   if (refused !== undefined) throw forbiddenError(call, object, refused);
   if (lacking.length > 0)
     call.warnings.push(
-      `spec.externalIPs: traffic to ${lacking.join(', ')} is not routed to this Service until a user with the verb "use" on services/externalips updates it`,
+      `spec.externalIPs: traffic to ${lacking.join(', ')} is not routed to this Service until the Service is updated by a user who has the RBAC verb "use" on services/externalips`,
     );
   const others = status?.conditions?.filter(({ type }) => type !== externalAddressesCondition) ?? [];
   if (wanted.length === 0 && others.length === (status?.conditions?.length ?? 0)) return;

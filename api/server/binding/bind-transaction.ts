@@ -213,7 +213,7 @@ export class BindTransaction {
       return conflict(
         names.Node,
         name,
-        `the node's allocation changed at revision ${record.modRevision}, after the plan's revision ${revision}`,
+        `the resources allocated on the node changed at revision ${record.modRevision}, after the scheduling plan was computed at revision ${revision}`,
       );
     const allocation = readAllocation(record);
     return { allocation, used: sumOf(allocation), ...node.fact(nodeSupplyOf) };
@@ -341,7 +341,7 @@ function taskBindError(
     return conflict(
       names.Task,
       name,
-      'it may not use reclaimed resources, because of its priority band or spec.lentRoom, or because it belongs to no job',
+      'it may not use reclaimed resources (requested by other tasks but unused): its priority band or spec.lentRoom forbids this, or it belongs to no job',
     );
   if (Object.hasOwn(tasks, `${metadata.namespace}/${name}`))
     return conflict(

@@ -161,5 +161,5 @@ const terminating: NewCondition = {
   type: 'Terminating',
   status: 'True',
   reason: 'InstanceDeletionInProgress',
-  message: 'the custom resources of this definition are being deleted',
+  message: 'the custom resources of this CustomResourceDefinition are being deleted',
 };

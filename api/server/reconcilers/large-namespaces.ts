@@ -30,7 +30,10 @@ export async function raiseLimitsOfLargeNamespaces(backend: Backend): Promise<vo
         { dryRun: false },
       )
       .catch(undefinedIfNotFound);
-    logger.warn({ namespace, limit }, 'raised the storage limit of a namespace that was already large');
+    logger.warn(
+      { namespace, limit },
+      'raised the storage limit of a namespace to fit the objects that it already contains',
+    );
   }
   await store.transact({
     compares: [],

@@ -60,7 +60,12 @@ export class Expiry {
         } catch (error) {
           if (!hasReason(error, 'NotFound')) throw error;
           this.#buckets.clear();
-          throw new ApiError('ServiceUnavailable', 'the store has lost a lease; please try again', {}, error);
+          throw new ApiError(
+            'ServiceUnavailable',
+            'the storage lease that expires this object after its TTL no longer exists; please try again',
+            {},
+            error,
+          );
         }
       },
     };

@@ -103,5 +103,8 @@ function idOf({ key, modRevision }: Compare): string {
  * instead.
  */
 function abandoned(): ApiError {
-  return new ApiError('Conflict', 'another write of the transaction failed');
+  return new ApiError(
+    'Conflict',
+    'this write was aborted because another write in the same transaction failed',
+  );
 }

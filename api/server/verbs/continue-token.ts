@@ -33,5 +33,8 @@ export function decodeContinue(token: string): Continuation {
   } catch {
     // Fall through to the error below.
   }
-  throw new ApiError('BadRequest', 'continue key is not valid: use the token of the last page unchanged');
+  throw new ApiError(
+    'BadRequest',
+    'continue key is not valid: pass the continue token from the previous page without modifying it',
+  );
 }

@@ -38,7 +38,7 @@ function warnOfGantryJobs({ backend, path: { resource, namespace }, request, use
   for (const object of backend.cache.kind(kind).list(scope)) {
     if (!object.fact(isUsersOwn)) continue;
     warnings.push(
-      `this lists ${resource}.batch only; there are also ${resource}.${kind.group}: kubectl get ${kind.shortNames[0]}`,
+      `this list contains only ${resource}.batch; to list the ${resource}.${kind.group} that also exist, run: kubectl get ${kind.shortNames[0]}`,
     );
     return;
   }

@@ -107,7 +107,10 @@ function bindRequestOf(item: Fields, nodeField: string): PlannedBind {
 
 function taskOf({ namespace, name, uid }: Fields): { namespace: string; name: string; uid?: string } {
   if (typeof namespace !== 'string' || typeof name !== 'string')
-    throw new ApiError('BadRequest', 'a bind or an eviction needs the namespace and the name of a task');
+    throw new ApiError(
+      'BadRequest',
+      'each bind and each eviction must specify the namespace and the name of a task',
+    );
   return { namespace, name, ...(typeof uid === 'string' && uid !== '' ? { uid } : {}) };
 }
 

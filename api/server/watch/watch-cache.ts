@@ -222,7 +222,10 @@ export class WatchCache {
       const operation = { type: 'put', key: progressKey, value: Buffer.alloc(0) } as const;
       await this.#store.transact({ compares: [], operations: [operation] });
     } catch (error) {
-      this.#logger.debug({ err: error }, 'failed to write the progress key');
+      this.#logger.debug(
+        { err: error },
+        'failed to write the key that advances the watch caches to the current store revision',
+      );
     } finally {
       this.#nudging = false;
     }

@@ -212,7 +212,11 @@ export class ObjectStore {
       namespace = undefined;
       if (definition) await this.#cache.waitUntilCurrent();
     }
-    throw conflict(kind, object.metadata.name, 'its namespace keeps changing; please try again');
+    throw conflict(
+      kind,
+      object.metadata.name,
+      'its namespace was modified concurrently too many times; please try again',
+    );
   }
 
   /**
@@ -236,7 +240,11 @@ export class ObjectStore {
       : { type: 'undecided', object: await this.#fetchExisting(kind, key) };
     for (let attempt = 0; result.type === 'undecided'; attempt++) {
       if (attempt === maxAttempts)
-        throw conflict(kind, splitKey(key).name, 'the object keeps changing; please try again');
+        throw conflict(
+          kind,
+          splitKey(key).name,
+          'the object was modified concurrently too many times; please try again',
+        );
       const proposal = propose(kind, result.object, decide);
       result = isNoOp(proposal)
         ? { type: 'unchanged', object: proposal.current }
@@ -266,7 +274,11 @@ export class ObjectStore {
       );
       if (type !== 'undecided') return { type, object: await this.#converter.read(kind, object) };
     }
-    throw conflict(kind, splitKey(key).name, 'the object keeps changing; please try again');
+    throw conflict(
+      kind,
+      splitKey(key).name,
+      'the object was modified concurrently too many times; please try again',
+    );
   }
 
   async #inStorageVersion(kind: AnyKind, change: Change): Promise<Change> {
@@ -438,7 +450,11 @@ export class ObjectStore {
         );
         if (changed) return { type: changed.type, object: changed.object.inVersion(kind) };
       }
-      throw conflict(kind, splitKey(key).name, 'the task or its node keeps changing; please try again');
+      throw conflict(
+        kind,
+        splitKey(key).name,
+        'the task or its node was modified concurrently too many times; please try again',
+      );
     });
   }
 

@@ -109,7 +109,9 @@ export function versionOperation(
   const prefix = versionsKey(kind, namespace === undefined ? name : `${namespace}/${name}`);
   const { labels, annotations } = next?.metadata ?? {};
   const isTooLarge = current !== undefined && current.bytes.length > largestBytes;
-  const unreadable = isTooLarge ? 'it was too large to be kept' : undefined;
+  const unreadable = isTooLarge
+    ? 'this version of the object was too large to be stored in the history'
+    : undefined;
   const facts = JSON.stringify({ time: timestamp(nowMs), user, manager, labels, annotations, unreadable });
   return {
     type: 'put',

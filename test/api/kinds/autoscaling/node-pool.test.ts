@@ -66,7 +66,10 @@ describe('a node pool', () => {
       { provision: { webhook: { url: 'http://machines.example.com' } } },
       'spec.provision.webhook.url: must begin with https:// (http:// is allowed only for loopback addresses)',
     ],
-    [{ idleAfter: 'soon' }, 'spec.idleAfter: "soon" is not a duration such as 30s, 5m or 1h30m'],
+    [
+      { idleAfter: 'soon' },
+      'spec.idleAfter: "soon" is not a duration; expected a value such as 30s, 5m or 1h30m',
+    ],
     [{ lostAfter: '1s' }, 'spec.lostAfter: must be at least 60s'],
   ])('with %j is rejected', (spec, cause) => {
     expect(causes(spec)).toEqual([cause]);

@@ -190,6 +190,8 @@ describe('a task', () => {
     expect(on('10.0.0.7', '0.0.0.0')).toMatchObject([
       { message: 'host port TCP/80 is used more than once in this task' },
     ]);
-    expect(on('here')).toMatchObject([{ message: '"here" is not a valid IP address, such as 10.0.0.7' }]);
+    expect(on('here')).toMatchObject([
+      { message: '"here" is not a valid IP address; expected an address such as 10.0.0.7' },
+    ]);
   });
 });
