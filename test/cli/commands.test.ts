@@ -167,7 +167,9 @@ ${job('web').replace('command: [sleep, "1"]', 'command: [sleep, on]\n          t
 
   it('rejects a namespace flag that contradicts the manifest', async () => {
     const inOther = job('web').replace('name: web', 'name: web\n  namespace: other');
-    expect((await apply(inOther, '-n', 'default')).err).toMatch(/stdin:5:3: the namespace is "other" here/);
+    expect((await apply(inOther, '-n', 'default')).err).toMatch(
+      /stdin:5:3: the manifest specifies namespace "other", but -n/,
+    );
   });
 
   it('create rejects an object that already exists', async () => {
