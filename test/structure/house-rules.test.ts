@@ -14,7 +14,7 @@ const injected: [what: RegExp, allowedIn: RegExp][] = [
   [/\bMath\.random\(/, /^lib\/random\.ts$/],
   [
     /\bprocess\.(argv|env)\b/,
-    /(^|\/)([\w-]+-)?main\.ts$|^cluster\/supervisor\.ts$|^client\/access\/(in-cluster-config|kubeconfig-paths|machine-certificates)\.ts$/,
+    /(^|\/)([\w-]+-)?main\.ts$|^cluster\/supervisor\.ts$|^client\/access\/(in-cluster-config|kubeconfig-paths|system-cas)\.ts$/,
   ],
   [/\bconsole\.(log|warn|error|info)\(/, /^never$/],
   [/\bshell: true\b/, /^never$/],
