@@ -1,6 +1,6 @@
 /**
  * Tests the dashboard's actions against an in-process API server: their effects, HTTP statuses and warnings,
- * and the lifetime of a drain.
+ * and the lifetime of a drain. Also tests the routes that explain a task or a job.
  */
 
 import { once } from 'node:events';
@@ -8,7 +8,7 @@ import { type IncomingMessage, request, type ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { defaultScheduler, systemNamespace } from '../../../api/kinds/names.ts';
-import { Job, Lease, Node, Task } from '../../../api/kinds/resources.ts';
+import { Job, Lease, Namespace, Node, RoleBinding, Task } from '../../../api/kinds/resources.ts';
 import { ApiError } from '../../../api/meta/api-error.ts';
 import { type HttpServer, listenOn } from '../../../client/transport/http-server.ts';
 import { adminUser, type TestCluster, testCluster } from '../../../cluster/testing/test-cluster.ts';
@@ -69,7 +69,13 @@ afterEach(async () => {
 
 /** Resolves when the response begins. */
 function send(path: string, user: string, body?: ActionRequest): Promise<IncomingMessage> {
-  const headers = { authorization: `Bearer ${user}`, origin, 'content-type': 'application/json' };
+  const headers = {
+    authorization: `Bearer ${user}`,
+    origin,
+    'content-type': 'application/json',
+    // Accept cached responses, as the pages do, so that one cached for another user would be noticed.
+    'cache-control': 'max-age=30',
+  };
   return new Promise((resolve, reject) => {
     request({ host: '127.0.0.1', port, path, headers, method: body ? 'POST' : 'GET' }, resolve)
       .on('error', reject)
@@ -113,6 +119,32 @@ async function runTask(name: string, job?: Job): Promise<void> {
   const task = await client.get(Task, key);
   const conditions = [{ type: 'Ready', status: 'True' as const, lastTransitionTime: '2030-01-01T00:00:00Z' }];
   await client.updateStatus(Task, { ...task, status: { ...task.status, phase: 'Running', conditions } });
+}
+
+const queueMessage = 'The queue is full.';
+
+async function createQueuedJob(): Promise<void> {
+  await createJob();
+  const lastTransitionTime = '2030-01-01T00:00:00Z';
+  const conditions = [
+    { type: 'Admitted', status: 'False', reason: 'Full', message: queueMessage, lastTransitionTime },
+  ];
+  const body = { status: { conditions } };
+  await cluster.client.patch(Job, web, { type: 'merge', body }, { subresource: 'status' });
+}
+
+async function grantView(user: string, namespace: string): Promise<void> {
+  await cluster.client.create(RoleBinding, {
+    metadata: { namespace, name: user },
+    subjects: [{ kind: 'User', name: user }],
+    roleRef: { kind: 'ClusterRole', name: 'view' },
+  });
+  await cluster.clock.advance(10);
+}
+
+async function whyJob(namespace: string, name: string, user: string): Promise<[number | undefined, unknown]> {
+  const response = await send(`/why/${namespace}/job/${name}`, user);
+  return [response.statusCode, JSON.parse(await text(response))];
 }
 
 const isCordoned = async () => (await cluster.client.get(Node, { name: 'n1' })).spec.unschedulable === true;
@@ -179,6 +211,32 @@ test('the warnings of an explanation reach the viewer', async () => {
     task: 'default/web',
     warnings: [expect.stringContaining('custom')],
   });
+});
+
+test('a queued job is explained, with a warning for a user who may read only its namespace', async () => {
+  await createQueuedJob();
+  await grantView('member', 'default');
+  expect(await whyJob('default', 'web', 'admin')).toEqual([
+    200,
+    { job: 'default/web', message: expect.any(String), ideas: [] },
+  ]);
+  expect(await whyJob('default', 'web', 'member')).toEqual([
+    200,
+    { job: 'default/web', message: queueMessage, ideas: [], warnings: [expect.stringContaining('member')] },
+  ]);
+  expect(await whyJob('default', 'missing', 'member')).toMatchObject([404, { reason: 'NotFound' }]);
+});
+
+test('a user of another namespace learns nothing about a job, not even whether it exists', async () => {
+  await createQueuedJob();
+  await cluster.client.create(Namespace, { metadata: { name: 'other' } });
+  await grantView('neighbor', 'other');
+  expect(await whyJob('default', 'web', 'admin')).toMatchObject([200, { job: 'default/web' }]);
+  const denied = await whyJob('default', 'web', 'neighbor');
+  expect(denied).toMatchObject([403, { reason: 'Forbidden' }]);
+  const missing = await whyJob('default', 'missing', 'neighbor');
+  expect(JSON.stringify(missing).replaceAll('missing', 'web')).toBe(JSON.stringify(denied));
+  expect(await whyJob('other', 'web', 'neighbor')).toMatchObject([404, { reason: 'NotFound' }]);
 });
 
 test('an error includes the warnings that came before it', async () => {
