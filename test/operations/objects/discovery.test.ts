@@ -122,7 +122,7 @@ describe('targets', () => {
 
   it.each([
     [[], /specify which resources/],
-    [['job/a', 'b'], /not both/],
+    [['job/a', 'b'], /the two forms cannot be mixed/],
     [['job', 'a/b'], /may not contain "\/"/],
     [['job/..'], /may not be/],
     [['job/'], /is empty/],
