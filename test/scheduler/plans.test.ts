@@ -44,7 +44,7 @@ describe('a plan', () => {
     });
     expect(first?.message).toContain('the plan is all-or-nothing, and 1 of its binds were rejected');
     expect(second?.message).toContain('does not fit on node n1: it needs cpu 2');
-    expect(third?.message).toContain('it needs cpu 2, and 0 of 2 is free');
+    expect(third?.message).toContain('it needs cpu 2, but only 0 of the total 2 is free');
     expect(await cell.boundTasks()).toEqual([]);
   });
 
@@ -66,7 +66,7 @@ describe('a plan', () => {
     const [stale] = await commit({ revision, binds: [bind('other', 'n1')] });
     expect(stale).toMatchObject({
       reason: 'Conflict',
-      message: expect.stringContaining(`after the plan's revision ${revision}`),
+      message: expect.stringContaining(`after the scheduling plan was computed at revision ${revision}`),
     });
     expect(await commit({ revision, binds: [bind('other', 'n2')] })).toEqual([undefined]);
   });

@@ -8,8 +8,7 @@ export const bands = [
   {
     name: 'monitoring',
     priority: 300_000,
-    description:
-      'The priority class for monitoring and other infrastructure that observes the other workloads.',
+    description: 'For monitoring and other infrastructure that observes the other workloads.',
   },
   {
     name: 'production',

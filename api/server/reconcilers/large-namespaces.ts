@@ -32,7 +32,7 @@ export async function raiseLimitsOfLargeNamespaces(backend: Backend): Promise<vo
       .catch(undefinedIfNotFound);
     logger.warn(
       { namespace, limit },
-      'raised the storage limit of a namespace to fit the objects that it already contains',
+      'raised the storage limit of a namespace that already used more than half of the default limit',
     );
   }
   await store.transact({

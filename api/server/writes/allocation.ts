@@ -165,7 +165,7 @@ export function whyNotFitting(
     const free = total - (used[name] ?? 0);
     if (amount > 0 && amount > free) {
       const [wants, has] = [formatAmount(name, amount), formatAmount(name, Math.max(0, free))];
-      return `it needs ${name} ${wants}, and ${has} of ${formatAmount(name, total)} is free`;
+      return `it needs ${name} ${wants}, but only ${has} of the total ${formatAmount(name, total)} is free`;
     }
   }
   for (const port of task.ports) {

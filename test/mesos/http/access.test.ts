@@ -25,7 +25,7 @@ describe('a master without credentials', () => {
     ['without a Host header', {}],
     ['from a web page', { host: 'localhost:5050', origin: 'http://localhost:3000' }],
   ])('rejects a request %s', (_how, headers) => {
-    expect(() => admit(headers)).toThrow(/accepts only requests to a loopback address/);
+    expect(() => admit(headers)).toThrow(/accepts only requests that are addressed to a loopback host/);
   });
 
   it.each(['0.0.0.0:0', '10.0.0.7:5050', '[::]:5050'])('does not listen on %s', async (listen) => {

@@ -117,7 +117,7 @@ describe('files for a task', () => {
     execFileSync('tar', ['cf', '../links.tar', 'out'], { cwd: source });
     execFileSync('tar', ['cPf', '../up.tar', '--transform=s,^,../,', 'evil'], { cwd: source });
     await run('--extract', join(directory, 'links.tar'));
-    expect(told[0]).toContain('a symbolic link that points outside');
+    expect(told[0]).toMatch(/a symbolic link to .*, which is outside the directory/);
     await expect(run('--extract', join(directory, 'up.tar'))).rejects.toThrow('cannot unpack up.tar');
     expect(readdirSync(directory).sort()).toEqual(['bad', 'links.tar', 'sandbox', 'up.tar']);
   });

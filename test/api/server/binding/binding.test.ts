@@ -79,7 +79,7 @@ describe('binding a task', () => {
     await server.post(tasks, taskDraft('big', { cpu: '800m' }));
     const { status, body } = await bind(server, 'big', 'n1');
     expect({ status, reason: body.reason }).toEqual({ status: 409, reason: 'Conflict' });
-    expect(body.message).toContain('it needs cpu 800m, and 700m of 1 is free');
+    expect(body.message).toContain('it needs cpu 800m, but only 700m of the total 1 is free');
   });
 
   it.each([

@@ -41,7 +41,7 @@ describe('a task on reclaimed resources', () => {
   it('is marked with spec.lent and leaves the guaranteed capacity of its node free', async () => {
     await addTask(server, 'guest', 'best-effort', '1500m');
     expect((await bind(server, 'guest', 'n1')).body.binds[0].status.message).toContain(
-      'it needs cpu 1500m, and 1 of 4 is free',
+      'it needs cpu 1500m, but only 1 of the total 4 is free',
     );
     expect((await bind(server, 'guest', 'n1', true)).body.binds).toEqual([{}]);
     expect((await server.get(`${tasks}/guest`)).body.spec).toMatchObject({ nodeName: 'n1', lent: true });
@@ -52,7 +52,7 @@ describe('a task on reclaimed resources', () => {
   it('is rejected with the free amount if other tasks already use them', async () => {
     await addTask(server, 'late', 'batch', '1');
     expect((await bind(server, 'late', 'n1', true)).body.binds[0].status.message).toContain(
-      'it needs lent cpu 1, and 500m of 2 is free',
+      'it needs lent cpu 1, but only 500m of the total 2 is free',
     );
   });
 

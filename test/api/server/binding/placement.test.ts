@@ -45,7 +45,9 @@ describe.each(stores)('a task created with spec.nodeName, on %s,', (_name, open)
   it('is not created if it does not fit on the node', async () => {
     const { status, body } = await server.post(tasks, placed('big', 'n1', { cpu: '1100m' }));
     expect({ status, reason: body.reason }).toEqual({ status: 409, reason: 'Conflict' });
-    expect(body.message).toContain('does not fit on node n1: it needs cpu 1100m, and 1 of 1 is free');
+    expect(body.message).toContain(
+      'does not fit on node n1: it needs cpu 1100m, but only 1 of the total 1 is free',
+    );
     expect((await server.get(`${tasks}/big`)).status).toBe(404);
     expect((await server.post(tasks, placed('lost', 'n9'))).status).toBe(404);
   });

@@ -50,7 +50,7 @@ test('tasks on reclaimed resources are counted separately from the guaranteed ca
   expect(whyNotFitting({ ...space, room }, { ...small, requests: { cpu: 900 } })).toBeUndefined();
   expect(whyNotFitting({ ...space, room }, { ...small, requests: { cpu: 200 }, lent: true })).toBeUndefined();
   expect(whyNotFitting({ ...space, room }, { ...small, requests: { cpu: 900 }, lent: true })).toBe(
-    'it needs lent cpu 900m, and 200m of 500m is free',
+    'it needs lent cpu 900m, but only 200m of the total 500m is free',
   );
   expect(readAllocation({ value: written(allocation), modRevision: 1 })).toEqual(allocation);
 });

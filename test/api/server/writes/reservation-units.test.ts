@@ -39,7 +39,7 @@ it('only tasks with the label of a reservation can use the capacity of its unit'
   expect(await place('unit', '3', { unitOf: 'night' })).toMatchObject({ status: 201 });
   expect(await place('stranger', '2')).toMatchObject({
     status: 409,
-    body: { message: expect.stringContaining('cpu 2, and 1 of 4 is free') },
+    body: { message: expect.stringContaining('cpu 2, but only 1 of the total 4 is free') },
   });
   expect(await place('guest', '2', { uses: 'night' })).toMatchObject({ status: 201 });
   expect((await server.get(`${tasks}/guest`)).body.spec.unit).toBe('unit');
