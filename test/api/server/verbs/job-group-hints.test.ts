@@ -23,7 +23,7 @@ test('only kubectl gets a warning, and only if the user may list existing Gantry
 
   await server.raw('POST', jobs, jobDraft('web'));
   for (const path of [here, '/jobs'])
-    expect(String(await warningOf(path))).toContain('also jobs.gantry.dev: kubectl get gj');
+    expect(String(await warningOf(path))).toContain('jobs.gantry.dev that also exist, run: kubectl get gj');
   expect(await warningOf('/namespaces/kube-public/jobs')).toBeUndefined();
   expect(await warningOf('/namespaces/default/cronjobs')).toBeUndefined();
   expect(await warningOf(here, 'some-operator/v1')).toBeUndefined();
