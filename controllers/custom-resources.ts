@@ -7,8 +7,8 @@ import type { KubeObject } from '../api/meta/object-meta.ts';
 const builtIn = new Set(builtinResources.map(({ group, plural }) => `${group}/${plural}`));
 
 /**
- * Returns one resource per established CustomResourceDefinition. One version is enough, because all versions
- * expose the same objects. Definitions that duplicate a built-in kind are ignored.
+ * Returns one resource per established CustomResourceDefinition (CRD). One version is enough, because all
+ * versions expose the same objects. CRDs that duplicate a built-in kind are ignored.
  */
 export function customResources(definitions: readonly CustomResourceDefinition[]): Resource<KubeObject>[] {
   return definitions

@@ -1,7 +1,8 @@
 /**
- * Decides which notifications an object needs. Computes the new `status.notifications` from the object's
- * notify rules, its health and the notifications already recorded. The status is the only record: an alert
- * without an entry is new, and an alert with an entry is never raised again. Pure functions.
+ * Decides which notifications to send about an object. Computes the new `status.notifications` from the
+ * object's notify rules, its health and the notifications already recorded. No state is stored elsewhere: an
+ * alert is new if `status.notifications` has no entry for it, and is never raised again once it has one. Pure
+ * functions.
  */
 import type { Notification, NotifyRule } from '../../api/kinds/alerts/notify.ts';
 import {
@@ -28,8 +29,8 @@ const maxResolved = 10;
  */
 const maxUnsent = 10;
 /**
- * The maximum number of notifications retained per receiver after a newer one with the same subject
- * superseded them.
+ * The maximum number of superseded notifications retained per receiver. A notification is superseded once
+ * there is a newer one about the same alert.
  */
 const maxSuperseded = 2;
 const maxMessage = 1000;
@@ -104,7 +105,8 @@ function recovered(
   if (open.length === 0) return [...all];
   const since = timestamp(nowMs);
   const closed = all.map((each) => (isOpen(each) ? { ...each, endTime: since } : each));
-  // Alertmanager always gets the recovery, because an alert keeps firing there until it is resolved.
+  // Always notify an Alertmanager receiver of the recovery, because Alertmanager keeps an alert firing until
+  // it is resolved.
   if (!rule.on.includes('Recovered') && !named.receiver.alertmanager) return closed;
   const id = shortHash([uid, 'Recovered', open.map((each) => each.id)]);
   const before = [...new Set(open.map(({ on }) => on))].join(', ');
@@ -141,7 +143,8 @@ function withFewUnsent(all: readonly Notification[]): Notification[] {
 
 function withoutOld(all: readonly Notification[], receivers: readonly string[]): Notification[] {
   /**
-   * Whether a pending Recovered notification refers to this entry, and needs it to list the resolved alerts.
+   * Returns whether an unsent Recovered notification refers to this entry. If so, the entry must be retained,
+   * because the recovery message lists the alerts that were resolved.
    */
   const awaitsRecoveryMessage = ({ receiver, endTime }: Notification): boolean =>
     all.some(
@@ -162,7 +165,10 @@ function withoutOld(all: readonly Notification[], receivers: readonly string[]):
   return all.filter((each) => !surplus.has(each) && !superseded.has(each));
 }
 
-/** Returns all notifications except the last `most` of each receiver. */
+/**
+ * Returns the notifications that exceed the limit of `most` per receiver. The oldest ones count as the
+ * excess.
+ */
 function surplusOf(all: readonly Notification[], most: number): Set<Notification> {
   const counts = new Map<string, number>();
   return new Set(

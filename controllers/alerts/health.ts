@@ -16,11 +16,14 @@ export interface ActiveAlert {
 export interface ObjectHealth {
   troubles: ActiveAlert[];
   /**
-   * Whether the object is confirmed healthy apart from the listed alerts. The mere absence of alerts is not
-   * enough.
+   * Whether there is positive evidence that the object is healthy, apart from the listed alerts. An object
+   * that merely has no alerts does not count as healthy.
    */
   isWell: boolean;
-  /** When the result will change through the passage of time alone, for example at a deadline. */
+  /**
+   * The next time at which the object's health can change without any update to the object, such as a
+   * deadline.
+   */
   changesAtMs?: number | undefined;
 }
 

@@ -43,7 +43,10 @@ export function batchJobStatus(batchJob: BatchJob, status: Job['status'], nowMs:
   };
 }
 
-/** Formats index ranges as Kubernetes does, listing a range of two as a pair: `0-1,3-5` becomes `0,1,3-5`. */
+/**
+ * Formats index ranges as Kubernetes does. A range of only two indexes is written with a comma: `0-1,3-5`
+ * becomes `0,1,3-5`.
+ */
 function withPairs(ranges: string): string {
   return ranges.replaceAll(/(\d+)-(\d+)/g, (range, from, to) => (to - from === 1 ? `${from},${to}` : range));
 }

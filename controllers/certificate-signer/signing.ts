@@ -48,7 +48,10 @@ export interface IssueOptions {
   commonName?: string;
 }
 
-/** Certificates with a lifetime up to this long are not shortened to compensate for backdating. */
+/**
+ * A certificate's start time is backdated, and its expiry normally moves earlier by the same amount.
+ * Certificates with a lifetime up to this long keep their full lifetime instead.
+ */
 const shortMs = 8 * 3_600_000;
 
 export interface ParsedRequest {
@@ -117,8 +120,8 @@ export async function sign(
       subject: commonName === undefined ? request.subjectName.toJSON() : [{ CN: [commonName] }],
       issuer: authority.subjectName.toJSON(),
       notBefore: new Date(nowMs - backdateMs),
-      // An intermediate CA lasts as long as its issuer, because its expiry invalidates every certificate that
-      // it signed.
+      // An intermediate CA certificate expires together with its issuer. An earlier expiry would invalidate
+      // every certificate that the intermediate CA has signed.
       notAfter: new Date(isAuthority ? lastMs : Math.min(endMs, lastMs)),
       publicKey: request.publicKey,
       signingKey: key,
@@ -141,8 +144,9 @@ export async function issue(parsed: ParsedRequest, files: CaFiles, options: Issu
 }
 
 /**
- * A certificate for the name and key of another root CA, with its chain: through it, a client that trusts only `authority` also
- * trusts what `root` signs. Throws ApiError BadRequest when `authority` may have no CA under it.
+ * Cross-signs another root CA: returns a certificate chain for the name and key of `root`, signed by
+ * `authority`. With this chain, a client that trusts only `authority` also trusts certificates signed by
+ * `root`. Throws ApiError BadRequest if the path length constraint of `authority` forbids intermediate CAs.
  */
 export async function crossSign(root: string, authority: CaKeyPair, nowMs: number): Promise<string> {
   const x509 = await loadX509();

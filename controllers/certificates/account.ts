@@ -34,8 +34,9 @@ export class AcmeAccounts {
   #opening: Promise<Account> | undefined;
 
   /**
-   * Returns a client without contacting the ACME server. This is enough to compute the thumbprint that the
-   * proxies need to respond to HTTP-01 challenges.
+   * Returns an ACME client without registering the account or contacting the ACME server. The client can
+   * still compute the account key's thumbprint, which the ingress proxies need to respond to HTTP-01
+   * challenges.
    */
   async clientFor(settings: AcmeSettings, context: Context): Promise<AcmeClient> {
     return clientOf(await this.#open(settings, context), settings, context);

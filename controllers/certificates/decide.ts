@@ -12,8 +12,8 @@ import type { Attempt } from './attempt.ts';
 export const issuerAnnotation = 'gantry.dev/issued-by';
 
 /**
- * The prefix of the issuer ID of the cluster's own ingress CA; a digest of the CA follows it. ACME issuers
- * are identified by their directory URL.
+ * The prefix of the issuer ID for certificates from the cluster's own ingress CA. The full ID is this prefix
+ * plus a digest of the CA. In contrast, the ID of an ACME issuer is its directory URL.
  */
 export const ownIssuer = 'cluster ';
 
@@ -59,8 +59,8 @@ export function decideCertificate({
   }
   if (!attempt || !isSameRequest(attempt, { hosts, issuer })) return { type: 'obtain', ...ends };
   const tryMs = attempt.triedMs + attempt.pauseMs;
-  // Also retry if the last attempt is in the future: after the clock was set back, the wait would be too
-  // long.
+  // Also retry now if the last attempt's timestamp is in the future. That means the clock was set back, and
+  // waiting for the scheduled retry would take too long.
   if (nowMs >= tryMs || nowMs < attempt.triedMs) return { type: 'obtain', ...ends };
   return { type: 'wait', tryMs, message: attempt.message ?? 'the previous attempt was interrupted', ...ends };
 }

@@ -1,7 +1,7 @@
 /**
  * Determines which hosts a Secret's certificate should cover, from the objects that reference the Secret
- * (currently only Ingresses). Each host gets one certificate, which goes to the oldest Ingress that lists it.
- * Pure functions.
+ * (currently only Ingresses). If several Ingresses list a host, only the oldest Ingress gets a certificate
+ * for that host. Pure functions.
  */
 import { automatic, certificateAnnotation } from '../../api/kinds/certificates/certificate-names.ts';
 import { Ingress, type Resource } from '../../api/kinds/resources.ts';

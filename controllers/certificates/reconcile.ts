@@ -61,7 +61,8 @@ import {
 const maxRequeueMs = 3_600_000;
 const soonMs = 10_000;
 /**
- * The requeue delay when no host is usable. A conflicting Ingress or Secret may be deleted in the meantime.
+ * The requeue delay when none of the requested hosts can get a certificate. The controller checks again
+ * because the conflicting Ingress or Secret may have been deleted by then.
  */
 const laterMs = 60_000;
 
@@ -308,8 +309,8 @@ class CertificateReconciler {
     this.#statuses.set(key, standing);
     const ingress = context.cache(Ingress).get(keyOf(asker.object)) ?? (asker.object as Ingress);
     const standings = [...new Set(secretsOf(ingress))].map((each) => this.#statuses.get(each));
-    // After a restart, wait until the Ingress's other Secrets have been reconciled too, which happens
-    // shortly.
+    // The annotation combines the statuses of all the Ingress's Secrets. Just after a restart some are still
+    // unknown, so skip the write until every Secret has been reconciled.
     if (standings.every((each) => each !== undefined))
       await writeCertificateStatus(
         { ...asker, object: ingress },

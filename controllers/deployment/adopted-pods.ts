@@ -13,8 +13,8 @@ import type { PodCounts } from '../workloads/pod-counts.ts';
 import { orphansIndex, selectorOf } from '../workloads/pod-ownership.ts';
 
 /**
- * Maps a task that belongs to no job to the keys of the object that owns it, or of the objects that could
- * adopt it.
+ * Returns a function that maps a standalone task (one without a job) to the workloads to reconcile: the
+ * task's owner or, if it has none, the workloads whose selectors match it.
  */
 export function adoptersOf<T extends KubeObject>(resource: Resource<T>): KeyMapping<Task> {
   return (task, caches) => {
@@ -59,7 +59,7 @@ export async function adoptPods(
   return [...own.filter((task) => isActive(task) && selects(task.metadata.labels)), ...adopted];
 }
 
-/** Deletes pods until at most `most` remain: unready pods first, then the newest. */
+/** Deletes the adopted pods that exceed the limit `most`. Unready pods are deleted first, then the newest. */
 export async function deleteSurplusPods(
   pods: readonly Task[],
   most: number,

@@ -1,13 +1,17 @@
 /**
- * A host-network task has its node's address, so a Service could target any port on that node. Such a port is
- * excluded from the endpoints while a running task in another namespace declares it. Pure functions.
+ * Prevents a Service from exposing another namespace's host port. A host-network task has its node's address,
+ * so a Service that selects the task could target any port on that node. A port is therefore excluded from
+ * the endpoints while a running task in another namespace declares it. Pure functions.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import { taskAddresses } from '../../api/kinds/tasks/task-address.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { hostPortsConflict, taskHostPorts } from '../../api/kinds/tasks/task-request.ts';
 
-/** Returns the task's node as an index key, if the task uses the host network or host ports. */
+/**
+ * Returns the task's node name if the task uses the host network or host ports, and an empty list otherwise.
+ * Used to index such tasks by node.
+ */
 export function sharedNodeOf(task: Task): string[] {
   const { nodeName, hostNetwork = true } = task.spec;
   return nodeName !== undefined && (hostNetwork || taskHostPorts(task.spec).length > 0) ? [nodeName] : [];

@@ -77,8 +77,8 @@ function enqueueDependents(owner: KubeObject, { collected, queues }: Collector, 
 }
 
 /**
- * Enqueues the child's terminating owners, which may be waiting for it. An owner that is deleted later is
- * enqueued by its own update.
+ * Enqueues the child's owners that are being deleted, because their deletion may be waiting for this child.
+ * Other owners are skipped: if one is deleted later, its own watch event enqueues it.
  */
 function enqueueTerminatingOwners(child: KubeObject, { collected, queues }: Collector, caches: Caches): void {
   for (const owner of child.metadata.ownerReferences ?? []) {

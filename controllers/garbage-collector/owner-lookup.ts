@@ -1,8 +1,8 @@
 /**
- * Checks whether an owner exists. A cache hit proves that it does, but only a live read proves that it does
- * not. A deleted uid can reappear only when the store is restored from a backup, so absent uids are cached
- * until an informer relists. Collecting the tasks of a large job therefore costs one read instead of
- * thousands.
+ * Checks whether an object's owner exists. An owner in the informer cache exists, but a cache miss must be
+ * confirmed with the API server. Owners confirmed as deleted are remembered, so that collecting the tasks of
+ * a large job costs one read instead of thousands. They are forgotten when an informer relists, because a
+ * restore from backup can bring a deleted uid back.
  */
 import type { Resource } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

@@ -13,7 +13,10 @@ type Mirror = NonNullable<HttpFilter['requestMirror']>;
 
 export interface ResolvedBackendRef {
   share: WeightedBackend;
-  /** The Service port as `namespace/name:port`. `isReady` is true if it has at least one endpoint. */
+  /**
+   * The referenced Service port, as `namespace/name:port`. The next field, `isReady`, is true if that port
+   * has at least one endpoint.
+   */
   service: string;
   isReady: boolean;
   problem?: Problem;

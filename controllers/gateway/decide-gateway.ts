@@ -84,7 +84,10 @@ interface VirtualHost {
   listener: ValidatedListener;
   host: string;
   candidates: MatchCandidate[];
-  /** For TLSRoutes and TCPRoutes, the backend or plan that receives the connections. */
+  /**
+   * For TLSRoutes and TCPRoutes, where connections go: the name of a backend, or of a plan that splits them
+   * among backends (see ../ingress/plans.ts).
+   */
   target?: string;
   /** When the route that set `target` claimed this host. */
   claimedMs?: number;
@@ -100,8 +103,8 @@ interface VirtualHostClaim {
 interface ParsedRules {
   rules: (Rule | Problem)[];
   /**
-   * What is served for each rule index: the rule itself, a replacement that denies its requests, or undefined
-   * if the rule is dropped.
+   * The rules that the proxy applies, by rule index. Each entry is the original rule, a substitute that
+   * denies the rule's requests, or undefined if the rule is dropped.
    */
   served: (Rule | undefined)[];
   unresolved: Problem | undefined;
@@ -128,8 +131,8 @@ class GatewayRoutesBuilder {
   readonly #sites = new Map<string, VirtualHost>();
   readonly #rules = new Map<object, ParsedRules>();
   /**
-   * Maps an attachment to the route of the other kind (HTTPRoute or GRPCRoute) that claimed one of its hosts
-   * first.
+   * Conflicts between an HTTPRoute and a GRPCRoute for the same host. Maps the rejected route's attachment to
+   * the route that claimed the host first.
    */
   readonly #conflicts = new Map<Attachment, Route>();
   /** The backends that each route references, keyed by route object. */
@@ -139,7 +142,8 @@ class GatewayRoutesBuilder {
     this.#world = world;
     this.#listeners = listeners.filter(isServed);
     for (const listener of this.#listeners) {
-      // Register the hostname even if no route attaches, so that other listeners do not get its requests.
+      // Register the listener's hostname even if it has no routes, so that requests for that hostname do not
+      // fall through to another listener.
       this.#siteOf(listener, listener.hostname);
       this.#addPort(listener);
       this.#addCertificates(listener);
@@ -191,8 +195,8 @@ class GatewayRoutesBuilder {
   finish(): void {
     for (const [name, { listener, host, candidates, target }] of this.#sites) {
       const { port, protocol, isPassedOn } = listener;
-      // Skip a host that came only from a rejected or empty route, so that less specific routes keep serving
-      // it.
+      // Skip a host that only rejected or empty routes name, so that routes with a less specific hostname
+      // keep serving that host.
       if (host !== listener.hostname && candidates.length === 0 && target === undefined) continue;
       if (protocol === 'TCP') {
         this.routes.exact.set(`${port}/`, target ?? refused);
@@ -202,7 +206,8 @@ class GatewayRoutesBuilder {
       if (host.startsWith('*')) this.routes.hosts.set(`${port}/*`, name);
       addPathEntries(name, candidates, this.routes);
       if (this.routes.ports.get(port) !== 'tls') continue;
-      // Select the first hop by SNI: a frontend that terminates TLS or, for passthrough, the backend itself.
+      // Map the SNI name to the connection's next hop: an HAProxy frontend that terminates TLS or, for TLS
+      // passthrough, the backend.
       if (protocol === 'HTTPS') this.routes.exact.set(name, `https-${port}`);
       else if (isPassedOn) this.routes.exact.set(name, target ?? refused);
       else {
@@ -220,7 +225,8 @@ class GatewayRoutesBuilder {
   }
 
   /**
-   * Returns the attachment's claims, except for hosts that a more specific listener on the same port covers.
+   * Returns the virtual hosts that the route claims through this attachment to the Gateway. Omits hosts that
+   * a more specific listener on the same port covers.
    */
   #claimsOf(attachment: Attachment): VirtualHostClaim[] {
     const { listeners, parent } = attachment;
@@ -254,8 +260,9 @@ class GatewayRoutesBuilder {
   }
 
   /**
-   * Assigns the listener's certificates to hosts. TLS clients identify only the host (SNI), so each host gets
-   * a certificate of the most specific listener: the first one that covers the host.
+   * Assigns the listener's certificates to hosts. The TLS handshake reveals only the host name (SNI), so each
+   * host is served by the listener with the most specific hostname, using that listener's first certificate
+   * that covers the host.
    */
   #addCertificates({ certificates, hostname }: ValidatedListener): void {
     const taken = new Set([...this.routes.certificates.values()].flatMap(({ hosts }) => hosts));

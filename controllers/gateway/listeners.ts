@@ -36,8 +36,8 @@ export interface ValidatedListener {
   kinds: readonly Route['kind'][];
   certificates: readonly ServedCertificate[];
   /**
-   * A conflict with another listener. Either this or `refusal` (an unsupported setting) prevents the listener
-   * from being served.
+   * Set if the listener conflicts with another listener. The listener is not served if this field or
+   * `refusal` (an unsupported setting) is set.
    */
   conflict: Problem | undefined;
   refusal: Problem | undefined;

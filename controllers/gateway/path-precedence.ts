@@ -30,13 +30,16 @@ export interface PathMaps {
   plans: Map<string, Plan>;
 }
 
-/** The target of a map entry: either a plan, or a backend with the name of the rule that routes to it. */
+/**
+ * What an HAProxy map entry routes to: either a backend, with the name of the route rule that selects it, or
+ * a plan for more complex handling (see ../ingress/plans.ts).
+ */
 interface Target {
   name: string;
   rule?: string;
 }
 
-/** Adds the map entries for one virtual host. `site` is the host's key prefix in the maps. */
+/** Adds the HAProxy path map entries for one virtual host. `site` is the prefix of that host's map keys. */
 export function addPathEntries(site: string, candidates: readonly MatchCandidate[], places: PathMaps): void {
   const [exactMatches, prefixMatches] = [
     new Map<string, MatchCandidate[]>(),
@@ -100,8 +103,9 @@ function byPrecedence(left: MatchCandidate, right: MatchCandidate): number {
 }
 
 /**
- * Returns the backend itself if the rule only forwards to one backend. Otherwise creates a plan and returns
- * that.
+ * Returns the routing target for a rule. If the rule only forwards to one backend, the target is that
+ * backend. Otherwise it is a new plan, which describes the rule's conditions, weights and filters to the
+ * proxy.
  */
 function targetOf(
   site: string,

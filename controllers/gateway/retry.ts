@@ -19,8 +19,8 @@ interface RawRule {
 }
 
 /**
- * Returns the rule's retry policy. Each entry of `passedOver` describes an ignored setting, and is worded to
- * follow "rule N".
+ * Returns the rule's retry policy, and in `passedOver` a message for each ignored setting. Each message omits
+ * its subject, because the caller prefixes it with "rule N".
  */
 export function retryOf(rule: RawRule): { retry?: Retry; passedOver: string[] } {
   const passedOver = rule.sessionPersistence ? ['sets sessionPersistence, which is not supported'] : [];

@@ -36,7 +36,7 @@ export interface Rule {
   /** The rule's name, if the route specifies one. */
   name?: string | undefined;
   matches: readonly Match[];
-  /** Returns the plan for handling requests that satisfy `match`. */
+  /** Returns how the proxy handles requests that satisfy `match` (see ../ingress/plans.ts). */
   plan: (match: Match, entrance: ListenerPort) => Plan;
 }
 
@@ -78,9 +78,10 @@ export function ruleOf(
 }
 
 /**
- * Returns a rule that denies requests, to replace a rule with an unsupported filter that may control access.
- * As the Gateway API requires, the requests get an error instead of falling through to another rule. If a
- * match is also unsupported, it is widened. Returns undefined for rules without such a filter.
+ * Returns a substitute rule that denies requests, if the rule has an unsupported filter that may control
+ * access. Otherwise returns undefined. As the Gateway API requires, the requests then get an error instead of
+ * falling through to another rule. An unsupported match is replaced by a broader one, so that its requests
+ * are denied too.
  */
 export function denyingRuleOf(route: Route, rule: AnyRule): Rule | undefined {
   const filters = [rule, ...(rule.backendRefs ?? [])].flatMap((each) => (each.filters ?? []) as Filters);
@@ -110,8 +111,8 @@ export function denyingRuleOf(route: Route, rule: AnyRule): Rule | undefined {
 const denial = ({ when }: Match): Plan => ({ ...(Object.keys(when).length > 0 ? { when } : {}), shares: [] });
 
 /**
- * Returns the matches from `read`. If they are unsupported, returns a prefix match on the leading literal
- * segments of `pattern`.
+ * Returns the matches that `read` parses. If they are unsupported, falls back to a broader match: a path
+ * prefix made of the literal segments at the start of `pattern`.
  */
 function orWider(pattern: string, read: () => Match[]): Match[] {
   try {

@@ -18,7 +18,10 @@ type Status = HorizontalPodAutoscaler['status'];
 
 export interface Outcome {
   decision: ScalingDecision;
-  /** The scale target's desired replica count before this decision. `running` is its actual count. */
+  /**
+   * The scale target's desired replica count before this decision. The next field, `running`, is the target's
+   * actual replica count.
+   */
   wanted: number;
   running: number;
   answers: readonly (Proposal | MetricFailure)[];

@@ -89,8 +89,8 @@ export function idleAfterMs({ idleAfter }: Pick<JobScale, 'idleAfter'>): number 
 
 function withinLimits({ job, metrics, answers, history, atMs }: SizeInput, current: number): ScalingDecision {
   const { min, max, behavior } = job.spec.scale!;
-  // Always fill in the default behavior. Without one, the Kubernetes algorithm keeps doubling the replicas
-  // for five minutes after a single metric spike.
+  // Always apply the defaults for `behavior`. If `behavior` is unset, the Kubernetes HPA algorithm keeps
+  // doubling the replicas for five minutes after a single metric spike.
   const limits = {
     minReplicas: Math.max(1, min),
     maxReplicas: max,

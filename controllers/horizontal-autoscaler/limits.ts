@@ -24,7 +24,10 @@ export interface Recommendation {
  */
 export interface History {
   recommendations: readonly Recommendation[];
-  /** Recent scaling changes. Here `replicas` is the number of replicas added (negative if removed). */
+  /**
+   * The recent changes to the replica count. In each entry, `replicas` is the difference: positive for a
+   * scale-up and negative for a scale-down.
+   */
   changes: readonly Recommendation[];
 }
 
@@ -74,8 +77,8 @@ function stabilised({ limits: { behavior }, current, wanted, history, atMs: nowM
   };
   const lowest = Math.min(...since(behavior?.scaleUp, 0));
   const highest = Math.max(...since(behavior?.scaleDown, defaultWindowSeconds));
-  // Without `behavior`, use the highest recommendation in the window, even if the workload has since been
-  // scaled below it.
+  // If the autoscaler has no `behavior` field, use the highest recommendation in the stabilization window,
+  // even if the workload now has fewer replicas than that.
   if (!behavior) return highest;
   return Math.min(Math.max(current, lowest), highest);
 }

@@ -180,7 +180,8 @@ class MetricEvaluator {
     const { name } = describedObject;
     const isNamespace = group === names.Namespace.group && plural === names.Namespace.plural;
     const { items } = await this.#custom(
-      // As in Kubernetes, a Namespace means the autoscaler's own, whatever name it gives.
+      // As in Kubernetes, a metric that describes a Namespace always refers to the autoscaler's own
+      // namespace. The name in `describedObject` is ignored.
       `${isNamespace ? 'metrics' : `${resource}/${segment(name)}`}/${segment(metric.name)}`,
       selecting(metric, 'metricLabelSelector'),
     );

@@ -30,8 +30,8 @@ export const scaleFromZeroController = controller(Service)
   });
 
 /**
- * Maps a job to the Services to reconcile. Jobs that cannot scale to zero never appear in the annotation, so
- * their changes do not enqueue every Service in the namespace.
+ * Returns the Services to reconcile when a job changes: all Services in its namespace if the job can scale to
+ * zero, and none otherwise, because other jobs never appear in the Services' annotation.
  */
 function servicesOf(job: Job, caches: Caches): string[] {
   if (!canScaleToZero(job)) return [];

@@ -13,7 +13,10 @@ import { awaitsPromotion } from '../job/canary.ts';
 import { isBackToStable } from '../job/revert.ts';
 import { canaryTrafficAnnotation, shareText } from './canary-shares.ts';
 
-/** Filters out other job changes, because each event reconciles every Service in the namespace. */
+/**
+ * Passes only job changes that alter the job's canary traffic share, because each event reconciles every
+ * Service in the namespace.
+ */
 const whenShareChanges: Predicate<Job> = (change) =>
   shareOf(change.object) !== (change.type === 'updated' ? shareOf(change.old) : undefined);
 

@@ -101,8 +101,8 @@ export function secretsOf({ metadata: { namespace }, spec }: Ingress): string[] 
 const maxPathLength = 4_000;
 
 /**
- * Returns the keys to deny for a protected path: in the exact-path map for `Exact`, otherwise in the prefix
- * map.
+ * Returns the HAProxy map keys that block a path whose access control Gantry cannot enforce. The keys belong
+ * in the exact-path map if `pathType` is `Exact`, and in the prefix map otherwise.
  */
 function deniedPaths(written: string, pathType: string): string[] {
   if (pathType === 'Exact') return [canonicalPath(written) ?? []].flat().filter(fitsMap);
@@ -171,8 +171,9 @@ class IngressRoutesBuilder implements IngressDecision {
   }
 
   /**
-   * Denies the paths that have unenforced access control. Runs after all rules are added, so that requests
-   * for such a path cannot reach the backend through an equal or less specific rule.
+   * Denies requests for the paths of Ingresses whose access control annotations Gantry cannot enforce. Runs
+   * after all rules are added, so that such requests cannot reach the backend through an equal or less
+   * specific rule.
    */
   denyProtectedPaths(ingress: Ingress): void {
     for (const [index, { host, http }] of (ingress.spec?.rules ?? []).entries()) {
@@ -261,8 +262,8 @@ class IngressRoutesBuilder implements IngressDecision {
   }
 
   /**
-   * Adds the ACME HTTP-01 challenge responses. Runs last, so that an Ingress that only requests a certificate
-   * cannot take a host from a rule.
+   * Configures the responses to ACME HTTP-01 challenges for the Ingress's hosts. Runs last, so that an
+   * Ingress that lists a host only to get a certificate cannot take that host from an Ingress that routes it.
    */
   addChallenges(ingress: Ingress): void {
     const thumbprint = ingress.metadata.annotations?.[challengeAnnotation];
@@ -288,9 +289,9 @@ class IngressRoutesBuilder implements IngressDecision {
   }
 
   /**
-   * Returns the hosts for which the Ingress may serve a certificate that names `host`. If `host` is a
-   * wildcard that belongs to another namespace, the Ingress can still use the certificate for its own hosts
-   * under that wildcard.
+   * Given a `host` name from a certificate, returns the hosts for which the Ingress may serve that
+   * certificate. If `host` is a wildcard that belongs to another namespace, returns only the Ingress's own
+   * hosts that match the wildcard.
    */
   #certifiableHosts(ingress: Ingress, host: string): string[] {
     const first = this.#certificateHosts.get(host) ?? ingress;

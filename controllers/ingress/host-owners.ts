@@ -16,14 +16,17 @@ import { byAge } from '../by-age.ts';
 
 export interface HostClaim {
   ingress: Ingress;
-  /** A host name, a wildcard, `anyHostClaim` or `defaultBackendClaim`. */
+  /**
+   * The claimed host name or wildcard, or a special value: `anyHostClaim` for rules without a host, or
+   * `defaultBackendClaim` for the default backend.
+   */
   host: string;
   sinceMs: number;
   /** Whether the claim comes from `spec.rules` rather than `spec.tls`. */
   isRule: boolean;
   /**
-   * Whether the claim predates the API server's recording of claims. Such a claim keeps its original
-   * precedence.
+   * Whether the claim comes from an older Gantry version, whose API server did not record when each host was
+   * claimed. Such a claim keeps the precedence that it had in that version.
    */
   isLegacy: boolean;
 }
@@ -31,8 +34,8 @@ export interface HostClaim {
 export class HostOwners {
   readonly #owners = new Map<string, HostClaim>();
   /**
-   * The owner's rules for each wildcard. A wildcard in `spec.tls` reserves nothing, because teams often share
-   * a wildcard certificate.
+   * For each wildcard host, the claims from `spec.rules` in the namespace that owns it. Wildcards in
+   * `spec.tls` are excluded and reserve no hosts, because teams often share a wildcard certificate.
    */
   readonly #wildcardRules = new Map<string, HostClaim[]>();
 
@@ -59,8 +62,8 @@ export class HostOwners {
   }
 
   /**
-   * Returns the claim to a host under the wildcard that another namespace made before the wildcard was
-   * claimed.
+   * Finds a host that matches the wildcard but that another namespace claimed before the wildcard was
+   * claimed. Returns that host's claim, if there is one.
    */
   olderHostUnder(wildcard: string): HostClaim | undefined {
     const owner = this.#owners.get(wildcard);
@@ -98,8 +101,9 @@ function claimsOf(ingress: Ingress): HostClaim[] {
 }
 
 /**
- * Sorts claims oldest first, but legacy `spec.tls` claims last. Earlier versions never let a host in
- * `spec.tls` take a host from a rule, and an upgrade must not change that.
+ * Sorts host claims oldest first, except that `spec.tls` claims from older Gantry versions come last. In
+ * those versions a host in `spec.rules` always won over the same host in `spec.tls`, and an upgrade must not
+ * change that.
  */
 function byPrecedence(left: HostClaim, right: HostClaim): number {
   const rankOf = ({ isLegacy, isRule }: HostClaim): number => (isLegacy && !isRule ? 1 : 0);

@@ -1,6 +1,6 @@
 /**
- * The key of the Secret with the bearer token for the proxies' metrics. These need a token because they
- * reveal route and Service names from every namespace.
+ * The `namespace/name` of the Secret that holds the bearer token for the ingress proxies' metrics. The
+ * metrics require a token because they reveal route and Service names from every namespace.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { proxyMetricsSecret } from '../../api/kinds/networking/ingress-names.ts';

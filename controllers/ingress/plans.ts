@@ -1,7 +1,8 @@
 /**
- * A plan describes request handling that goes beyond forwarding to one backend: match conditions, weighted
- * backends, and request or response modifications. A target in routes.ts is either a backend name or a plan
- * name, which starts with a question mark.
+ * Defines plans. A plan tells the proxy how to handle a request when forwarding to a single backend is not
+ * enough: it holds match conditions, weighted backends, and request or response modifications. The routing
+ * tables in routes.ts map each path to either a backend name or a plan name. Plan names start with a question
+ * mark.
  */
 
 export type Header = readonly [name: string, value: string];
@@ -12,7 +13,10 @@ export interface HeaderChanges {
   remove?: readonly string[];
 }
 
-/** A path rewrite. `path` replaces the prefix `instead` if that is set, and the whole path otherwise. */
+/**
+ * A path rewrite. If `instead` is set, it is the path prefix to replace with `path`. Otherwise `path`
+ * replaces the whole request path.
+ */
 export interface PathRewrite {
   path: string;
   instead?: string;
@@ -67,11 +71,13 @@ export interface Plan extends RequestModifiers {
    * compared, and for a repeated header the last. If unset, every request matches.
    */
   when?: { method?: string; headers?: readonly Header[]; query?: readonly Header[] };
-  /** The target for requests that do not satisfy `when`. If unset, they get a 404. */
+  /**
+   * The backend or plan that handles requests that do not satisfy `when`. If unset, those requests get a 404.
+   */
   otherwise?: string;
   /**
-   * The name of this plan's rule in logs and metrics. `otherRule` is the name of the rule behind the
-   * `otherwise` backend.
+   * The name of the route rule that this plan implements, for logs and metrics. The next field, `otherRule`,
+   * names the rule that applies when a request falls through to the `otherwise` backend.
    */
   rule?: string;
   otherRule?: string;
@@ -80,7 +86,7 @@ export interface Plan extends RequestModifiers {
   copies?: readonly RequestMirror[];
   /** How long to wait for data from the backend before timing out. */
   timeoutMs?: number;
-  /** The weighted backends. If none has a weight above 0, requests get a 500 from the `broken` backend. */
+  /** The weighted backends. If none has a weight above 0, the proxy responds with HTTP 500. */
   shares: readonly WeightedBackend[];
 }
 

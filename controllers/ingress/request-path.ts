@@ -36,9 +36,9 @@ export function asPrefix(path: string): string {
 }
 
 /**
- * Returns string prefixes, shortest first, that cover every request that this path could match in another
- * ingress controller, where it may be a regular expression or a glob. If `isPathPrefix` is set, a path
- * without special characters matches whole segments only.
+ * Returns path prefixes, shortest first, that together cover every request that this Ingress path could
+ * match. Other ingress controllers may interpret the path as a regular expression or a glob, so those matches
+ * are covered too. If `isPathPrefix` is set, a path without special characters matches whole segments only.
  */
 export function patternPrefixes(pattern: string, { isPathPrefix }: { isPathPrefix: boolean }): string[] {
   const end = pattern.search(/[$()*+?[\\^{|]/);

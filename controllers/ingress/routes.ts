@@ -62,30 +62,39 @@ export interface Problem {
 
 export interface Routes {
   /**
-   * A Gateway's listener ports. If set, every host and site key starts with the port and a slash. Unset for
-   * Ingresses, which use the standard ports.
+   * The protocol of each listener port of a Gateway. If set, all host keys in these tables start with
+   * `<port>/`. Unset for Ingresses, which use the standard ports.
    */
   ports?: ReadonlyMap<number, PortProtocol>;
   /**
-   * Maps a host to its site, the virtual host key under which paths are looked up. A host is `shop.example`,
-   * or `.example` for a wildcard that matches one more label.
+   * Maps a host name to its virtual host key ("site"), which prefixes the keys of `exact` and `prefixes`. A
+   * host name is either exact, such as `shop.example`, or a wildcard for one DNS label, written as
+   * `.example`.
    */
   hosts: ReadonlyMap<string, string>;
-  /** Maps a site plus an exact path to a target, which is a backend or a plan. */
+  /**
+   * The exact-path routes. Each key is a virtual host key followed by a path. Each value names a backend or a
+   * plan (see plans.ts).
+   */
   exact: ReadonlyMap<string, string>;
-  /** Maps a site plus a path prefix (ending in a slash) to a target. */
+  /**
+   * The path-prefix routes. Each key is a virtual host key followed by a prefix that ends in a slash. Each
+   * value names a backend or a plan (see plans.ts).
+   */
   prefixes: ReadonlyMap<string, string>;
   /**
-   * Maps a key of `prefixes`, or `=` plus a key of `exact`, to the name of the rule that routes it to a
-   * backend. Plans carry their own rule name.
+   * The name of the route rule behind each entry that routes directly to a backend. Uses the same keys as
+   * `prefixes` and `exact`, with `=` in front of the `exact` keys. Entries that route to a plan are omitted,
+   * because a plan contains its rule name.
    */
   rules?: ReadonlyMap<string, string>;
-  /** The plans, keyed by the names that targets use. */
+  /** The request handling plans (see plans.ts), keyed by plan name. */
   plans: ReadonlyMap<string, Plan>;
   /** Maps each backend (`namespace:service:port`) to its servers, keyed by server name. */
   backends: ReadonlyMap<string, ReadonlyMap<string, Server>>;
   /**
-   * The retry policies of backends that do not use the default. A backend name always has the same policy.
+   * The retry policies, keyed by backend name. Backends with the default policy are omitted. The policy for a
+   * given backend name never changes.
    */
   retries?: ReadonlyMap<string, Retry>;
   /** The TLS certificates, keyed by the `namespace/name` of their Secrets. */
@@ -111,7 +120,7 @@ export function ruleName(kind: string, { metadata: { namespace, name } }: KubeOb
     .join('/');
 }
 
-/** The catch-all site, for hosts that no rule names. */
+/** The catch-all virtual host key, used for hosts that no rule names. */
 export const anySite = '*';
 /** The key in `exact` of the default backend, which gets requests that match no rule. */
 export const fallback = '!';

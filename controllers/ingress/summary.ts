@@ -13,8 +13,8 @@ import type { Problem } from './routes.ts';
 
 export interface Summary {
   /**
-   * Whether each backend has at least one ready endpoint. Tasks are not counted, because every change to a
-   * job would then update every Ingress and Gateway that routes to it.
+   * Whether each backend has at least one ready endpoint. The summary omits the number of endpoints, because
+   * every change to a job would then update every Ingress and Gateway that routes to the job.
    */
   backends: Map<string, boolean>;
   certificates: X509Certificate[];

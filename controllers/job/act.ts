@@ -91,7 +91,8 @@ async function deleteTask(
   const { uid, resourceVersion } = metadata;
   const preconditions: DeleteParameters['preconditions'] = {
     ...(uid === undefined ? {} : { uid }),
-    // The resourceVersion precondition spares a lost task whose node has just reported its status again.
+    // For a task on an unreachable node, add a resourceVersion precondition. The deletion then fails if the
+    // node has just recovered and updated the task's status.
     ...(reason === 'Lost' && resourceVersion !== undefined ? { resourceVersion } : {}),
   };
   try {

@@ -1,8 +1,9 @@
 /**
  * Enforces queue admission. A job in a queue may have only as many tasks as the queue has admitted
- * (`status.admission`), including tasks that are still terminating. The queue controller raises `held` when
- * it admits tasks. The job controller lowers `held` after tasks terminate, which returns the capacity to the
- * queue.
+ * (`status.admission`), including tasks that are still terminating.
+ *
+ * `status.admission.held` is the number of tasks charged to the queue. The queue controller raises it when it
+ * admits tasks. The job controller lowers it after tasks terminate, which returns the capacity to the queue.
  */
 import {
   admittedTasks,
@@ -20,9 +21,9 @@ import { updateLimits } from './plan-service.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 /**
- * Returns the largest resource requests that a new task of this job can have. During a canary update, that
- * covers the previous template too. Vertically autoscaled tasks may request less for now, but can grow back
- * to this amount.
+ * Returns the largest resource requests that a new task of this job can have. During a canary update, this is
+ * the maximum over the current and previous templates. Vertically autoscaled tasks may request less for now,
+ * but can grow back to this amount.
  */
 export function requestsOfTasks(job: Job): ResourceAmounts {
   const { template } = (heldBack(job) ?? job).spec;
@@ -30,8 +31,8 @@ export function requestsOfTasks(job: Job): ResourceAmounts {
 }
 
 /**
- * Returns false while the job's tasks request more resources than the queue admitted them with. The
- * controller makes no changes until the queue has caught up.
+ * Returns whether the job's per-task requests are within the size that its queue admitted. If not, the job
+ * controller makes no changes until the queue has updated the admission.
  */
 export function isSizeAdmitted(job: Job): boolean {
   const { admission } = job.status;
@@ -87,8 +88,9 @@ export function withinAdmission(job: Job, actions: readonly Action[], facts: rea
 }
 
 /**
- * Returns the job's `status.admission`. `held` is never lower than the number of tasks that may still be
- * running. `isOver` means that the job has finished.
+ * Returns the job's updated `status.admission`. Its `held` field, the number of tasks charged to the queue,
+ * is never lower than the number of tasks that may still be running. `isOver` is true if the job has
+ * finished.
  */
 export function admissionStatus(
   { status: { admission } }: Job,

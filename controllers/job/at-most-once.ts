@@ -1,5 +1,5 @@
 /**
- * Applies runPolicy AtMostOnce to a job's plan (guarantee R4). Pure functions.
+ * Applies runPolicy AtMostOnce to a job's planned actions. Pure functions.
  *
  * Invariants: a new attempt is never created while another task with the same index may be running. Attempt
  * numbers are fencing tokens, so they only increase, even after the old tasks are deleted. The highest
@@ -10,9 +10,10 @@ import type { Action } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 /**
- * Drops creations for indexes whose task may still be running, and raises attempt numbers above the highest
- * used so far. A lost task counts as running until it is marked for deletion. An agent that reconnects at the
- * same time therefore either sees the deletion or causes it to fail with a conflict.
+ * Drops the create actions for indexes whose task may still be running, and raises attempt numbers above the
+ * highest used so far. A task on a lost node counts as running until it is marked for deletion. If that
+ * node's agent reconnects at the same time, either the agent sees the deletion, or the agent's status update
+ * makes the deletion fail with a conflict.
  */
 export function enforceAtMostOnce(
   job: Job,

@@ -14,7 +14,7 @@ export function jobFor(job: Job, index: number): Job {
   return isHeldBack(job, index) ? (heldBack(job) ?? job) : job;
 }
 
-/** Returns whether a canary or partitioned update excludes the given index. */
+/** Returns whether a canary or partitioned update leaves the task at this index on the older template. */
 export function isHeldBack(job: Job, index: number): boolean {
   const { canary = 0, keep } = job.spec.update;
   return keep ? index < keep.below : index >= firstIndex(job) + canary;
@@ -36,7 +36,10 @@ function canaryCount(job: Job): number {
   return keep ? Math.max(0, firstIndex(job) + wanted - keep.below) : Math.min(wanted, canary);
 }
 
-/** Returns the job with the template that held-back indexes use, or undefined if no index is held back. */
+/**
+ * Returns a copy of the job with the older template, which a canary or partitioned update uses for the
+ * indexes that it has not updated. Returns undefined if no index uses an older template.
+ */
 export function heldBack(job: Job): Job | undefined {
   const { metadata, spec, status } = job;
   const { canary, keep } = spec.update;

@@ -64,8 +64,8 @@ export class RecentSettings {
   /** The time when each job started rolling out a given ConfigMap or Secret revision. */
   readonly begunMs = new RecentMap<string, number>(10_000);
   /**
-   * The time when the concurrency limit was last found to be reached for a ConfigMap or Secret revision. This
-   * saves each waiting job from recounting.
+   * For each ConfigMap or Secret revision, when the controller last found that the maximum number of jobs was
+   * already rolling it out. Caching this saves each waiting job from counting those jobs again.
    */
   readonly fullMs = new RecentMap<string, number>(10_000);
 }
@@ -82,7 +82,8 @@ export async function followSettings(
   if (!follows(job) || isFinished(job) || job.metadata.deletionTimestamp !== undefined) return undefined;
   const pins = parseConfigPins(job.spec.template.metadata);
   const hasGoneBack = isConditionTrue(job.status.conditions, 'Reverted');
-  // The job rolled back to a template that predates `update.follow`; leave that template unpinned.
+  // The job rolled back to a template from before `update.follow` was enabled. Do not add ConfigMap and
+  // Secret revisions to that template.
   if (pins.size === 0 && hasGoneBack) return undefined;
   const followed = new Map([...pins, ...parseConfigPins(job.metadata, followedAnnotation)]);
   const [wanted, changed] = [new Map<string, Pin>(), new Map<string, Pin>()];
@@ -97,8 +98,8 @@ export async function followSettings(
   if (formatConfigPins(wanted) === formatConfigPins(pins)) return undefined;
   if (pins.size > 0 && isAtConcurrencyLimit(job, changed, { context, recent }))
     return { requeueAfterMs: againMs };
-  // A rollback writes the job and its ConfigMaps and Secrets together, and the job's watch event may arrive
-  // first.
+  // Check that the cached ConfigMaps and Secrets are current. A rollback writes them together with the job,
+  // and the job's watch event may arrive before theirs.
   if (await isOutOfDate(job, changed, context)) return { requeueAfterMs: againMs };
   const taken = [...wanted, ...followed, ...changed].filter(([name]) => isNamed(job, name));
   await ignoringChanges(() => context.client.update(Job, withPins(job, wanted, new Map(taken))));
@@ -126,8 +127,8 @@ interface FollowContext {
 }
 
 /**
- * Returns a new pin for the ConfigMap or Secret, or undefined if its content has not changed since the
- * `known` pin.
+ * Returns the revision of the ConfigMap or Secret that the job's template should now reference, or undefined
+ * if the content is the same as in the `known` revision.
  */
 async function nextPin(
   setting: Setting,
@@ -151,8 +152,8 @@ async function differs(setting: Setting, revision: string, { client }: Reconcile
     const then = await client.get<Setting>(resource as typeof ConfigMap, setting.metadata, {
       asOf: revision,
     });
-    // An older resourceVersion means that the pinned revision is not in the history, or that another store's
-    // backup was restored. Treat that as a change.
+    // If the read returned an older resourceVersion than requested, the requested revision is not in the
+    // history, or a backup of a different store was restored. Treat the content as changed.
     const isOther = Number(then.metadata.resourceVersion) < Number(revision);
     return isOther || !isDeepStrictEqual(contentOf(then), contentOf(setting));
   } catch (error) {

@@ -25,8 +25,8 @@ export function applyIdentityOrder(
   const allowed = identity.order === 'OneByOne' ? oneByOne(job, actions, facts) : actions;
   const isOnce = job.spec.runPolicy === 'AtMostOnce';
   return allowed.flatMap((action): Action[] => {
-    // Keep a lost task unless the job is AtMostOnce. Its name cannot be reused until it is fully deleted, and
-    // it can resume when its node recovers.
+    // Do not delete a task on a lost node unless the job is AtMostOnce. A replacement cannot reuse the name
+    // until the task is fully deleted, and the task can resume if its node recovers.
     if (action.type === 'delete' && action.reason === 'Lost' && isWanted(job, action.task.spec.index))
       return isOnce ? [action] : [];
     if (action.type !== 'create') return [action];

@@ -115,8 +115,8 @@ function tidy(place: UpdateSlot): DeleteTask[] {
     .filter((fact) => fact !== fresh && fact !== old)
     .map((fact) => remove(fact, 'Duplicate'));
   const latestAttempt = Math.max(...slot.tasks.filter(({ own }) => own).map(({ attempt }) => attempt));
-  // Once the index has only an up-to-date task, also delete the failed attempts of an abandoned move or
-  // update.
+  // Terminated attempts are deleted once a newer attempt exists. If the index's only live task is up to date,
+  // delete newer terminated attempts too: they are left over from an abandoned move or update.
   const isSettled = fresh !== undefined && !old;
   for (const fact of slot.tasks) {
     if (fact.own && fact.over && !fact.going && (isSettled || fact.attempt < latestAttempt))
@@ -186,8 +186,8 @@ function planUpdate(
 }
 
 /**
- * Returns the remaining update budget: how many more indexes may surge, be unavailable, or have no serving
- * task.
+ * Returns the remaining budget of a rolling update as three counts: how many more indexes may get a surge
+ * task, how many may become unavailable, and how many may be left with no serving task.
  */
 function updateBudget(
   job: Job,
@@ -195,8 +195,8 @@ function updateBudget(
 ): Record<'surging' | 'unavailable' | 'down', number> {
   const wanted = places.length;
   const { maxSurge, maxUnavailable: ofThese } = updateLimits(job, wanted);
-  // If the queue admits only a few tasks, a percentage may round down to zero while surging is impossible.
-  // Allow one unavailable task so that the update can proceed.
+  // If the queue admits only a few tasks, a percentage maxUnavailable may round down to zero while there is
+  // no capacity for a surge task either. Allow one unavailable task so that the update can proceed.
   const maxUnavailable = Math.max(
     ofThese,
     Math.min(1, updateLimits(job, desiredTaskCount(job)).maxUnavailable),

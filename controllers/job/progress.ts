@@ -25,8 +25,8 @@ export interface Counts {
   /** For PerNode jobs, whether every reachable node has an available, up-to-date task. */
   isServed?: boolean | undefined;
   /**
-   * Whether some tasks are not yet available and all of them have failed before, so that their readiness does
-   * not count as progress.
+   * Whether there are unavailable tasks and each of them has failed before. If so, a task that becomes ready
+   * is only recovering, which does not count as rollout progress.
    */
   areReturning: boolean;
 }

@@ -30,9 +30,10 @@ export function isUnproven(places: readonly UpdateSlot[]): boolean {
 }
 
 /**
- * Marks which of `retries`, the new tasks for empty indexes, use the previous template. Those tasks stay
- * until a new-version task is available or no new-version task is left. Otherwise an update with
- * unschedulable tasks would create and delete old tasks in a loop.
+ * Returns `retries`, the tasks about to be created for empty indexes, with some of them marked to use the
+ * previous template. The update does not replace those tasks until a task of the new version is available, or
+ * no task of the new version is left. Otherwise an update with unschedulable tasks would create and delete
+ * old-version tasks in a loop.
  */
 export function withPreviousVersion(
   job: Job,

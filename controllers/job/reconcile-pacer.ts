@@ -1,8 +1,11 @@
 /**
- * Rate-limits the reconciles of each job. A reconcile takes time in proportion to the number of tasks, and
- * every task change triggers one, so bursts are batched. After many writes, the stale cache reports work that
- * is already done, so live reads that find nothing to do back off. A reconcile that would only conflict with
- * the controller's own last status write waits for that write's watch event.
+ * Rate-limits the reconciles of each job, in three ways:
+ *
+ * - Bursts of task changes are batched, because a reconcile takes time in proportion to the number of tasks.
+ * - The controller backs off when the stale cache shows work to do but a live read finds none, as happens
+ *   after many writes.
+ * - After a status write, the controller waits for that write's watch event, because reconciling the stale
+ *   job would only cause a conflict.
  *
  * This state affects only timing. Losing it costs a few extra reconciles.
  */

@@ -72,8 +72,8 @@ async function follow(
   try {
     return await followSettings(job, context, recent);
   } catch (error) {
-    // Do not create a job's first tasks without pinned revisions, because they would be replaced soon
-    // afterwards.
+    // If the job has no tasks yet, fail the reconcile. Tasks created before the template references the
+    // ConfigMap and Secret revisions would be replaced soon afterwards.
     if (context.cache(Task).ownedBy(job).length === 0) throw error;
     const { message } = asApiError(error);
     context.events.record(job, { type: 'Warning', reason: 'SettingsNotFollowed', message });

@@ -170,8 +170,8 @@ function countTasks(job: Job, facts: readonly TaskFacts[]) {
 }
 
 /**
- * Returns the counts used to evaluate rollout progress, in which a moving task and its replacement count as
- * one task.
+ * Returns the task counts used to evaluate rollout progress. A task that is being moved to another node and
+ * its replacement count as one task.
  */
 function withoutMoves(counts: Counts, facts: readonly TaskFacts[]): Counts {
   const here = facts.filter(({ live, latest }) => live && latest);

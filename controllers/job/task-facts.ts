@@ -182,8 +182,9 @@ function isPast(momentMs: number | undefined, nowMs: number): boolean {
 }
 
 /**
- * The minimum time that a moving task keeps running after its replacement is ready. New connections go only
- * to the replacement (see controllers/endpoints) while existing ones finish.
+ * When a task is moved to another node, the minimum time that the old task keeps running after its
+ * replacement is ready. New connections go only to the replacement (see controllers/endpoints) while existing
+ * ones finish.
  */
 const handoverSeconds = 2;
 
@@ -207,8 +208,8 @@ function lifeOf(task: Task, nowMs: number): { from: number; to: number } {
   const to = timeOf(status.finishTime) ?? lastContainerEnd(task) ?? createdAtMs;
   const from = timeOf(status.startTime) ?? to;
   if (to <= nowMs) return { from, to };
-  // The finish time is in the future, so the agent's clock is ahead. Trust only the duration that it
-  // reported.
+  // The finish time is in the future, so the node agent's clock is ahead. Keep the reported duration, but
+  // shift the start and finish times into the past.
   const endedAtMs = Math.min(nowMs, createdAtMs + to - from);
   return { from: endedAtMs - (to - from), to: endedAtMs };
 }

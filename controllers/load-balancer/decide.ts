@@ -73,8 +73,8 @@ export function decideBalancing(view: BalancerView): BalancerStep[] {
 }
 
 /**
- * Returns steps that update the pending condition where it is missing or outdated. A Service that `steps`
- * already modifies is handled in the next reconcile.
+ * Returns steps that add, update or remove the condition that explains why a Service is waiting for an
+ * address. Services that `steps` already modifies are skipped until the next reconcile.
  */
 export function decideExplanations(
   services: readonly Service[],

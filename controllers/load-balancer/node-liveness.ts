@@ -24,8 +24,8 @@ import type { AnnouncingNode } from './decide.ts';
 const excludingLabel = 'node.kubernetes.io/exclude-from-external-load-balancers';
 
 /**
- * If the controller itself paused for longer than this between polls, missed heartbeats are not held against
- * nodes.
+ * If the gap between two polls exceeds this, the controller process was paused, and heartbeats missed during
+ * the gap do not count as node failures.
  */
 const longestPauseMs = 2_500;
 

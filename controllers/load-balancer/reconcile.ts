@@ -161,8 +161,8 @@ async function writeAll(steps: readonly BalancerStep[], context: ReconcileContex
 }
 
 /**
- * Returns whether the node's lease on the API server differs from the cached one. If so, the cache may be
- * stale and the node still healthy.
+ * Returns whether the API server has a lease renewal for the node that the cache lacks. If so, the node may
+ * be healthy even though its cached lease looks expired.
  */
 async function hasRenewedLease(name: string, { cache, client }: ReconcileContext): Promise<boolean> {
   const key = { namespace: nodeLeaseNamespace, name };

@@ -1,12 +1,11 @@
 /**
  * Decides, once per second, how to handle nodes that become unreachable, recover or are deleted. It is a pure
- * function from the cluster view and previous state to actions and the next state.
+ * function from the cluster's state and the controller's previous state to actions and the next state.
  *
  * - Lease expired: the node is tainted and marked Ready=Unknown, and its tasks become Unknown. The tasks are
  *   marked for eviction (Disconnected=True) at the rate that the zone's health allows.
  * - Lease renewed: the taint is removed. The agent reports conditions and phases again.
- * - Node deleted: its tasks are fenced, that is, deleted without a grace period (guarantee R8). Its lease is
- *   then deleted.
+ * - Node deleted: its tasks are deleted without a grace period. Its lease is then deleted.
  *
  * The Unknown state is reported immediately. Only eviction, which makes jobs replace the tasks, is
  * rate-limited.
@@ -233,8 +232,8 @@ function taskActions(
   if (!isDown) return [];
   const renewTime = heartbeats.get(name)?.renewTime;
   const actions: NodeAction[] = [];
-  // Mark tasks only after their node is marked unreachable. That step checks the lease with a live read,
-  // which stops a paused or stale controller.
+  // Update a node's tasks only after the node itself has been marked unreachable. Marking the node verifies
+  // its lease with a live read, so a paused or stale controller cannot affect the tasks of a healthy node.
   const isConfirmed = hearing === 'silent' && isMarkedUnreachable(node);
   for (const task of tasks) {
     // Skip terminated tasks, and reservation placeholders, which run no process on the node.

@@ -1,6 +1,6 @@
 /**
- * Limits the eviction rate per zone, as the Kubernetes node lifecycle controller does (guarantee R9). When
- * many nodes in a zone become unreachable at once, a network failure is more likely than node failures.
+ * Limits the eviction rate per zone, as the Kubernetes node lifecycle controller does. When many nodes in a
+ * zone become unreachable at once, a network failure is more likely than node failures.
  *
  * - normal: evict at the normal rate.
  * - partial (more than 2 nodes and at least 55% down): evict at a tenth of the rate, or not at all if the
@@ -36,7 +36,10 @@ export interface ZoneCount {
 }
 
 export interface Bucket {
-  /** Between 0 and 1. Evicting one node consumes a whole token. */
+  /**
+   * The fill level of the zone's token bucket, between 0 and 1. Evicting one node's tasks consumes a whole
+   * token.
+   */
   tokens: number;
   atMs: number;
 }

@@ -19,8 +19,8 @@ export class ClockJumps {
   readonly #offsetsMs = new Map<string, number>();
 
   /**
-   * Returns the pool with its status times adjusted for any clock jump. Call `kept` after the adjusted status
-   * has been stored.
+   * Returns the pool with its status times adjusted for any clock jump, and a callback, `kept`. The caller
+   * must invoke `kept` after storing the adjusted status, so that the same jump is not applied twice.
    */
   follow(pool: NodePool, clock: Clock): { pool: NodePool; kept: () => void } {
     const { name } = pool.metadata;

@@ -76,8 +76,8 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
         keptForData.get(machine.id) ??
         unreachableMessage({ machine, node }, terms) ??
         statusMessageOf(machine, prefix, view),
-      // Machines are listed in the order in which they were requested or joined, so only later entries can be
-      // this machine.
+      // A node that joined without a machine id may belong to this machine. Only later entries can be such a
+      // node, because the list is ordered by when machines were requested or joined.
       mayBeAnother:
         machine.node === undefined &&
         matches.slice(at + 1).some((other) => lacksMachineId(other.machine, prefix)),

@@ -36,8 +36,8 @@ export interface MachineObservation {
   /** A status message for the machine, such as why it has not been removed yet. */
   remark: string | undefined;
   /**
-   * Whether this machine's node is unknown while a node without a machine id label has joined. That node may
-   * be this machine, so deprovisioning is unsafe.
+   * Whether this machine has no known node, but a node without a machine id label has joined the pool. That
+   * node may be running on this machine, so deprovisioning the machine is unsafe.
    */
   mayBeAnother: boolean;
 }
@@ -45,7 +45,7 @@ export interface MachineObservation {
 export interface MachineTimeouts {
   nowMs: number;
   arrivesWithinMs: number;
-  /** The duration as written in the spec, for use in messages. */
+  /** The timeout for a new machine to join, as written in the pool's spec, for use in messages. */
   arrivesWithin: string;
   lostAfter: string;
 }

@@ -39,8 +39,8 @@ export function matchNodes(pool: NodePool, nodes: readonly Node[], nowMs: number
     return node;
   };
   const known = (pool.status.machines ?? []).map(
-    // A machine that has joined keeps its recorded node. Before it joins, a node's own label takes precedence
-    // over the name that the provider returned.
+    // A machine that has joined keeps the node recorded in the pool's status. For other machines, a node with
+    // the matching machine id label takes precedence over the node name that the provider returned.
     (machine): Match => ({ machine, node: isProvisioning(machine) ? undefined : take(machine.node) }),
   );
   for (const match of known) match.node ??= take(labelled(left.values(), match.machine.id));
@@ -101,8 +101,8 @@ interface MatchContext {
 const skewMs = 60_000;
 
 /**
- * Returns whether the machine is known only by its node's name, with no id from this pool. It could be any of
- * the machines that are still being provisioned.
+ * Returns whether this status entry was created for a node that joined without a machine id from this pool.
+ * Such a node could belong to any of the machines that are still being provisioned.
  */
 export function lacksMachineId({ id, node }: Machine, prefix: string): boolean {
   return id === node && !id.startsWith(prefix);

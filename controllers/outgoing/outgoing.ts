@@ -73,8 +73,9 @@ export function outgoing({ namespace, ...options }: OutgoingOptions, { cache }: 
 }
 
 /**
- * Returns the addresses of tasks in other namespaces that an ingress NetworkPolicy protects. They are blocked
- * here because their nodes may let the control plane's traffic through.
+ * Returns the addresses of tasks in other namespaces that a NetworkPolicy of type Ingress selects. Outgoing
+ * connections to these addresses are refused here, because nodes may not enforce the policy on traffic from
+ * the control plane.
  */
 function policyProtectedAddresses(namespace: string, { cache }: Caches): string[] {
   return cache(NetworkPolicy)

@@ -14,7 +14,8 @@ export interface Target {
   address: string;
   port: number;
   /**
-   * Whether the task declares this port. If so, the connection is allowed even if the address is the node's.
+   * Whether one of the task's containers declares this port. If so, the connection is allowed even if the
+   * task uses its node's address, which is otherwise blocked.
    */
   isDeclared: boolean;
 }

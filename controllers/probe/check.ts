@@ -165,7 +165,8 @@ function getOnce(
   };
   return new Promise((resolve, reject) => {
     const request = (isSecure ? secureRequest : plainRequest)(url, options, resolve);
-    // Keep this listener after the response starts, because no other handles the request's errors.
+    // Keep this error listener attached after the response starts. It is the request's only one, so a later
+    // error would otherwise be unhandled.
     request.on('error', reject);
     if (isSecure)
       request.once('socket', (socket) => {

@@ -27,8 +27,9 @@ export function termsOf({ metadata, spec }: Queue): QueueTerms {
 }
 
 /**
- * Converts a job to a queue applicant. `priorityOf` returns the value of the named PriorityClass, or of the
- * default class if the name is undefined.
+ * Converts a job to an applicant, the form in which the admission algorithm sees a request for queue
+ * capacity. `priorityOf` returns the value of the named PriorityClass, or of the default class if the name is
+ * undefined.
  */
 export function applicantOf(job: Job, priorityOf: (className: string | undefined) => number): Applicant {
   const { metadata, spec, status } = job;
@@ -54,12 +55,16 @@ export function applicantOf(job: Job, priorityOf: (className: string | undefined
   };
 }
 
-/** Converts an active standalone task to a queue applicant, treating it as a job with one task. */
+/**
+ * Converts an active standalone task to an input of the admission algorithm, treating it as a job with one
+ * task.
+ */
 export function standaloneApplicant(task: Task): Applicant {
   const { metadata, spec } = task;
   const isWaiting = waitsForQueue(task);
   const held = isWaiting ? 0 : 1;
-  // A task that also has another scheduling gate uses no queue capacity yet.
+  // A task that is also blocked by a scheduling gate other than the queue's does not request queue capacity
+  // yet.
   const hasOtherGates = isWaiting && (spec.schedulingGates ?? []).length > 1;
   const wanted = metadata.deletionTimestamp === undefined && !hasOtherGates ? 1 : 0;
   // A Reservation's placeholder task (unit) must not preempt any job before the Reservation's start time.
@@ -99,8 +104,8 @@ function sizeOf(job: Job): ResourceAmounts {
 }
 
 /**
- * Returns how many tasks of the current size (`requests`) fit in the capacity that was granted for `tasks`
- * tasks of size `given`.
+ * Returns how many tasks stay admitted after a job's requests change. The queue admitted `tasks` tasks that
+ * each requested `given`; the result is how many tasks that request `requests` fit in the same capacity.
  */
 function keptTasks(tasks: number, given: ResourceAmounts, requests: ResourceAmounts): number {
   return Object.entries(requests).reduce((least, [name, amount]) => {
@@ -138,7 +143,8 @@ export function launchedOf(tasks: readonly Task[]): Leftover[] {
 
 /**
  * Returns whether a task or Pod has neither a job nor a queue label. In a namespace with a queue, such a task
- * predates the namespace's queue label or the upgrade that added it.
+ * was created before the namespace got its queue, or before Gantry was upgraded to a version that labels such
+ * tasks.
  */
 export function isUnqueued({ metadata: { labels = {} }, spec }: Task): boolean {
   return (

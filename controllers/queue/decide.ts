@@ -90,8 +90,9 @@ export function decideQueues({
 }
 
 /**
- * For a Reservation's placeholder task (unit), returns the lowest priority among the admitted work that uses
- * the Reservation. A waiting placeholder must not preempt that work.
+ * If the task is a Reservation's placeholder, returns the lowest priority among the admitted jobs and tasks
+ * that use that Reservation. Otherwise returns Infinity. A placeholder that is waiting for admission must not
+ * preempt the users of its own Reservation.
  */
 function lowestUser(task: Task, applicants: readonly Applicant[]): number {
   const reservation = reservationOf(task);
@@ -104,8 +105,8 @@ function lowestUser(task: Task, applicants: readonly Applicant[]): number {
 }
 
 /**
- * Allocates queue capacity to the tasks that no Reservation covers, then adds the tasks that Reservations do
- * cover.
+ * Allocates queue capacity to tasks, except those that fit inside a Reservation, for which the queue is
+ * already charged. Those tasks are added to the result afterwards.
  */
 function sharesOf(
   queues: readonly QueueTerms[],

@@ -18,24 +18,24 @@ import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import { Ledger, type QueueTerms } from './ledger.ts';
 
 export interface Applicant {
-  /** The name of the applicant's queue. */
+  /** The name of the queue that this job or standalone task is in. */
   queue: string;
   uid: string;
   priority: number;
   createdMs: number;
-  /** The number of tasks that the applicant needs to run concurrently. */
+  /** The number of tasks that the job needs to run concurrently. */
   wanted: number;
   minMember: number;
   /**
-   * The number of admitted tasks. `reserved` counts further tasks to admit once preempted tasks have
-   * terminated. `held` counts tasks that are admitted or still terminating.
+   * The number of admitted tasks. Of the related fields, `reserved` counts further tasks to admit once
+   * preempted tasks have terminated, and `held` counts tasks that are admitted or still terminating.
    */
   tasks: number;
   reserved: number;
   held: number;
   /** The resource requests of a single task. */
   requests: ResourceAmounts;
-  /** The `namespace/name` of the Reservation that the applicant's tasks use (see reservation-cover.ts). */
+  /** The `namespace/name` of the Reservation that the job's tasks use (see reservation-cover.ts). */
   reservation?: string | undefined;
 }
 
@@ -177,8 +177,9 @@ class ShareAllocator {
   }
 
   /**
-   * Returns the last job that has tasks and requests any of these resources. Trailing jobs without tasks are
-   * removed from `jobs`, because this runs once per preempted task.
+   * Returns the last job in `jobs` that has admitted tasks and requests any of these resources. Also removes
+   * jobs without tasks from the end of `jobs`, to speed up later calls: this method runs once per preempted
+   * task.
    */
   #lastOf(jobs: Applicant[], resources: readonly string[]): Applicant | undefined {
     while (jobs.length > 0 && this.#countOf(jobs.at(-1)!) === 0) jobs.pop();
@@ -292,7 +293,8 @@ class ShareAllocator {
       const queue = terms.get(job.queue)!;
       const [before, counted] = [tasks.get(job.uid)!, held.get(job.uid)!];
       const most = counted - before + ledger.room(queue, job.requests);
-      // Part of this grant may have been reclaimed later for another job.
+      // Cap the grant at the job's final task count, because a later step may have reclaimed some of the
+      // granted tasks for another job.
       const now = Math.min(this.#countOf(job), before + Math.min(count, most));
       if (now <= before || now < job.minMember) continue;
       tasks.set(job.uid, now);

@@ -18,7 +18,10 @@ export class Ledger {
   readonly #taken: ResourceAmounts = {};
   readonly #used = new Map<string, ResourceAmounts>();
 
-  /** `had` is the total usage of all jobs before this round of decisions. */
+  /**
+   * Creates the ledger. `had` is the total resource usage of all jobs before this round of admission
+   * decisions.
+   */
   constructor(queues: readonly QueueTerms[], had: ResourceAmounts = {}) {
     for (const { name, guaranteed } of queues) {
       this.#used.set(name, {});
@@ -84,8 +87,8 @@ export class Ledger {
 }
 
 /**
- * Returns how many tasks with these requests fit between `used` and `most`. Resources that `most` does not
- * list are unlimited.
+ * Returns how many more tasks with these requests fit, given the current usage `used` and the limit `most`.
+ * Resources that `most` does not list are unlimited.
  */
 function fitting(requests: ResourceAmounts, most: ResourceAmounts, used: ResourceAmounts): number {
   let count = Number.POSITIVE_INFINITY;

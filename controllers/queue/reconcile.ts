@@ -3,9 +3,9 @@
  * standalone tasks may start (see fair-share.ts).
  *
  * The caches are used only to detect that there may be work to do. The decision is then repeated on live
- * reads of the queues and then the jobs. Admissions are written in one transaction with the queue's status,
- * which fails if another writer, such as the Mesos task launcher, has allocated from the queue in the
- * meantime. A queue therefore never exceeds its limit (guarantee R7).
+ * reads of the queues and then the jobs. Admissions are written in one transaction with the queue's status.
+ * The transaction fails if another writer, such as the Mesos task launcher, has allocated from the queue in
+ * the meantime. A queue therefore never exceeds its limit.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { frameworkLabel, queueLabel, reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -61,8 +61,8 @@ const whenUnqueuedChanges: Predicate<Task> = (change) => {
 };
 
 /**
- * Returns the task properties whose changes trigger a reconcile. The termination of a job's task is not among
- * them, because the job's status reports it.
+ * Returns the task properties whose changes trigger a reconcile. For a task that belongs to a job,
+ * termination is left out, because the resulting change to the job's status already triggers one.
  */
 function taskFactsOf(task: Task): unknown {
   const { metadata, spec, status } = task;

@@ -1,11 +1,11 @@
 /**
- * Avoids charging a queue twice for a Reservation. The queue is charged for the Reservation's units
- * (placeholder tasks), so tasks that fit inside those units are not charged again: they are "covered". Pure
- * functions.
+ * Avoids charging a queue twice for a Reservation. A Reservation holds capacity with placeholder tasks, and
+ * the queue is charged for those. Tasks that fit inside the placeholders are "covered", and are not charged
+ * again. Pure functions.
  *
- * The scheduler may still place a covered task elsewhere, and it is then charged in full. If that puts the
- * queue over its limit, the queue gives up its units, so that a Reservation never increases what a queue can
- * hold.
+ * The scheduler may still place a covered task elsewhere, and the task is then charged in full. If that puts
+ * the queue over its limit, the queue gives up its placeholders, so that a Reservation never increases what a
+ * queue can hold.
  */
 
 import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
@@ -24,20 +24,23 @@ import { type Applicant, byQueueOrder, type Leftover } from './fair-share.ts';
 import type { QueueTerms } from './ledger.ts';
 
 export interface Cover {
-  /** How many of the applicant's admitted tasks are covered by the Reservation. */
+  /**
+   * The number of the job's admitted tasks that fit inside its Reservation, and so are not charged to the
+   * queue.
+   */
   held: number;
-  /** How many more tasks the applicant can start inside the Reservation without a charge. */
+  /** How many more tasks the job can start inside its Reservation without being charged to the queue. */
   more: number;
 }
 
 export interface Coverage {
-  /** The Reservation coverage of each applicant, by uid. */
+  /** How many tasks of each job or standalone task fit inside a Reservation, keyed by uid. */
   covers: ReadonlyMap<string, Cover>;
-  /** Whether the queue is over its limit and must give up its Reservation units. */
+  /** Whether the queue is over its limit and must give up the placeholder tasks of its Reservations. */
   isOverdrawn: boolean;
 }
 
-/** The applicants and tasks that belong to one queue. */
+/** The jobs and tasks that belong to one queue. */
 export interface QueueContent {
   applicants: readonly Applicant[];
   tasks: readonly Task[];
@@ -48,7 +51,7 @@ export interface QueueContent {
   launched: readonly Leftover[];
 }
 
-/** Returns the Reservation units (placeholder tasks) that are bound to a node and charged to a queue. */
+/** Returns the Reservation placeholder tasks that are bound to a node and charged to a queue. */
 export function placedUnits(tasks: readonly Task[]): Task[] {
   return tasks.filter(
     (task) =>
@@ -96,7 +99,8 @@ export function coverageIn({ limit }: QueueTerms, { applicants, tasks, launched 
   const used = usage(({ held }) => held);
   if (exceeds(used)) return { covers, isOverdrawn: false };
 
-  // Units reserve resources but not pod count, so covered tasks still count against the queue's `pods` limit.
+  // A Reservation holds resources but no pod count, so tasks that run inside it still count against the
+  // queue's `pods` limit.
   let podsLeft = (limit['pods'] ?? Number.POSITIVE_INFINITY) - (used['pods'] ?? 0);
   for (const user of users) {
     const more = fill(roomsOf(user), user.requests, Math.min(user.wanted - user.held, podsLeft));
@@ -110,7 +114,10 @@ function applicantUid(task: Task): string | undefined {
   return isStandalone(task) ? task.metadata.uid : controllerOf(task)?.uid;
 }
 
-/** Packs up to `most` tasks into the Reservation's units, as binding would, and returns how many fit. */
+/**
+ * Simulates placing tasks inside the Reservation's placeholder tasks, as binding would. Returns how many fit,
+ * up to the limit `most`.
+ */
 function fill(rooms: readonly UnitCapacity[], requests: ResourceAmounts, most: number): number {
   let count = 0;
   for (; count < most; count++) {
@@ -122,8 +129,8 @@ function fill(rooms: readonly UnitCapacity[], requests: ResourceAmounts, most: n
 }
 
 /**
- * Returns the applicant without its Reservation-covered tasks. Only this remainder competes for queue
- * capacity.
+ * Returns the job's request for queue capacity, minus the tasks that fit inside its Reservation. Only the
+ * remaining tasks compete for queue capacity.
  */
 export function uncoveredPart(applicant: Applicant, { held, more }: Cover): Applicant {
   const { wanted, minMember, tasks } = applicant;

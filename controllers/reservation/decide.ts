@@ -1,16 +1,17 @@
 /**
- * Decides which units (placeholder tasks that hold capacity) a Reservation creates, resizes and deletes, and
- * computes its status. Pure functions. The Accepted condition has these reasons:
+ * Decides which placeholder tasks a Reservation creates, resizes and deletes to hold its capacity, and
+ * computes its status. The code calls each placeholder task a unit. Pure functions. The Accepted condition
+ * has these reasons:
  *
- * - TooLarge, NoRoom: rejected. No units are created, and the Reservation is re-evaluated as the cluster
- *   changes.
- * - Planned: units take free capacity. At the start time, they preempt lower priority bands.
- * - Waiting: some units cannot be placed yet.
- * - Kept: all units are placed.
+ * - TooLarge, NoRoom: rejected. No placeholders are created, and the Reservation is re-evaluated as the
+ *   cluster changes.
+ * - Planned: placeholders take free capacity. At the start time, they preempt lower priority bands.
+ * - Waiting: some placeholders cannot be scheduled yet.
+ * - Kept: all placeholders are scheduled.
  * - Over: the end time has passed.
  *
- * Machines cost money, so units that need new node pool machines are created shortly before the start time
- * and deleted after the end time.
+ * Machines cost money, so placeholders that need new node pool machines are created shortly before the start
+ * time and deleted after the end time.
  */
 
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -33,20 +34,23 @@ export interface ReservationView {
   reservation: Reservation;
   /** The Reservation's units (placeholder tasks). */
   units: readonly Task[];
-  /** The number of tasks that run inside the Reservation's units. */
+  /** The number of tasks that run in the capacity that the Reservation holds. */
   tasks: number;
   /** Forecasts the capacity available to the Reservation at the given time. */
   forecastAt: (ms: number) => Forecast;
-  /** Returns the time when a unit's node became unreachable, or undefined if it is reachable. */
+  /**
+   * Returns the time when a placeholder task's node became unreachable, or undefined if the node is
+   * reachable.
+   */
   silentSince: (unit: Task) => number | undefined;
-  /** Returns whether a unit is on a node that its node pool would deprovision when idle. */
+  /** Returns whether a placeholder task is on a node that its node pool would deprovision when idle. */
   isOnPassingNode: (unit: Task) => boolean;
   nowMs: number;
 }
 
 export interface ReservationDecision {
   delete: readonly Task[];
-  /** Units that are already placed but need a different size. */
+  /** The placeholder tasks that are already scheduled but need different resource requests. */
   resize: readonly Task[];
   create: readonly Draft<Task>[];
   status: Reservation['status'];
@@ -55,10 +59,11 @@ export interface ReservationDecision {
 }
 
 /**
- * How long before the start time units begin to preempt, so that the preempted tasks have terminated in time.
+ * How long before the Reservation's start time its placeholder tasks begin to preempt other tasks, so that
+ * those have terminated in time.
  */
 const leadMs = 60_000;
-/** A unit is replaced once its node has been unreachable for this long. */
+/** A placeholder task is replaced once its node has been unreachable for this long. */
 const lostAfterMs = 60_000;
 /** How often to re-evaluate a Reservation that lacks capacity. */
 const retryMs = 60_000;
@@ -69,8 +74,8 @@ interface Acceptance {
   message: string;
   earliestMs?: number | undefined;
   /**
-   * Until `untilMs`, only `meanwhile` units are created. The rest need new machines, which are provisioned at
-   * that time.
+   * Set if some placeholder tasks need new machines and are therefore created later, at `untilMs`.
+   * `meanwhile` is the number of placeholders to create before then.
    */
   deferred?: { meanwhile: number; untilMs: number };
 }
@@ -109,7 +114,7 @@ export function decideReservation(view: ReservationView): ReservationDecision {
   });
 }
 
-/** Marks the Reservation as Waiting while a queue has not admitted some of its units. */
+/** Marks the Reservation as Waiting while a queue has not admitted some of its placeholder tasks. */
 function withQueue(acceptance: Acceptance, units: readonly Task[]): Acceptance {
   const waiting = units.filter(waitsForQueue);
   const queue = waiting[0]?.metadata.labels?.[queueLabel];
@@ -119,8 +124,8 @@ function withQueue(acceptance: Acceptance, units: readonly Task[]): Acceptance {
 }
 
 /**
- * Returns the decision with a NotAllowed condition, for when the API server rejects a unit because of a quota
- * or an invalid Reservation spec.
+ * Returns the decision with a NotAllowed condition. Used when the API server rejects a placeholder task
+ * because of a quota or an invalid Reservation spec.
  */
 export function withRefusal(
   decision: ReservationDecision,

@@ -21,15 +21,18 @@ export interface ForecastCluster {
   pools: readonly NodePool[];
   /** The names of nodes that their pools would deprovision when idle. */
   passing: ReadonlySet<string>;
-  /** Returns the tasks that hold resources on the named node, excluding this Reservation's own units. */
+  /**
+   * Returns the tasks that hold resources on the named node, excluding this Reservation's own placeholder
+   * tasks.
+   */
   tasksOn: (node: string) => readonly Task[];
   /** Returns the latest time at which a task will terminate. */
   endOf: (task: Task) => number;
 }
 
 /**
- * The request to forecast: the Reservation's unit count, size and placement constraints, and the priority
- * that determines which tasks it can preempt.
+ * The input of a forecast: the number, size and placement constraints of the Reservation's placeholder tasks,
+ * and the priority that determines which tasks they can preempt.
  */
 export interface ForecastRequest {
   spec: Reservation['spec'];
@@ -37,20 +40,29 @@ export interface ForecastRequest {
 }
 
 export interface Forecast {
-  /** The number of units that fit at the given time, including on machines that node pools can provision. */
+  /**
+   * The number of the Reservation's placeholder tasks that fit at the given time, including on machines that
+   * node pools can provision.
+   */
   count: number;
-  /** How many of the `count` units fit on permanent nodes, which are not deprovisioned when idle. */
+  /**
+   * How many of the Reservation's placeholder tasks fit on permanent nodes, which are not deprovisioned when
+   * idle.
+   */
   standing: number;
-  /** The number of units that would fit in an empty cluster. */
+  /** The number of the Reservation's placeholder tasks that would fit in an empty cluster. */
   most: number;
-  /** Why so few units fit, if there is a reason other than the cluster's total size. */
+  /**
+   * Why not all of the Reservation's placeholder tasks fit, if there is a reason other than the cluster's
+   * total size.
+   */
   lack: string | undefined;
   /**
-   * The earliest time, at or after the given time, at which all units fit. Undefined if no such time is
-   * known.
+   * The earliest time, at or after the given time, at which all of the Reservation's placeholder tasks fit.
+   * Undefined if no such time is known.
    */
   earliestMs: number | undefined;
-  /** The node pools whose machines can hold a unit. */
+  /** The node pools whose machines can hold one of the Reservation's placeholder tasks. */
   pools: readonly NodePool[];
 }
 
@@ -181,8 +193,9 @@ function admits({ nodeSelector = {}, affinity }: ForecastRequest['spec'], { meta
 }
 
 /**
- * Returns whether a task keeps its capacity against the Reservation. Preemptible tasks do not, nor do tasks
- * on reclaimed resources, which are evicted on demand.
+ * Returns whether a task occupies capacity that the Reservation cannot take. This is false for tasks that the
+ * Reservation can preempt, and for tasks that run on reclaimed (overcommitted) resources, which are evicted
+ * on demand.
  */
 function staysFor({ spec, status }: Task, limit: number): boolean {
   return !isTerminal(status.phase) && (spec.priority ?? 0) >= limit && !spec.lent && spec.unit === undefined;
@@ -210,8 +223,8 @@ function fits(size: ResourceAmounts, room: ResourceAmounts, taken: ResourceAmoun
 }
 
 /**
- * Returns the first time at which `holds` is true. Binary search works because capacity only grows as tasks
- * terminate.
+ * Returns the earliest time for which the predicate `holds` is true. Binary search works because free
+ * capacity only grows as tasks terminate.
  */
 function firstOf(times: readonly number[], holds: (ms: number) => boolean): number | undefined {
   let [low, high] = [0, times.length];

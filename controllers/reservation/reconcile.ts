@@ -113,7 +113,10 @@ async function reconcileReservation(reservation: Reservation, context: Context):
   return Number.isFinite(againMs) ? { requeueAfterMs: Math.min(againMs - nowMs, longestWaitMs) } : undefined;
 }
 
-/** Creates the units. Returns the API server's error message if it rejects one as invalid or forbidden. */
+/**
+ * Creates the Reservation's placeholder tasks. Returns the API server's error message if it rejects one as
+ * invalid or forbidden.
+ */
 async function createUnits(
   drafts: readonly Draft<Task>[],
   reservation: Reservation,
@@ -137,8 +140,9 @@ function passingOf({ cache }: Pick<Context, 'cache'>): Set<string> {
 }
 
 /**
- * Resizes a unit in place. If its node lacks capacity or its queue must admit the larger size, deletes the
- * unit so that it is recreated, unless tasks are running in it.
+ * Resizes a placeholder task in place. If its node lacks capacity or its queue must first admit the larger
+ * size, deletes the placeholder so that it is recreated. A placeholder whose capacity is in use by running
+ * tasks is not deleted.
  */
 async function resizeUnit(
   unit: Task,

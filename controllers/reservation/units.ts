@@ -12,8 +12,8 @@ import type { Draft } from '../../client/client.ts';
 import { hasUnreachableTaint } from '../node-lifecycle/decide.ts';
 
 /**
- * Builds the placeholder task for one unit. If `isNonPreempting` is true, the unit takes only free capacity and
- * does not preempt other tasks yet.
+ * Builds one placeholder task of a Reservation. If `isNonPreempting` is true, the placeholder takes only free
+ * capacity and does not preempt other tasks yet.
  */
 export function unitDraft(reservation: Reservation, index: number, isNonPreempting: boolean): Draft<Task> {
   const { metadata, spec } = reservation;
@@ -52,8 +52,8 @@ function placementOf(spec: Placement): Placement {
 }
 
 /**
- * Returns whether a unit is active and matches the Reservation's count and placement constraints. Its size is
- * not checked.
+ * Returns whether a placeholder task is active and matches the Reservation's count and placement constraints.
+ * Its resource requests are not checked.
  */
 export function matchesSpec({ metadata, spec, status }: Task, wanted: Reservation['spec']): boolean {
   return (
@@ -69,8 +69,8 @@ export function hasSize({ spec }: Task, { resources }: Reservation['spec']): boo
 }
 
 /**
- * Returns a patch for the `tasks/resize` subresource, which resizes a unit without disturbing its placement
- * or the tasks inside it.
+ * Returns a patch for the `tasks/resize` subresource, which resizes a placeholder task without moving it or
+ * disturbing the tasks that use its capacity.
  */
 export function unitOfSize({ metadata, spec }: Task, { resources }: Reservation['spec']) {
   const containers = spec.containers.map((container) => ({
@@ -85,8 +85,8 @@ export function isNonPreempting({ metadata, spec }: Task): boolean {
 }
 
 /**
- * Returns the time (epoch milliseconds) when a unit's node became unreachable, or undefined if it is
- * reachable.
+ * Returns the time (epoch milliseconds) when a placeholder task's node became unreachable, or undefined if
+ * the node is reachable.
  */
 export function silentSince({ spec }: Task, node: Node | undefined): number | undefined {
   if (spec.nodeName === undefined || !node || !hasUnreachableTaint(node)) return undefined;

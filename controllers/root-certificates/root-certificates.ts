@@ -29,7 +29,8 @@ export const rootCertificatesController = (certificate?: RootCertificates) =>
       ({ metadata }) => [metadata.namespace ?? ''],
       ({ object }) => object.metadata.name === rootCertificates,
     )
-    // Each server updates this ConfigMap after replacing its ca.crt, so reconcile all namespaces then.
+    // Each server updates the ConfigMap kube-system/gantry-credentials after replacing its ca.crt. Reconcile
+    // all namespaces when that ConfigMap changes, to publish the new certificate.
     .watches(
       ConfigMap,
       (_record, { cache }) =>

@@ -19,9 +19,9 @@ export interface Progress {
 }
 
 /**
- * Returns the job's conditions with the sizing conditions updated, or removed if vertical autoscaling is off.
- * A change to only the message is skipped, except for ScaledByUse, whose message names the resources
- * involved.
+ * Returns the job's conditions with the vertical autoscaling conditions updated, or removed if vertical
+ * autoscaling is off. A condition is not updated if only its message differs, unless its reason is
+ * ScaledByUse, whose message names the resources involved.
  */
 export function withSizing(
   job: Job,

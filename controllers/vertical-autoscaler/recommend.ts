@@ -63,9 +63,15 @@ const [margin, leastMargin] = [1.15, 1.1];
 const smallest: Record<SizedResource, number> = { cpu: 10, memory: 16 * 1024 ** 2 };
 /** Recommendations are rounded up to whole millicores and MiB, with three significant digits. */
 const units: Record<SizedResource, number> = { cpu: 1, memory: 1024 ** 2 };
-/** How far below the target a request can safely be. CPU is compressible, but memory is not. */
+/**
+ * The minimum gap between a recommendation's target and its lowerBound: 10 millicores for CPU, and none for
+ * memory, which is not compressible.
+ */
 const tolerable: Record<SizedResource, number> = { cpu: 10, memory: 0 };
-/** The minimum fraction by which a request may exceed the target before it is worth lowering. */
+/**
+ * The minimum margin of a recommendation's upperBound above its target, as a fraction. A request within this
+ * margin is not worth lowering.
+ */
 const tolerated = 0.12;
 const runsPerDay = 10;
 const [daySeconds, leastDays] = [86_400, 1 / 1440];
@@ -133,8 +139,9 @@ export function recommend(
 }
 
 /**
- * Returns the template's requests as the upper limit for a queued job. The queue charges for these, so
- * requesting more could reduce the number of admitted tasks.
+ * Returns the container's requests from the job's template, which cap the recommendation for a job in a
+ * queue. The queue is charged for the template's requests, so a higher recommendation could reduce the number
+ * of admitted tasks.
  */
 function countedFor({ resources }: Container): ResourceAmounts {
   return { cpu: 0, memory: 0, ...resourceAmounts(resources.requests) };

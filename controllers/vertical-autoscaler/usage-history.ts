@@ -48,8 +48,8 @@ export function withMeasured(
   if (measured.size === 0) return evidence && paused(evidence, nowMs);
   const before = evidence ?? { sinceMs: nowMs, atMs: nowMs, runs: 0, containers: {} };
   const { sinceMs, atMs } = before;
-  // Do not decay the history over a longer gap. The gap may be a clock jump, which must not erase the peaks
-  // at once.
+  // Decay the history by at most `maxObservationMs`, however long ago the last update was. A longer gap may
+  // be a clock jump, which must not erase the recorded peaks at once.
   const watched = paused(before, Math.max(atMs, nowMs - maxObservationMs)).containers;
   const passedSeconds = Math.min(maxObservationMs, Math.max(0, nowMs - atMs)) / 1000;
   const seen = [...measured].map(([name, { cpu, memory }]): [string, ContainerUsageHistory] => {

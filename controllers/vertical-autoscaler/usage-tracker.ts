@@ -46,7 +46,8 @@ export class UsageTracker {
     const before = this.#jobs.get(key);
     const known = before && before.uid === uid ? before : remembered(job, jobs, nowMs);
     const isNewKill = (kill: OomKill): boolean => !known.kills.has(kill.key) && kill.atMs >= known.sinceMs;
-    // With no history yet, count the reported usage over the longest allowed observation period.
+    // If the job has no history yet, assume that the reported usage has lasted for `maxObservationMs`, the
+    // most that one reconcile can add.
     const fromMs = known.evidence?.atMs ?? nowMs - maxObservationMs;
     const measured = measuredUse(tasks, { fromMs, toMs: nowMs }, isNewKill);
     const evidence = withMeasured(known.evidence, measured, nowMs);

@@ -94,8 +94,8 @@ export function taskTemplateOf({ metadata, spec }: PodTemplate, haveNetworks: bo
     serviceAccount: _,
     ...rest
   } = withUnsupportedFieldGates(spec);
-  // Strip the annotation that pins ConfigMap and Secret revisions. A pod template must not set it, because
-  // its author's permissions are not checked.
+  // Strip the annotation that pins tasks to specific ConfigMap and Secret revisions. A pod template must not
+  // set this annotation, because nothing checks that the template's author may read those revisions.
   const { labels = {}, annotations: { [settingsAnnotation]: _pins, ...annotations } = {} } = metadata;
   const placed = (taskSpec: TaskSpec): TaskSpec =>
     typeof nodeName === 'string' ? pinnedToNode(nodeName, taskSpec) : taskSpec;

@@ -92,8 +92,8 @@ export async function createOwned<T extends KubeObject>(
 }
 
 /**
- * Returns whether an ownerless object can be adopted. A job must have been created for a workload and have
- * the same type. A revision always qualifies.
+ * Returns whether a workload can adopt an ownerless object. A Gantry Job qualifies if it was originally
+ * created for a workload and has the desired job type. A revision object always qualifies.
  */
 function isOrphan(object: KubeObject, wanted: Draft<KubeObject>): boolean {
   const { spec } = object as Partial<Job>;

@@ -13,7 +13,10 @@ const pauseMs = 60_000;
 const firstRetryMs = 10_000;
 const maxRetryMs = 600_000;
 const giveUpMs = 24 * 3_600_000;
-/** This many attempts take about a day, so retries stop even if the clock is wrong. */
+/**
+ * The maximum number of delivery attempts, which take about a day in total. This limit stops the retries even
+ * if a wrong clock defeats the 24-hour timeout.
+ */
 const maxAttempts = 150;
 
 export interface Delivery {

@@ -23,8 +23,8 @@ export interface AlertPayload {
   message: string;
   since: string;
   /**
-   * For `Recovered`: the alert types that were resolved. Excludes types that are still active for another
-   * reason.
+   * In a `Recovered` notification, the alert types that were resolved. A type is omitted if another alert of
+   * that type is still active.
    */
   after?: string[];
   /** A suggested `gantry` command for investigating the alert. */
@@ -37,7 +37,7 @@ export interface AlertMessage {
   title: string;
   text: string;
   alarms: AlertPayload[];
-  /** The number of further alerts that did not fit into `alarms`. */
+  /** The number of alerts omitted from the `alarms` list because of its size limit. */
   more: number;
 }
 

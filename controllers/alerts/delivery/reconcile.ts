@@ -29,8 +29,8 @@ const kinds = [Job, CronJob, Probe] as readonly Resource<AlertingObject>[];
 
 export interface DeliveryOptions {
   /**
-   * The addresses of cluster machines that receivers may use, although they are blocked by default. Defaults
-   * to none.
+   * Exceptions to the rule that notifications may not be sent to the addresses of the cluster's own machines.
+   * By default there are no exceptions.
    */
   allowed?: AddressGuardOptions['allowed'];
   send?: Send;
@@ -87,8 +87,8 @@ interface DeliveryDependencies {
   allowed: DeliveryOptions['allowed'];
   send: Send;
   /**
-   * Attempts, by receiver, that could not be recorded in a status yet because the API server was unreachable.
-   * Remembering them avoids sending duplicates.
+   * The delivery attempts whose result is not yet written to the objects' statuses because the API server was
+   * unreachable, keyed by receiver. Remembering them avoids sending duplicates.
    */
   unwritten: Map<string, Attempt>;
 }
@@ -137,7 +137,8 @@ async function deliver(
   }
   await recordAttempt(unwritten.get(key)!, client);
   unwritten.delete(key);
-  // If this run only recorded an earlier attempt, requeue to send the notifications that arrived since.
+  // If this reconcile only wrote the result of an earlier delivery attempt, requeue to send any newer
+  // notifications.
   return before && { requeueAfterMs: busyMs };
 }
 

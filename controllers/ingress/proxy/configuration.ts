@@ -39,7 +39,7 @@ export function serverOptions(
   const { protocol, verified, weight } = server;
   const verifyOption =
     verified === undefined
-      ? 'none' // a task's self-managed certificate has no known CA, so it cannot be verified
+      ? 'none' // A task's self-managed certificate has no known CA, so it cannot be verified.
       : `required ca-file ${serviceAuthority} verifyhost ${verified}`;
   const protocolOptions = {
     http: '',
@@ -94,7 +94,8 @@ export function filesFor(
 }
 
 /**
- * Returns the entries of the plans map. `nameOf` maps a backend to its name in the running HAProxy process.
+ * Returns the entries of the HAProxy map that holds the request handling plans (see ../plans.ts). `nameOf`
+ * maps a backend to its name in the running HAProxy process.
  */
 export function planTexts(plans: Routes['plans'], nameOf?: (backend: string) => string): Map<string, string> {
   return new Map([...plans].map(([name, plan]) => [name, planText(plan, nameOf)]));

@@ -2,8 +2,9 @@
  * Computes the socket commands that update a running HAProxy to the desired routes, or decides that a reload
  * is needed. Pure functions.
  *
- * A new backend is assigned to a spare backend, and uses the spare's name until the next reload. A removed
- * server gets no new requests but finishes its in-flight ones, and is deleted later (see `leaving`).
+ * HAProxy cannot create backends at runtime, so a new backend takes over a preconfigured empty one (a spare)
+ * and uses the spare's name until the next reload. A removed server gets no new requests but finishes its
+ * in-flight ones, and is deleted later (see `leaving`).
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Certificate, Routes, Server } from '../routes.ts';
@@ -19,7 +20,9 @@ import type { ProxyPaths } from './layout.ts';
 
 /** The state of the running HAProxy process. */
 export interface RunningState extends Routes {
-  /** Maps a backend to the spare backend that it is using. */
+  /**
+   * Maps each backend added since the last reload to the preconfigured spare HAProxy backend that serves it.
+   */
   aliases: ReadonlyMap<string, string>;
   spares: readonly string[];
   /** The servers that are draining, keyed by `backend/server`. */
@@ -99,7 +102,7 @@ function backendCommands(
     [...running.spares],
   ];
   const commands: string[] = [];
-  // A backend that is no longer used stays, without servers, because it may be needed again.
+  // Leave an unused backend in HAProxy with no servers, because it may be needed again.
   const backends = new Map(
     [...running.backends.keys()].map((name) => [
       name,

@@ -1,7 +1,7 @@
 /**
- * Prevents jobs that can scale to zero from doing so while they receive ingress traffic. The proxy connects
- * to tasks directly instead of through the Service address, so node agents do not see these requests (see
- * nodeagent/network/demand.ts). This module reports demand from HAProxy's counters instead.
+ * Keeps a job from being scaled to zero while it receives ingress traffic. Node agents normally detect
+ * traffic on the Service address (see nodeagent/network/demand.ts), but the proxy bypasses that address and
+ * connects to tasks directly. This module therefore reports the traffic from HAProxy's request counters.
  */
 import { Job, type Service } from '../../../api/kinds/resources.ts';
 import { wokenJobs } from '../../../api/kinds/services/service-labels.ts';

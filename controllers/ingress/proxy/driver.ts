@@ -50,8 +50,8 @@ export class Driver {
   readonly #paths: ProxyPaths;
   readonly #written = new Map<string, string>();
   /**
-   * Makes this driver's generation IDs differ from those of a previous driver, whose routes HAProxy may still
-   * be running.
+   * Distinguishes this process's configuration generation IDs from those of a previous process, whose
+   * configuration HAProxy may still be running.
    */
   readonly #startedMs: number;
   #running: RunningState | undefined;
@@ -63,7 +63,10 @@ export class Driver {
     this.#startedMs = options.clock.now();
   }
 
-  /** Whether any Service is using a spare backend. Only a reload gives it a backend under its own name. */
+  /**
+   * Whether any Service is using one of HAProxy's preconfigured spare backends. Such a Service gets a backend
+   * under its own name only at the next reload.
+   */
   get isMakeshift(): boolean {
     return (this.#running?.aliases.size ?? 0) > 0;
   }
@@ -94,8 +97,9 @@ export class Driver {
   }
 
   /**
-   * Applies the routes; `tidily` forces a reload. Throws ApiError ServiceUnavailable if HAProxy does not
-   * respond or fails to load them, in which case the caller should retry.
+   * Applies the routes to HAProxy. If `tidily` is true, always reloads HAProxy instead of using its control
+   * socket. Throws ApiError ServiceUnavailable if HAProxy does not respond or fails to load the routes, in
+   * which case the caller should retry.
    */
   async apply(wanted: Routes, { tidily = false } = {}): Promise<void> {
     const routes = withStandbys(wanted);

@@ -36,8 +36,8 @@ ${connections}${binds(layout, `:${port}`)}
   tcp-request content set-var(txn.backend) str(${port}/),map_str(${paths.exact})
 ${shared}
 `,
-  // Connections that the proxy terminates are passed over a Unix socket to a second frontend, which holds the
-  // certificates.
+  // To terminate TLS, this frontend passes the connection over a Unix socket to a second frontend, which
+  // holds the certificates.
   tls: (port, paths, layout) => `frontend port-${port}
 ${connections}${binds(layout, `:${port}`)}
   tcp-request inspect-delay 5s

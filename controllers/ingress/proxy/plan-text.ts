@@ -39,8 +39,8 @@ export function planText(plan: Plan, nameOf: (backend: string) => string = (name
 }
 
 /**
- * Formats a target for maps and plans: the backend name, followed by `|` and the name of the rule that routes
- * to it.
+ * Formats a routing target for HAProxy's map files and for serialized plans: the backend name, then `|`, then
+ * the name of the route rule that selects the backend.
  */
 export const targetText = (target: string, rule: string | undefined): string =>
   rule === undefined ? target : `${target}|${rule}`;

@@ -54,10 +54,14 @@ export interface RouteSyncerOptions {
 /** A short delay, so that the objects of one `gantry apply` are handled in one batch. */
 const gatherMs = 20;
 const tidyMs = 5_000;
-/** How often demand is reported. Must be well below the shortest `idleAfter` that a job can have. */
+/**
+ * How often the proxy reports traffic to jobs that can scale to zero. Must be well below the shortest
+ * `idleAfter` that a job can have.
+ */
 const demandMs = 3_000;
 /**
- * How long a Service may appear under a spare backend's name in logs and metrics before a reload is forced.
+ * A new Service borrows a spare HAProxy backend, and appears under the spare's name in logs and metrics.
+ * After this long, HAProxy is reloaded to give the Service its own name.
  */
 const maxSpareBackendMs = 30_000;
 

@@ -69,8 +69,8 @@ export class SecretPoller {
   async #read(key: string): Promise<boolean> {
     const [namespace = '', name = ''] = key.split('/');
     const old = this.#known.get(key);
-    // Forbidden is temporary too: an Ingress references the Secret, but this API server has not observed that
-    // Ingress yet.
+    // Treat Forbidden as temporary, like other errors. The proxy may read a Secret only once the API server
+    // has observed the Ingress that references it.
     const secret = await this.#client
       .get(Secret, { namespace, name })
       .catch((error: unknown) => (hasReason(error, 'NotFound') ? undefined : old));

@@ -29,7 +29,8 @@ export interface BatchProgress {
 export function batchProgress(job: Job, facts: readonly TaskFacts[]): BatchProgress {
   const { spec, status } = job;
   const { backoffLimitPerIndex = Number.POSITIVE_INFINITY } = spec;
-  // Do not limit indexes for a work queue job: its parallelism may have been higher earlier.
+  // Count every index of a work queue job, even beyond its current parallelism, because the parallelism may
+  // have been higher earlier.
   const below = isWorkQueue(spec) ? Number.POSITIVE_INFINITY : desiredTaskCount(job);
   const completed = parseRanges(status.completedIndexes ?? '', below);
   const givenUp = parseRanges(status.failedIndexes ?? '', below);

@@ -30,7 +30,10 @@ const sharedCallsAtOnce = 16;
 export class ProviderCalls {
   readonly #options: ProviderOptions;
   readonly #shared = new InFlightLimit(sharedCallsAtOnce);
-  /** The dedicated provision and release slots, by pool name. */
+  /**
+   * The concurrency slots reserved for each pool, keyed by pool name: one for provision calls and one for
+   * release calls.
+   */
   readonly #own = new Map<string, Record<Verb, InFlightLimit>>();
   /** The latest call for each pool and machine. `answer` is unset while the call is in flight. */
   readonly #calls = new Map<string, { about: string; answer?: ProviderResult }>();
