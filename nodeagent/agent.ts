@@ -1,11 +1,14 @@
 /**
- * The node agent compares the tasks bound to its node (informer) with those it manages (records), a TaskRunner for each.
+ * The node agent runs the tasks bound to its node. It compares the Task objects from the API server with its
+ * own on-disk task records, and manages each task with one TaskRunner.
  *
- *   start:  load records → remove what has none → adopt the others → watch exits → watch tasks
- *   change: syncOnce → decideNode → run, update, stop, confirm, forget
+ * On startup it loads the records, removes containers that have no record, resumes managing the recorded
+ * tasks, and then watches for container exits and Task changes. On each change, `decideNode` chooses which
+ * tasks to run, update or stop, which deletions to confirm, and which records to drop.
  *
- * Invariant: no task is stopped because the control plane cannot be reached. A task is stopped only when its object is
- * marked as deleted, has finished, or is missing from a complete list of the cluster it is of.
+ * Invariant: no task is stopped because the control plane is unreachable. The agent stops a task only if its
+ * object is marked for deletion, has finished, or is missing from a complete list from the node's own
+ * cluster.
  */
 import { Task } from '../api/kinds/resources.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
@@ -44,7 +47,8 @@ const parallelStarts = 4;
 /** How often a resize that waits for free resources is tried again. */
 const retryResizesMs = 10_000;
 /**
- * The backoff for retrying the cluster identity check while the API server belongs to a different cluster.
+ * The backoff for repeating the check that the API server belongs to this node's cluster, after the check
+ * found a different cluster.
  */
 const confirmMs = { baseMs: 1000, maxMs: 30_000 };
 /** How often the agent looks for orphaned containers and files. Failed removals are retried with backoff. */
@@ -63,8 +67,8 @@ export class NodeAgent {
   readonly #deferred: Loop;
   readonly #orphanCleanup: Loop;
   /**
-   * Checks the cluster's identity after each task list. The agent acts on a list only after this check has
-   * passed.
+   * The loop that verifies, after each full list of tasks, that the API server belongs to this node's
+   * cluster. The agent acts on the listed tasks only after this check has passed.
    */
   readonly #confirmation: Loop;
   #lists = 0;
@@ -109,11 +113,15 @@ export class NodeAgent {
     this.#tasks.addIndex('uid', ({ metadata }) => [metadata.uid ?? '']);
   }
 
-  /** Resolves when all tasks that were running before are managed again. Does not need the control plane. */
+  /**
+   * Starts the agent. Resolves once it has resumed managing the tasks that were running before it restarted.
+   * Works even if the control plane is unreachable.
+   */
   async start(): Promise<void> {
     const { runtime, executors, logger } = this.#options;
     await this.#adopt();
-    // An orphan that cannot be removed must not prevent the agent from managing its tasks.
+    // Only log a failure: an orphaned container or file that cannot be removed must not prevent the agent
+    // from managing its tasks.
     await this.#removeOrphans().catch((error: unknown) =>
       logger.warn({ err: error }, 'failed to remove orphaned containers or files'),
     );
@@ -187,7 +195,10 @@ export class NodeAgent {
     return isReported && this.#options.executors?.hasReportedEnds !== false;
   }
 
-  /** Stops every AtMostOnce task; resolves when this is recorded on disk. */
+  /**
+   * Stops every task with runPolicy AtMostOnce because the node's lease has expired. Resolves when the stop
+   * is recorded on disk.
+   */
   async fence(message: string): Promise<void> {
     await this.#adopt();
     await Promise.all([...this.#runners.values()].map((runner) => runner.fence(message)));
@@ -251,7 +262,8 @@ export class NodeAgent {
   }
 
   #syncOnce(): void {
-    // Before the first complete list, a missing object does not mean that it was deleted.
+    // Do nothing until a complete task list has been received and verified. Before that, a task missing from
+    // the cache may still exist.
     if (this.#lists === 0 || this.#confirmedLists !== this.#lists || this.#stopped) return;
     const tasks = this.#tasks.cache.list();
     const own = this.#options.executors?.follow(tasks) ?? tasks.filter(({ spec }) => !spec.executor);

@@ -45,7 +45,7 @@ export async function boundedCommand(
     if (child.pid === undefined) return;
     await kill?.(child.pid);
     child.kill('SIGKILL');
-    // Its children may hold the pipes open indefinitely.
+    // Close the output pipes, because the killed command's child processes may hold them open indefinitely.
     child.stdout.destroy();
     child.stderr.destroy();
   };

@@ -11,7 +11,10 @@ export const toolEnvironment = {
   LC_ALL: 'C',
 };
 
-/** For execa. Without `cleanup` it installs no signal handlers, and a tool finishes its work even if the agent exits. */
+/**
+ * The execa options for running system tools. With `cleanup: false`, execa installs no signal handlers, so a
+ * tool finishes its work even if the agent exits.
+ */
 export const toolOptions = { env: toolEnvironment, extendEnv: false, cleanup: false, reject: false } as const;
 
 export interface CommandOutcome {

@@ -16,12 +16,12 @@ export type Action =
   | { do: 'forget'; uid: string };
 
 /**
- * The grace period for a task whose object no longer exists. It is short because a replacement may already be
- * running (guarantee R5).
+ * The grace period for a task whose object no longer exists in the API server. It is short because a
+ * replacement task may already be running elsewhere.
  */
 const vanishedGraceSeconds = 5;
 
-/** The fields of a task record that the decision needs. */
+/** The fields of the agent's on-disk task record that `decideNode` needs. */
 type LocalTask = Pick<TaskRecord, 'uid' | 'task' | 'cleaned'>;
 
 export function decideNode(desired: readonly Task[], held: readonly LocalTask[]): Action[] {
@@ -38,7 +38,8 @@ function decideDesired(task: Task, record: LocalTask | undefined): Action[] {
   const isOver = isTerminal(task.status.phase);
   if (!record) {
     if (deletionTimestamp) return [{ do: 'confirm', task }];
-    // A placeholder task of a reservation only holds capacity and runs no containers.
+    // Do not run a finished task, or a placeholder task of a Reservation, which only holds capacity and has
+    // no containers to start.
     return isOver || task.spec.reservation !== undefined ? [] : [{ do: 'run', task }];
   }
   const actions: Action[] = record.task === task ? [] : [{ do: 'update', task }];

@@ -50,7 +50,10 @@ import { StreamServer } from './streams/stream-server.ts';
 import { TaskRecords } from './task/task-records.ts';
 import { LocalVolumes } from './volumes/local-volumes.ts';
 
-/** The Node.js binary and the root directory of this build, in which this file is `nodeagent/main.js`. */
+/**
+ * The paths needed to run Gantry's helper programs: the Node.js binary, and the root directory of this Gantry
+ * build.
+ */
 const programs = { node: process.execPath, directory: fileURLToPath(new URL('..', import.meta.url)) };
 
 async function main(): Promise<void> {

@@ -12,7 +12,7 @@ export abstract class GroupTree {
   /** The cgroup mount point, such as /sys/fs/cgroup. */
   protected readonly root: string;
   protected readonly clock: Clock;
-  /** The controllers in which Gantry sets limits. */
+  /** The cgroup controllers (such as cpu and memory) in which Gantry sets limits. */
   protected abstract readonly controllers: readonly string[];
   /** The name of the file that lists a cgroup's effective CPUs. */
   protected abstract readonly effectiveCpus: string;

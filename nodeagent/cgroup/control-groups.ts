@@ -41,7 +41,9 @@ export interface Cgroups {
    * unchanged.
    */
   create(path: string): Promise<void>;
-  /** Creates a child of a cgroup that `create` created. Does nothing if the child exists. */
+  /**
+   * Creates a child cgroup under a cgroup that was set up with `create`. Does nothing if the child exists.
+   */
   createBelow(path: string): Promise<void>;
   limit(path: string, limits: GroupLimits): Promise<void>;
   /**

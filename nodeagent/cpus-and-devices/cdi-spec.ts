@@ -34,7 +34,10 @@ export interface Device {
   /** The extended resource that this device counts towards, as `vendor.com/class`. */
   resource: string;
   name: string;
-  /** The edits common to all devices of this kind, followed by the device's own. */
+  /**
+   * The changes to make to a container that uses this device: first those common to all devices of its kind,
+   * then the device's own.
+   */
   edits: ContainerEdits[];
 }
 

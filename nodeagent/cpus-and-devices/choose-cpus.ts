@@ -6,7 +6,8 @@ import { resourceAmounts } from '../../api/meta/quantity.ts';
 
 /**
  * Returns the number of exclusive CPUs for a container, or 0 if it uses the shared pool. As in the kubelet,
- * the task must be Guaranteed and the CPU limit a whole number. Tasks on reclaimed resources get none.
+ * the task must be Guaranteed and the CPU limit a whole number. Tasks that run on overcommitted capacity get
+ * no exclusive CPUs.
  */
 export function exclusiveCpuCount(
   task: Pick<TaskSpec, 'containers' | 'initContainers' | 'lent'>,

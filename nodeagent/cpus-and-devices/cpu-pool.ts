@@ -16,7 +16,10 @@ import { formatCpuList, parseCpuList } from './cpu-list.ts';
 export interface CpuPoolOptions {
   /** Maps each logical CPU of the machine to its physical core. */
   cpus: ReadonlyMap<number, string>;
-  /** The number of CPUs, counted from the first, that are never assigned exclusively. */
+  /**
+   * How many of the first CPUs are reserved, which means that they are never assigned exclusively to a
+   * container.
+   */
   reserved: number;
   records: () => readonly TaskRecord[];
   cgroups: Pick<Cgroups, 'cpus' | 'setCpus'>;

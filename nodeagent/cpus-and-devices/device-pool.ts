@@ -1,8 +1,8 @@
 /**
- * Assigns devices to containers. For whole devices, the scheduler only counts them and the node picks which
- * ones. A container keeps them across restarts, because they are stored in its record. Shared devices (GPUs
- * allocated in thousandths) are listed by name in the node's status, and binding writes the chosen ones into
- * the task's spec.
+ * Assigns devices to containers. For whole devices, the scheduler only counts how many a node has, and the
+ * agent picks the specific devices. The choice is stored in the task's on-disk record, so a container gets
+ * the same devices after a restart. Shared devices (GPUs allocated in thousandths) are listed by name in the
+ * node's status, and are chosen and written into the task's spec when the task is bound to the node.
  */
 
 import type { NodeStatus } from '../../api/kinds/nodes/node.ts';
@@ -68,8 +68,8 @@ export class DevicePool {
   }
 
   /**
-   * Returns the task's shared devices if this container requests a GPU fraction. Returns undefined if one of
-   * them no longer exists.
+   * Returns the shared GPUs named in the task's spec if this container requests a fraction of a GPU, and
+   * otherwise an empty list. Returns undefined if a named GPU is no longer on the node.
    */
   #sharedDevicesOf(
     { resources }: Container,

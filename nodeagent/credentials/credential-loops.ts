@@ -1,4 +1,7 @@
-/** Connects the parts of an agent that follow revocations, rotations and renewed certificate files. */
+/**
+ * Creates the agent's background loops that handle certificate revocations, CA and key rotations, and renewed
+ * certificate files.
+ */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Revocations } from '../../api/kinds/access/revocations.ts';
@@ -20,8 +23,8 @@ interface Components {
 }
 
 /**
- * Creates the loops, which the caller starts and stops. Throws ApiError BadRequest if `--rotate-certificates`
- * has no files to replace.
+ * Creates the credential loops, which the caller starts and stops. Throws ApiError BadRequest if
+ * `--rotate-certificates` is set but the node's certificates are not in files that the agent can replace.
  */
 export async function credentialLoops(
   { flags, config, client, serving, logger }: AgentContext,
@@ -45,7 +48,8 @@ export async function credentialLoops(
         onChange: (bundle) => apiAccess.trust(bundle),
       }),
     );
-  // On a control plane machine, the supervisor replaces the certificate files instead of the agent.
+  // Renew certificates only with `--rotate-certificates`. On a control plane machine, the process that
+  // supervises the components replaces the certificate files, so the agent does not.
   if (flags.rotateCertificates) {
     const certificates = ownCertificates(flags, config);
     loops.push(

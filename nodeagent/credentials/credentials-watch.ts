@@ -1,6 +1,7 @@
 /**
- * Watches the cluster's credentials record (api/kinds/access/credentials-record.ts). The record is cached on
- * disk, so that an agent that starts while the API server is unreachable still rejects revoked certificates.
+ * Watches the cluster's credentials record, which lists revoked certificates and the state of CA and key
+ * rotations (api/kinds/access/credentials-record.ts). The record is cached on disk, so that an agent that
+ * starts while the API server is unreachable still rejects revoked certificates.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,7 +16,7 @@ import type { Logger } from '../../lib/logger.ts';
 
 export interface CredentialsWatchOptions {
   client: Client;
-  /** The directory that holds the cached copy of the record. */
+  /** The directory that holds the cached copy of the cluster's revocation and rotation state. */
   directory: string;
   clock: Clock;
   logger: Logger;
@@ -49,12 +50,18 @@ export class CredentialsWatch {
     this.#logger = logger;
   }
 
-  /** The current record from the API server. Undefined until the first list has completed. */
+  /**
+   * The current certificate revocations and rotation state from the API server. Undefined until the informer
+   * has synced.
+   */
   get current(): RecordData | undefined {
     return this.#informer.hasSynced ? this.#data : undefined;
   }
 
-  /** Calls `handler` immediately with the last known record, and again after every change. */
+  /**
+   * Calls `handler` immediately with the last known certificate revocations and rotation state, and again
+   * after every change.
+   */
   follow(handler: (data: RecordData) => void): void {
     this.#handlers.push(handler);
     handler(this.#data);

@@ -42,8 +42,8 @@ export interface NodeFiles {
 }
 
 /**
- * The resync interval. Changes to the credentials record wake the loop immediately, so the resync only
- * restores the progress annotation on a recreated Node.
+ * The resync interval. A change in a rotation's state wakes the loop immediately, so the resync is needed
+ * only to put the annotation that reports this node's progress back on a recreated Node.
  */
 const intervalMs = 5 * 60_000;
 
@@ -72,8 +72,9 @@ export function followCaRotation(follower: NodeFollower, { caFile, certificates 
 }
 
 /**
- * Returns the loop that renews tasks' tokens during a key rotation. The caller starts and stops it. A node
- * that missed the Reissue phase renews them in the Retire phase.
+ * Returns the loop that renews tasks' service account tokens while the signing key is rotated. The caller
+ * starts and stops the loop. Tokens are renewed in the rotation's Reissue phase or, if the node missed that
+ * phase, in the later Retire phase.
  */
 export function followTokenKeyRotation(follower: NodeFollower, access: Pick<ApiAccess, 'renewTokens'>): Loop {
   let renewedFor: number | undefined;
@@ -86,8 +87,9 @@ export function followTokenKeyRotation(follower: NodeFollower, access: Pick<ApiA
 }
 
 /**
- * Returns a loop that runs `act` for each rotation step, retrying until it succeeds. `act` returns whether
- * the rotation command waits for this node to acknowledge the step in an annotation.
+ * Returns a loop that runs `act` for each step of a rotation, retrying until it succeeds. `act` returns true
+ * if the node must then acknowledge the step in an annotation, which the CLI command that drives the rotation
+ * waits for.
  */
 function follow<T extends Rotation<string>>(
   { node, client, credentials, clock, logger }: NodeFollower,

@@ -65,7 +65,7 @@ function errorResponse(query: Buffer, code: number): Buffer {
   return answer;
 }
 
-/** A longer CNAME chain is treated as a loop. */
+/** The maximum length of a CNAME chain. A longer chain is treated as a loop. */
 const maxAliases = 8;
 
 /**

@@ -22,7 +22,10 @@ import { canonicalAddress } from '../../lib/ip-address.ts';
 import type { Random } from '../../lib/random.ts';
 
 export interface ServiceNames {
-  /** Whether the data is complete, so that a name that is not found is known not to exist. */
+  /**
+   * Whether the node's cache of Services and endpoints is complete. If so, a name that is not in the cache
+   * does not exist.
+   */
   readonly isKnown: boolean;
   service(namespace: string, name: string): Service | undefined;
   serviceAt(address: string): Service | undefined;
@@ -100,8 +103,8 @@ const isRoot = (label: string | undefined): label is Root =>
   label === 'svc' || label === 'task' || label === 'pod';
 
 /**
- * Returns whether the labels have the form of a cluster name. Names such as `svc.dev` and `www.svc.dev` may
- * be public domains.
+ * Returns whether a DNS name, split into labels, has the form of an in-cluster name. The check is needed
+ * because in a cluster named `dev`, names such as `svc.dev` and `www.svc.dev` may be public domains.
  */
 function isClusterName(names: ServiceNames, labels: readonly string[]): boolean {
   const [namespace = '', root] = labels.slice(-2);
@@ -161,8 +164,8 @@ function serviceTargets({ names, hasVirtualIps, random }: ZoneOptions, service: 
 }
 
 /**
- * Returns only the IPv4 slices, if there are any. Many programs listen only on IPv4, and some clients never
- * try a second address. A dual-stack Service provides both families.
+ * Returns only the IPv4 EndpointSlices, or all slices if none is IPv4. Many programs listen only on IPv4, and
+ * some clients never try a second address. Users who need both IP families can create a dual-stack Service.
  */
 function ofOneFamily(slices: readonly EndpointSlice[]): readonly EndpointSlice[] {
   const first = slices.filter(({ addressType }) => addressType !== 'IPv6');

@@ -2,13 +2,13 @@
  * Decides which pressure conditions a node has and which task to evict. Pure: takes observations and the
  * previous state, and returns a decision and the next state.
  *
- * The ranking is the kubelet's, preceded by Borg's priority bands. Tasks on reclaimed resources are evicted
- * first, then tasks by band (best-effort, batch, production, monitoring). Within a band, the order is: usage
- * above requests, then lower priority, then largest excess.
+ * Tasks that run on overcommitted capacity are evicted first. Other tasks follow by priority band, lowest
+ * first (best-effort, batch, production, monitoring). Within a band the order is the kubelet's: tasks that
+ * use more than they request, then lower priority, then the largest excess over the request.
  *
  * Only one task is evicted at a time. The next follows only if the pressure remains after the previous one
- * has exited. A hard threshold does not wait for tasks that are already terminating: they are ranked with the
- * others and lose their grace period if chosen.
+ * has exited. A hard threshold does not wait for tasks that are already terminating: such tasks are ranked
+ * with the others, and lose their grace period if chosen.
  */
 import { bandRank } from '../../api/kinds/scheduling/priority-bands.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';
@@ -47,7 +47,10 @@ export type Pressure = 'MemoryPressure' | 'DiskPressure' | 'PIDPressure';
 
 export interface EvictionOrder {
   uid: string;
-  /** 0 for a hard threshold. If undefined, the task's own grace period applies. */
+  /**
+   * The grace period for the evicted task: 0 for a hard threshold, or undefined to use the task's own grace
+   * period.
+   */
   graceSeconds: 0 | undefined;
   message: string;
 }
@@ -115,7 +118,8 @@ export function decideEviction(view: EvictionView, before: EvictionState): Decis
 }
 
 /**
- * Returns whether a threshold is met. Once met, it stays met until the minimum reclaim amount is also free.
+ * Returns whether available resources are below an eviction threshold. A threshold that was already crossed
+ * stays crossed until the available amount reaches the threshold plus its minimum reclaim amount.
  */
 function isMet(threshold: Threshold, { observations }: EvictionView, before: EvictionState): boolean {
   const observed = observations[threshold.signal];

@@ -167,7 +167,8 @@ export class Evictor {
     this.#pressures = pressures;
     if (conditionReasons.some(({ type }) => before.has(type) !== pressures.has(type)))
       this.#options.onChange();
-    // Retain the first message. One that changed on every check would cause a node status write each time.
+    // Retain the original message of a pressure condition that is still active. A message that changed on
+    // every check would cause a node status write each time.
     for (const [pressure, message] of before) if (pressures.has(pressure)) pressures.set(pressure, message);
   }
 }

@@ -26,7 +26,7 @@ export interface ExecutorsState {
   handed: readonly HandedTask[];
   /** The records of the tasks that run in containers, including the executors themselves. */
   records: readonly TaskRecord[];
-  /** Returns whether the executor with this uid is subscribed to the agent. */
+  /** Returns whether the executor with this uid has an open event stream from the agent (has subscribed). */
   isListening: (uid: string) => boolean;
   nowMs: number;
 }
@@ -99,7 +99,7 @@ export function executorOf(
       executor.spec.executorOf !== undefined &&
       executor.metadata.name === task.spec.executor?.task &&
       executor.metadata.namespace === task.metadata.namespace &&
-      // An executor of another framework can have the same name.
+      // Also compare the owners, because an executor of another Mesos framework can have the same name.
       controllerOf(executor)?.uid === controllerOf(task)?.uid,
   );
 }

@@ -16,8 +16,9 @@ const agentPort = 5051;
 const addressesPerPort = 8;
 
 /**
- * Returns a different endpoint for each attempt. An endpoint may be taken by another node's agent on this
- * machine, or by a program that listens on all addresses.
+ * Returns the loopback address and port to try for an executor. Each attempt gives a different result,
+ * because an endpoint may already be in use by another node's agent on this machine, or by a program that
+ * listens on all addresses.
  */
 export function endpointFor(uid: string, attempt: number): { address: string; port: number } {
   const [one = 0, two = 0, three = 0] = createHash('sha256').update(`${uid}/${attempt}`).digest();

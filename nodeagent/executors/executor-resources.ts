@@ -27,8 +27,8 @@ export function withTaskResources(executor: Task, tasks: readonly Task[]): Task 
 
 function sumOf({ requests, limits }: Resources, added: readonly Resources[]): Resources {
   const asked = added.map((each) => resourceAmounts(each.requests));
-  // A task without a limit contributes its request. If it contributed nothing, its usage could get the tasks
-  // that do have limits killed.
+  // For a task without a limit, add its request to the executor's limit. The tasks share one container, so
+  // otherwise this task's usage could get the other tasks killed.
   const limited = added.map((each) =>
     resourceAmounts({ pids: defaultPidLimit, ...each.requests, ...each.limits }),
   );
@@ -38,7 +38,10 @@ function sumOf({ requests, limits }: Resources, added: readonly Resources[]): Re
   };
 }
 
-/** Adds the amounts to the executor's own. Only resources that the executor specifies are included. */
+/**
+ * Adds the tasks' resource amounts to those of the executor. Resources that the executor itself does not
+ * specify are left out.
+ */
 function total(own: ResourceList, added: readonly ResourceAmounts[]): ResourceList {
   return Object.fromEntries(
     Object.entries(resourceAmounts(own)).map(([name, amount]) => [

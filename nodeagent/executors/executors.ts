@@ -2,10 +2,11 @@
  * Manages the Mesos executors on a node and the tasks that they run. The agent passes in all of its tasks.
  * Tasks that name an executor are handed to that executor, and the rest are returned to the agent.
  *
- *   task bound → stored on disk → LAUNCH → UPDATE → stored on disk → ACKNOWLEDGED → task status
+ * The agent stores such a task on disk and then sends LAUNCH to the executor. It stores each UPDATE from the
+ * executor on disk, replies with ACKNOWLEDGED, and then reports the update in the task's status.
  *
  * Invariant: a task that an executor may have received is never launched again, unless the executor reports
- * that it does not have it.
+ * that it does not have the task.
  */
 import { randomBytes } from 'node:crypto';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -160,7 +161,8 @@ export class Executors {
     const onCall = (call: ExecutorCall): void => this.#handleCall(record.uid, executor, call);
     const executor = new RunningExecutor({ record, endpoint, node, clock, onCall });
     await executor.open();
-    // Set both without an await in between, or a concurrent reconcile would treat the executor as exited.
+    // Store the endpoint and register the running executor without an await in between. Otherwise a
+    // concurrent reconcile would treat the executor as exited.
     record.executor = endpoint;
     this.#running.set(record.uid, executor);
   }

@@ -14,7 +14,10 @@ export interface HandedTask {
   /** The Mesos task ID that the framework assigned. */
   taskId: string;
   sinceMs: number;
-  /** The uid of the executor's Task. Once this is set, the executor may have received the task. */
+  /**
+   * The uid of the executor that the task was sent to. Once this field is set, the agent must assume that the
+   * executor may have received the task.
+   */
   handedTo?: string;
   /**
    * The queue of status updates to report to the API server, oldest first. Empty until the first update

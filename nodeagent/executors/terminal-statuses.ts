@@ -54,8 +54,8 @@ export function afterExecutor(executor: TaskRecord, { said }: Pick<HandedTask, '
       reason: 'REASON_CONTAINER_LAUNCH_FAILED',
       message: end.message ?? "the task's executor never started",
     };
-  // An executor that exits on its own also gets a stop request afterwards, so check that the request came
-  // first.
+  // Report a shutdown only if the stop was requested before the executor exited. An executor that exits on
+  // its own also gets a stop request, but only afterwards.
   if (stop && ends.some(({ finishedAtMs }) => finishedAtMs >= stop.sinceMs))
     return { state: 'TASK_LOST', reason, message: "the task's executor was shut down" };
   const message = end?.message ?? `the task's executor exited with code ${end?.exitCode ?? 'unknown'}`;

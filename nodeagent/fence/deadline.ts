@@ -1,10 +1,10 @@
 /**
- * The deadline until which AtMostOnce tasks may run on this node. It counts from just before the last lease
- * renewal was sent, on a clock that keeps running during suspend (/proc/uptime).
+ * The deadline until which tasks with runPolicy AtMostOnce may run on this node. It counts from just before
+ * the last lease renewal was sent, on a clock that keeps running during suspend (/proc/uptime).
  *
- * Invariant (guarantee R4): if clocks drift by at most 10%, the guard process kills these tasks before the
- * control plane declares the node lost. The control plane waits a full lease duration from when it observed
- * the renewal.
+ * Invariant: if clocks drift by at most 10%, the guard process (guard.ts) kills these tasks before the
+ * control plane declares the node lost, so a task never runs at the same time as its replacement. The control
+ * plane waits a full lease duration from when it observed the renewal.
  */
 
 export interface Deadline {
@@ -16,7 +16,10 @@ export interface Deadline {
   heardAt: string;
 }
 
-/** The usable fraction of the lease. Each clock may drift by 10%, and 0.9 / 1.1 is about 0.81. */
+/**
+ * The fraction of the lease duration for which tasks may keep running after a renewal. The node's and the
+ * control plane's clocks may each drift by 10%, and 0.9 / 1.1 is about 0.81.
+ */
 const share = 0.8;
 /** A safety margin: the guard process checks once a second and needs time to kill the tasks. */
 const guardSeconds = 2;

@@ -1,8 +1,10 @@
 /**
- * Self-fencing (guarantee R4): a task with runPolicy AtMostOnce runs only until the fencing deadline. The
- * agent extends the deadline each time it renews the node's lease, and a separate guard process enforces it.
+ * Self-fencing: a node that cannot renew its lease kills its tasks with runPolicy AtMostOnce, so that they
+ * never run at the same time as their replacements. Each lease renewal extends a deadline, and a separate
+ * guard process (guard.ts) enforces it.
  *
- *   claim → register with the guard → start … deadline passes → killed and permanently fenced
+ * The agent claims such a task in the API server, registers it with the guard, and then starts it. If the
+ * deadline passes, the task is killed and marked as fenced, which means that it never restarts.
  *
  * Invariants: a task is registered before any of its containers is created. An expired deadline is extended
  * only after every claimed task is recorded on disk as fenced, so that a late renewal cannot restart a task.
@@ -39,7 +41,7 @@ export class Fence {
   readonly #options: FenceOptions;
   readonly #bootId = bootId();
   #deadline: Deadline;
-  /** The number of renewals that came after the deadline had passed. */
+  /** The number of lease renewals that succeeded only after the fencing deadline had passed. */
   #lapses = 0;
   /** Serializes attempts to start the guard process. */
   #guard: Promise<void> = Promise.resolve();
@@ -49,7 +51,7 @@ export class Fence {
     this.#deadline = deadline;
   }
 
-  /** Opens the fence, resuming from the deadline that the previous agent process saved. */
+  /** Creates the Fence, resuming from the fencing deadline that the previous agent process saved. */
   static async open(options: FenceOptions): Promise<Fence> {
     await mkdir(join(options.directory, 'tasks'), { recursive: true });
     const text = await readFile(join(options.directory, 'deadline'), 'utf8').catch(() => '');
@@ -94,9 +96,10 @@ export class Fence {
   }
 
   /**
-   * Claims a task before its first start by writing a condition to its status. The claim fails if the task
-   * was deleted or declared lost, and it makes a concurrent attempt to declare it lost conflict. Returns
-   * false if the task must not start now. Throws the client's errors.
+   * Claims a task before its first start by writing a Claimed condition to its status. The claim fails if the
+   * task was deleted or declared lost. The write also changes the resourceVersion, so a controller that is
+   * concurrently declaring the task lost gets a conflict. Returns false if the task must not start now.
+   * Throws if an API request fails.
    */
   async claim({ metadata }: Task): Promise<boolean> {
     const { client, clock } = this.#options;
@@ -108,8 +111,8 @@ export class Fence {
       type: 'Claimed',
       status: 'True' as const,
       reason: 'LeaseHeld',
-      // The timestamp makes every write differ, because an update that changes nothing would not change the
-      // resourceVersion.
+      // Include a timestamp so that every claim changes the task's resourceVersion. An update with identical
+      // content would not change it.
       message: `claimed at ${microTimestamp(clock.now())}`,
     };
     const conditions = withCondition(task.status.conditions, claimed, clock.now());

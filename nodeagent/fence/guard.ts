@@ -1,6 +1,8 @@
 /**
- * The guard is a small shell process that outlives the agent. It kills AtMostOnce tasks when the fencing
- * deadline passes, even if the agent is partitioned, frozen or dead (guarantee R4).
+ * The guard is a small shell process that outlives the agent. It kills tasks with runPolicy AtMostOnce when
+ * the node has not renewed its lease by the fencing deadline, even if the agent is partitioned, frozen or
+ * dead. This prevents such a task from running at the same time as its replacement. The guard reads these
+ * files:
  *
  *   DIR/deadline      first field: seconds since boot; an unreadable file counts as expired
  *   DIR/tasks/<uid>   the cgroup directory of one task
@@ -17,8 +19,9 @@ import { isRunning, type ProcessId } from '../runtime/process-id.ts';
 const endPollMs = 10;
 
 /**
- * The script is POSIX shell, so that it runs in both busybox and dash. It repeats the kill until the deadline
- * is extended, because tasks may fork in between.
+ * The guard's script, in POSIX shell so that it runs in both busybox and dash. After the deadline passes, it
+ * kills the tasks' processes repeatedly until the deadline is extended, because a process may fork between
+ * two kills.
  */
 const script = `
 cd "$1" || exit 1

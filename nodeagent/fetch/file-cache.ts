@@ -25,7 +25,7 @@ export async function cachedCopy(from: string, own: string, options: CacheOption
   const path = join(directory, createHash('sha256').update(from).digest('hex'));
   if (await stat(path).catch(() => undefined)) {
     const used = new Date(clock.now());
-    // This fails for a file that another user owns, which then retains its old timestamp.
+    // Mark the cached file as recently used. Ignore a failure, which happens if another user owns the file.
     await utimes(path, used, used).catch(() => {});
     return path;
   }

@@ -1,7 +1,8 @@
 /**
- * Makes Gantry's helper programs available to containers without an image, by mounting them together with
- * Node.js. `gantry-fetch` (nodeagent/fetch) also gets the namespace's download cache, which users can write
- * to only by fetching. Must run after the volume and shared directory hooks.
+ * Makes Gantry's helper programs available to containers without an image, by mounting the programs and
+ * Node.js into the container. For `gantry-fetch` (nodeagent/fetch), this hook also mounts the namespace's
+ * download cache; no other command gets write access to that cache. Must run after the hooks that mount
+ * volumes and shared directories.
  */
 import { join } from 'node:path';
 import { messageOf } from '../../lib/errors.ts';
@@ -11,7 +12,7 @@ import { isPlainProcess } from './hook.ts';
 const fetchName = 'gantry-fetch';
 const ownPrograms = new Map([
   [fetchName, 'nodeagent/fetch/main.js'],
-  // Runs alongside HAProxy in the ingress job.
+  // `gantry-ingress` runs alongside HAProxy in the job that serves the cluster's Ingresses.
   ['gantry-ingress', 'controllers/ingress/proxy/main.js'],
 ]);
 const place = '/run/gantry-fetch';

@@ -22,7 +22,8 @@ export interface Start {
   /** Returns the records of all tasks on this node. */
   readonly tasks: () => readonly TaskRecord[];
   /**
-   * Retries the start. Called when background work that it waits for, such as an image pull, has finished.
+   * Retries starting the container. Called when background work that the start depends on, such as an image
+   * pull, has finished.
    */
   readonly wake: () => void;
   readonly nowMs: () => number;
@@ -45,7 +46,8 @@ export function isPlainProcess({ node, root }: Pick<Start, 'node' | 'root'>): bo
 /** Why a container cannot be started now. */
 export interface Postponement extends ContainerStartFailure {
   /**
-   * When to retry. A hook that sets this emits any events itself. If unset, the runner retries with backoff.
+   * The time at which to retry the start. If a hook sets this field, the hook must also emit any events about
+   * the failure. If unset, the task runner retries with backoff.
    */
   retryAtMs?: number;
 }

@@ -13,7 +13,7 @@ export const imageHook: StartHook = async (start) => {
   const { container, node, record, images, wake, onEvent } = start;
   const { image, imagePullPolicy } = container;
   if (image === undefined) return undefined;
-  // Fail before contacting a registry.
+  // If this node cannot run images, fail now instead of first contacting a registry.
   if (node.imageProblem !== undefined)
     return {
       reason: 'ContainerCannotRun',

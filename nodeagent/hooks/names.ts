@@ -15,8 +15,8 @@ import { isPlainProcess, type Start, type StartHook } from './hook.ts';
 export const namesHook: StartHook = async (start) => {
   if (isPlainProcess(start)) return undefined;
   const { node, record, spec, cid } = start;
-  // Use a separate directory per container. A shared file could no longer be mounted once another container's
-  // start had replaced it.
+  // Give each container its own copy of these files. If containers shared a file, starting one container
+  // would replace the file while another was about to mount it.
   const directory = join(containerDirectory(taskDirectory(node, record.uid), cid), 'names');
   mkdirSync(directory, { recursive: true, mode: 0o711 });
   const mounts = spec.mounts ?? [];

@@ -30,8 +30,8 @@ export const networkHook: StartHook = async ({ node, record, spec, tasks }) => {
     const { namespace, ...addresses } = await node.networks.ensure(record.uid, wish);
     spec.networkNamespace = namespace;
     await node.policies?.protect(record, addresses);
-    // Record the addresses only now. Other containers and retries assume that a task with an address already
-    // has its network policy rules.
+    // Store the addresses in the task's record only after its network policy rules are installed. Later
+    // container starts assume that a task with an address already has its rules.
     Object.assign(record, addresses);
     return undefined;
   } catch (error) {

@@ -11,8 +11,8 @@ import type { StartHook } from './hook.ts';
 
 export const portsHook: StartHook = async ({ container, node, record }) => {
   const { spec } = record.task;
-  // Skip tasks with their own network. The portmap plugin forwards their ports without binding them, starting
-  // with the first container.
+  // Skip the check for a task with its own network namespace. The portmap CNI plugin forwards such a task's
+  // host ports without binding them, from the time its first container starts.
   if (spec.hostNetwork === false) return undefined;
   for (const port of container.ports ?? []) {
     const error = await bindError(port);

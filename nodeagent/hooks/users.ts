@@ -8,12 +8,12 @@ import type { StartHook } from './hook.ts';
 export const usersHook: StartHook = async ({ node, record, container, root, spec, tasks }) => {
   const problem = node.userNamespaces?.problem;
   const canHaveOwn = node.userNamespaces !== undefined && problem === undefined;
-  // A shared process namespace uses the task's ID range, so that it is compatible with every container of the
-  // task.
+  // If the task's containers share a process namespace, create it with the task's user ID range, so that
+  // every container of the task can join it.
   if (spec.sharedProcesses && canHaveOwn && !record.task.spec.hostUsers)
     spec.sharedProcesses.userRange = userRangeOf(record, tasks);
-  // Joining another container's process namespace requires privileges over its users, so use the same user
-  // namespace or the host's.
+  // Joining another container's process namespace requires privileges over that container's users. So the
+  // joining container must use either the same user namespace or the host's.
   if (spec.processesOf !== undefined && spec.networkNamespace?.users === undefined) return undefined;
   // Devices belong to the host's users, so a container with devices stays in the host's user namespace.
   if (spec.deviceEdits?.length) return undefined;

@@ -39,8 +39,9 @@ export const volumesHook: StartHook = async (start) => {
 };
 
 /**
- * Sets up the sandbox volume for an unconfined process, which cannot have mounts. Rewrites its environment
- * and working directory to the sandbox's host path, and links `stdout` there to its log file.
+ * Sets up the Mesos sandbox volume for a task that runs as a plain host process and so cannot have mounts.
+ * Replaces the sandbox's mount path with its host path in the environment and working directory, and creates
+ * a `stdout` link to the log file in the sandbox.
  */
 async function showSandbox(
   { cid, spec, volumes }: Start,

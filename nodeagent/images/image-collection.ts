@@ -63,7 +63,8 @@ async function isUsed(
   { nowMs, inUse, minAgeMs }: ImageGcOptions,
 ): Promise<boolean> {
   if (nowMs - (await usedAtMs(directory, digest)) < minAgeMs) return true;
-  // mountinfo lists the lower directories of overlay mounts and the sources of idmapped mounts.
+  // An image is in use if its directory appears in mountinfo, which lists the lower directories of overlay
+  // mounts and the sources of idmapped mounts.
   const mounts = await readFile('/proc/self/mountinfo', 'utf8').catch(() => '');
   if (mounts.includes(`${imageDirectory('/', digest)}/`)) return true;
   const preloaded = Object.values(await readPreloaded(directory)).flat();

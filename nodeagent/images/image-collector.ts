@@ -56,7 +56,8 @@ export class ImageCollector {
 
   async #check(): Promise<void> {
     const { directory, highPercent, lowPercent } = this.#options;
-    // Mark the images in use as just used, so that other agents sharing this directory do not remove them.
+    // Update the last-used time of the images that this node's tasks need, so that other agents that share
+    // the image store do not remove them.
     for (const digest of await this.#inUse()) await touchImage(directory, digest, this.#options.clock.now());
     const disk = await statfs(directory);
     const usedPercent = 100 * (1 - disk.bavail / disk.blocks);

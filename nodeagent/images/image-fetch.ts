@@ -33,7 +33,10 @@ export interface FetchOptions {
   makeRoom?: FreeDiskSpace;
   /** Blobs of other tenants' private images, which must be downloaded even though they are on the node. */
   foreign: ReadonlySet<string>;
-  /** The owner of partial downloads. Data downloaded with one credential is never resumed with another. */
+  /**
+   * Identifies the credential used for this pull, so that a partial download made with one credential is
+   * never resumed with another.
+   */
   user: string;
 }
 
@@ -130,8 +133,9 @@ async function fetchBlobs(
 }
 
 /**
- * Downloads a blob from peer nodes, or else from the registry that resolved the image, or else from its other
- * registries. A partial download skips the peers and resumes from a registry.
+ * Downloads a blob, trying peer nodes first, then the registry or mirror that resolved the image name, then
+ * the image's other registries and mirrors. If part of the blob was downloaded earlier, skips the peers and
+ * resumes from a registry.
  */
 async function fetchBlob(
   { client, from, others }: ResolvedImage,

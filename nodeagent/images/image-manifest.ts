@@ -87,8 +87,8 @@ export function parseManifest(bytes: Buffer): ImageManifest {
 }
 
 /**
- * Converts a manifest to OCI media types, for tools that support only those. If set, `others` replaces its
- * layers.
+ * Converts a manifest to OCI media types, for tools that support only OCI. If `others` is set, it replaces
+ * the manifest's list of layers.
  */
 export function ociManifest(bytes: Buffer, others?: readonly Descriptor[]): Buffer {
   const { config, layers } = parseManifest(bytes);

@@ -42,8 +42,8 @@ export interface PullParams {
 export interface PulledImage {
   digest: string;
   /**
-   * The digest that the name resolves to. For a multi-platform image this is the index, so it differs from
-   * `digest`.
+   * The digest that the image name resolves to. For a multi-platform image this is the digest of the index,
+   * whereas `digest` identifies the image for this node's platform.
    */
   namedDigest: string;
 }
@@ -93,8 +93,8 @@ export class ImagePulls {
     const digest =
       (await this.#usable(pinToDigest(name, namedDigest), print)) ??
       (await this.#ensureLocal(resolved, { signal, report, print }));
-    // Grant access only after the download: a registry that serves just the manifest must not unlock a stored
-    // image.
+    // Grant access only after the download. Otherwise a registry that serves only a copy of the manifest
+    // could give its users access to another tenant's image on this node.
     if (print === undefined) await makePublic(directory, digest);
     else await grantPrivateAccess(directory, digest, { fingerprint: print, isNew: false });
     for (const each of new Set([normal, pinToDigest(name, namedDigest), pinToDigest(name, digest)]))

@@ -73,7 +73,8 @@ export class ImageRequests {
     server.get(`${path}/archive`, async (request, reply) => {
       const query = queryOf(request);
       const format = query.get('format') === 'docker-archive' ? 'docker-archive' : 'oci-archive';
-      // The temporary archive is deleted when the callback resolves, so the callback waits until it is sent.
+      // `exportImage` deletes the temporary archive when the callback resolves, so the callback must wait
+      // until the archive has been sent.
       await exportImage(directory, { reference: referenceIn(request), format }, (archive) =>
         sendAll(reply.type('application/x-tar'), createReadStream(archive)),
       );

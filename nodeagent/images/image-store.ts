@@ -91,7 +91,8 @@ async function digestNamed(directory: string, name: ImageName): Promise<string |
   const normal = formatReference(name);
   // A bare digest is the ID of an image that was loaded from an archive.
   if (isDigest(normal)) return normal;
-  // Look up the name first: the digest of a multi-platform index maps to this platform's image.
+  // Look up the stored name before using a digest in the reference. That digest may be of a multi-platform
+  // index, which the stored name maps to this platform's image.
   const named = await lookUpImageName(directory, normal);
   return named?.digest ?? (isDigest(name.digest ?? '') ? name.digest : undefined);
 }

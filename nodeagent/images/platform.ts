@@ -51,8 +51,8 @@ export function unsupportedPlatformError(platforms: readonly ImagePlatform[]): A
 }
 
 /**
- * Ranks a platform; lower is better. Returns the last rank if no architecture is given, and -1 if this
- * machine cannot run it.
+ * Ranks how well an image's platform suits this machine; lower is better. A platform without an architecture
+ * ranks last. Returns -1 if this machine cannot run the platform.
  */
 function rankOf(
   { os = 'linux', architecture: machine, variant }: ImagePlatform,

@@ -16,7 +16,10 @@ export interface OffsetQuery {
   stream?: LogEntry['stream'] | undefined;
 }
 
-/** Maps the start of an entry in a log file to its offset in the formatted output. */
+/**
+ * A "mark": a cached mapping from the position of an entry in a log file to the entry's offset in the
+ * formatted output.
+ */
 interface Mark {
   ino: number;
   atBytes: number;
@@ -30,11 +33,14 @@ interface LogFile {
 }
 
 const chunkBytes = 64 * 1024;
-/** The spacing of marks in bytes of output, which bounds how much a request must read again. */
+/**
+ * The number of output bytes between two cached file positions (marks). It bounds how much of the log a
+ * request must read again.
+ */
 const betweenMarks = 256 * 1024;
 /**
- * The number of logs whose marks are cached. The least recently read log is evicted, and is next read from
- * its start.
+ * The maximum number of logs whose file positions (marks) are cached. The least recently read log is dropped
+ * from the cache, and must then be read again from its start.
  */
 const mostLogs = 1000;
 
@@ -58,7 +64,8 @@ export class LogOffsets {
     { files: paths, format }: LogSource,
     { offsetBytes, limitBytes = Number.POSITIVE_INFINITY, stream }: OffsetQuery,
   ): AsyncGenerator<Buffer> {
-    // Plain-text logs are truncated in place, which would invalidate cached marks.
+    // Do not cache file positions for plain-text logs. They are truncated in place, which would invalidate
+    // the positions.
     const marks = format === 'plain' ? [] : this.#marksOf(`${paths.at(-1)} ${stream}`, files);
     const start = marks.findLast(({ textBytes }) => textBytes <= offsetBytes) ?? marks[0];
     const [lines, printer] = [new LogLines(format), new LogPrinter(false)];
@@ -92,7 +99,7 @@ export class LogOffsets {
     }
   }
 
-  /** Returns a log's cached marks in order, dropping the marks of deleted files. */
+  /** Returns a log's cached file positions (marks) in order, dropping those that refer to deleted files. */
   #marksOf(log: string, files: readonly LogFile[]): Mark[] {
     const known = (this.#marks.get(log) ?? []).filter((mark) => files.some(({ ino }) => ino === mark.ino));
     this.#marks.delete(log);
@@ -103,7 +110,10 @@ export class LogOffsets {
   }
 }
 
-/** Adds a mark. It replaces the last mark until it is at least `betweenMarks` past the mark before that. */
+/**
+ * Adds a file position (mark) to the cache. To limit the number of marks, the new mark replaces the last one
+ * if it is less than `betweenMarks` bytes past the second-to-last one.
+ */
 function note(marks: Mark[], mark: Mark): void {
   const [before, last] = [marks.at(-2), marks.at(-1)];
   const isKnown = marks.some(({ ino }) => ino === mark.ino);

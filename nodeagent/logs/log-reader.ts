@@ -136,7 +136,8 @@ async function* growingFile(
   let file = start;
   try {
     while (file && !signal?.aborted) {
-      // Check before reading, so that output written just before the container exits is still read.
+      // Check whether the container is running before reading the log, not after. Otherwise output written
+      // just before the container exits could be missed.
       const wasLive = isLive();
       const isOld = (await successorOf(file, path)) !== undefined;
       yield* rest(file, lines);
@@ -209,7 +210,8 @@ async function successorOf({ handle }: OpenLog, path: string): Promise<string | 
     if (found?.ino === ino) return newer.at(-1)?.name;
     if (found) newer.push({ name, timeMs: Math.trunc(found.mtimeMs) });
   }
-  // A file that log-cut.ts trimmed has a new inode but the same mtime.
+  // If the open file's inode was not found, log-cut.ts may have replaced the file with a trimmed copy.
+  // Recognize that copy by its unchanged mtime.
   const copy = newer.findIndex(({ timeMs }) => timeMs === Math.trunc(mtimeMs));
   return copy < 0 ? newer.at(-1)?.name : newer[copy - 1]?.name;
 }

@@ -23,8 +23,8 @@ export interface LogRotationOptions {
 
 const tenMegabytes = 10 * 1024 ** 2;
 /**
- * The most new output to copy before truncating. A process that writes more during the copy is outpacing the
- * agent.
+ * When a log is rotated by copying and truncating, the maximum number of bytes written during the copy that
+ * are also copied. A process that writes more is outpacing the agent, and the excess is lost.
  */
 const longestTail = 16 * 1024 ** 2;
 
@@ -42,7 +42,8 @@ async function rotateAll(options: LogRotationOptions, left: WeakSet<ContainerLif
       if (life.state === 'starting' || left.has(life)) continue;
       const path = logPaths(logDirectory, record.uid, name).current(starts - 1);
       try {
-        // A container may write more between two checks than the limit for all its log files together.
+        // Trim the rotated file, because between two checks a container may write more than the size limit
+        // for all its log files together.
         await trimToTail(`${path}.1`, maxBytes * maxLogFiles);
         if (life.state === 'running') await keepSmall(options, life.cid, path);
         else await trimToTail(path, maxBytes * maxLogFiles);

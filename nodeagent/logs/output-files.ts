@@ -41,7 +41,8 @@ export class OutputFiles {
 
   /** Starts copying the output of containers that have started since the last call. */
   follow(): void {
-    // Tasks that run as plain processes already have their log in the sandbox.
+    // Nothing needs copying on a node without cgroups: tasks there run as plain processes, and their sandbox
+    // directory already links to their log.
     if (!this.#options.node.cgroups) return;
     // Skip init containers: they share the sandbox, and their output is only in their own logs.
     for (const container of this.#record.containers.filter(isMain)) {

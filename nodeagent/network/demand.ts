@@ -1,6 +1,7 @@
 /**
- * Reports demand for jobs that can scale to zero, while a connection waits for them and while their Services
- * receive traffic. Traffic is detected from nftables packet counters.
+ * Signals to the API server that a job that can scale to zero is needed. The agent does so while a connection
+ * waits for the job to start, and while the job's Services receive traffic. Traffic is detected from nftables
+ * packet counters.
  */
 import { Job } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -56,7 +57,10 @@ export class Demand {
     );
   }
 
-  /** Reports demand for each job to the API server. Ignores jobs that have been deleted. */
+  /**
+   * Signals to the API server that each of these scale-to-zero jobs is needed. Ignores jobs that have been
+   * deleted.
+   */
   async tell(jobs: readonly string[]): Promise<void> {
     for (const key of jobs) {
       try {

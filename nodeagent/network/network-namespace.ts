@@ -3,7 +3,7 @@
  * are created together, so that a process that enters the user namespace (as `runc exec` does) may also enter
  * the network namespace.
  */
-// Not execa: this runs at the start of a task (docs/design/0008).
+// Uses child_process instead of execa, whose extra CPU cost would slow every task start (docs/design/0008).
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
@@ -19,8 +19,8 @@ export interface NetworkOwner {
 }
 
 /**
- * Creates the namespace at `path`. This function creates both `path` and `owner.path`, and neither may be a
- * mount point yet.
+ * Creates a network namespace and bind-mounts it at `path`. If `owner` is set, also creates a user namespace
+ * and mounts it at `owner.path`. Both files are created here, and neither may already be a mount point.
  */
 export async function makeNetworkNamespace(path: string, owner?: NetworkOwner): Promise<void> {
   await writeFile(path, '');
@@ -34,7 +34,7 @@ export async function makeNetworkNamespace(path: string, owner?: NetworkOwner): 
     stdio: ['pipe', 'pipe', 'ignore'],
   });
   try {
-    // When `cat` echoes this byte, it is running inside the new namespaces.
+    // Wait for `cat` to echo a byte, which shows that `unshare` has finished creating the namespaces.
     holder.stdin.write('.');
     await Promise.race([once(holder.stdout, 'data'), once(holder, 'exit').then(refused)]);
     const own = `/proc/${holder.pid}`;

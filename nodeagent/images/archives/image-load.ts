@@ -75,8 +75,8 @@ async function copyIn(
 }
 
 /**
- * Hard-links stored layers into the layout so that skopeo does not copy them again. Skips manifests, which
- * skopeo rewrites.
+ * Hard-links the layers already in the image store into the OCI layout that skopeo writes to, so that skopeo
+ * does not copy them again. Manifests are not linked, because skopeo would overwrite the stored files.
  */
 async function linkLayers(directory: string, layout: string): Promise<void> {
   const [from, to] = [directory, layout].map((each) => join(each, 'blobs', 'sha256')) as [string, string];

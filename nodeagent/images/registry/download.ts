@@ -68,8 +68,8 @@ async function takeAll(
     const before = part.bytes;
     try {
       await take(await openBlob(before), part, onBytes);
-      // If the response ended cleanly but early, report that, because errors from the retries are less
-      // informative.
+      // The response ended before the whole blob arrived. Remember this error, because it is more informative
+      // than errors from later retries.
       problem = wrongBlob(part.blob, `ended after ${part.bytes} of ${size} bytes`);
     } catch (error) {
       signal.throwIfAborted();

@@ -97,7 +97,8 @@ export class RegistryClient {
       if (!isRedirect(response)) throw await registryError(response, hostOf(from));
       response.resume();
       url = new URL(response.headers.location ?? '', url);
-      // Content requested by digest is verified, so it may be redirected to plain HTTP.
+      // Allow a redirect to plain HTTP only for content requested by digest, because such content is verified
+      // after the download.
       const isPinned = path.includes(':');
       if (url.protocol !== 'https:' && !isPinned && this.#connections.isStrict(url, endpoint.url))
         throw new ApiError(
@@ -137,8 +138,8 @@ export class RegistryClient {
         throw error;
       },
     );
-    // Compare with the header that this request sent, because a concurrent request may have updated the
-    // cache.
+    // Do not retry with the same Authorization header that was just rejected. Compare with the header that
+    // this request sent, not the cached one, which a concurrent request may have updated.
     if (header === undefined || header === known) return response;
     response.resume();
     this.#headers.set(key, header);

@@ -56,8 +56,8 @@ export interface CopyQuery extends LogQuery {
   /** The number of bytes of formatted output to skip. */
   offsetBytes?: number | undefined;
   /**
-   * A log that started before this time is reported as not found. Has no effect on the unconfined driver's
-   * plain-text logs, which lack timestamps.
+   * If the log started before this time, it is reported as not found. Has no effect on the plain-text logs of
+   * tasks that run as host processes, because those logs have no timestamps.
    */
   notBeforeMs?: number | undefined;
 }

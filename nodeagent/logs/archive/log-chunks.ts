@@ -45,8 +45,8 @@ export async function* uncopiedChunks(log: WrittenLog, position: LogCheckpoint):
   const files = await openAll(log);
   try {
     const known = position.offset === 0 ? -1 : await findFile(files, position);
-    // If the checkpointed file was rotated away or truncated, skip the lines up to the last copied timestamp
-    // instead.
+    // If the file that was being copied has since been deleted or truncated, the saved byte offset is
+    // useless. Resume by timestamp instead, skipping lines up to the last one copied.
     const copiedUntil = known < 0 ? position.time : '';
     let last = position;
     for (const [index, file] of files.entries()) {

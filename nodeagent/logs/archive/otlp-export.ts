@@ -92,13 +92,14 @@ export class OtlpExport implements LogDestination {
       'k8s.container.restart_count': start,
     });
     const nowNs = BigInt(Math.round(clock.now())) * 1_000_000n;
-    // For lines without timestamps, add the file offset so that chunks sent at the same time get distinct
-    // timestamps.
+    // Lines without a timestamp get the current time plus the chunk's file offset in nanoseconds, so that
+    // chunks sent at the same time get distinct timestamps.
     const placeNs = nowNs + BigInt(next.offset - bytes.length);
     let lastNs = 0n;
     const logRecords = wholeLines(bytes, format).map(({ time, stream, text }) => {
-      // Lines read together share a timestamp, and Loki deduplicates equal lines with equal timestamps, so
-      // space them 1 ns apart. Backward clock jumps of 1 ms or more are preserved.
+      // Space lines with the same timestamp 1 ns apart, because Loki drops identical lines that have
+      // identical timestamps. A timestamp that is 1 ms or more earlier than the previous one is a real clock
+      // change and stays as it is.
       const ownNs = nanosecondsOf(time) ?? placeNs;
       lastNs = ownNs <= lastNs && lastNs - ownNs < 1_000_000n ? lastNs + 1n : ownNs;
       return {

@@ -83,7 +83,10 @@ export class L2Announcer {
     this.#lastContactMs = this.#options.clock.monotonicMs();
   }
 
-  /** Calls `listener` when `links` or `isAnswering` changes. */
+  /**
+   * Calls `listener` when the machine's subnets (`links`) change, or when the node starts or stops announcing
+   * load balancer IPs (`isAnswering`).
+   */
   onChange(listener: () => void): void {
     this.#listeners.push(listener);
   }

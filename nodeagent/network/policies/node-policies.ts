@@ -52,7 +52,10 @@ export class NodePolicies {
   readonly #clock: Clock;
   readonly #data: PolicyData;
   readonly #loop: Loop;
-  /** The addresses that tasks will get once their rules are installed. */
+  /**
+   * The IP addresses that will be assigned to starting tasks once the network policy rules for those
+   * addresses are installed.
+   */
   readonly #coming = new WeakMap<Addressed, Addresses>();
   #started: Promise<void> | undefined;
   #running: Promise<void> = Promise.resolve();
@@ -97,8 +100,9 @@ export class NodePolicies {
   }
 
   /**
-   * Installs the rules for these addresses, and then assigns them to the task. A task that already has the
-   * addresses already has rules. Throws ApiError ServiceUnavailable if the policies have not been loaded.
+   * Installs the network policy rules for these addresses, and then assigns the addresses to the task. If the
+   * policies have not been loaded, throws ApiError ServiceUnavailable, unless the task already has these
+   * addresses and therefore already has its rules.
    */
   async protect(record: Addressed, addresses: Addresses): Promise<void> {
     await this.#startData();
@@ -118,9 +122,9 @@ export class NodePolicies {
   }
 
   /**
-   * Returns whether the policies for this node's tasks allow a connection that the agent proxies for a
-   * client. nftables cannot check it, because it appears to come from the node. `target` has the form
-   * `10.64.0.5 . 8080`.
+   * Returns whether network policies allow `client` to connect to `target`, an address and port such as
+   * `10.64.0.5 . 8080`. Used for connections that the agent proxies: they appear to come from the node, so
+   * nftables cannot check them.
    */
   isAllowed(client: string, target: string): boolean {
     if (!this.#data.isKnown) return false;
