@@ -1,6 +1,6 @@
 /**
- * Runs the tools that the start of a task calls, with the same results as command.ts. It uses Node's `execFile`, because
- * execa costs the agent more CPU time per call than the fork itself (docs/design/0008).
+ * Runs the system tools that are needed to start a task. It behaves like command.ts but uses Node's
+ * `execFile`, because execa costs the agent more CPU time per call than the fork itself (docs/design/0008).
  */
 import { execFile } from 'node:child_process';
 import {
@@ -37,7 +37,7 @@ export function tryStartCommand(
         stderr: stderr || why,
       });
     });
-    // A tool may exit without reading its input.
+    // Ignore pipe errors: a tool may exit without reading its input.
     child.stdin?.on('error', () => {}).end(input);
   });
 }

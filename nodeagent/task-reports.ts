@@ -109,13 +109,14 @@ export class TaskReports {
 
   async #report(task: Task, record: TaskRecord): Promise<void> {
     const { client, node, usageOf, logger } = this.#options;
-    // The spec as the agent knows it, with the status that the server has.
+    // Compute the new status from the agent's copy of the task's spec and the API server's current status.
     const seen = { ...record.task, status: task.status };
     const status = taskStatus({ ...record, task: seen }, node, this.#clock.now());
     const usage = usageOf?.(record.uid);
     const isLast = isTerminal(status.phase);
     if (usage && shouldReportUsage(task.status.usage, usage, isLast)) status.usage = usage;
-    // A deleted task did not fail, so no final phase is reported; and a final phase never changes.
+    // Do not report a terminal phase for a task that is being deleted, because being stopped is not a
+    // failure. Also never change a terminal phase that was already reported.
     if (task.metadata.deletionTimestamp && isLast) return;
     if (isTerminal(task.status.phase) && task.status.phase !== status.phase) return;
     const changes = statusPatch(task.status, status);

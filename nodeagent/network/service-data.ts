@@ -37,7 +37,9 @@ interface Caches {
   slices: ObjectReader<EndpointSlice>;
 }
 
-/** How often the cache is written to disk at most, so that a burst of changes causes only one write. */
+/**
+ * The minimum interval between writes of the cache to disk, so that a burst of changes causes only one write.
+ */
 const copyIntervalMs = 5_000;
 const ofService = 'service';
 const ofJob = 'job';

@@ -36,7 +36,10 @@ export interface ServiceProxyOptions {
   nodeAddresses: readonly string[];
   /** Returns the node's task CIDRs, one per IP family. */
   taskRanges?: () => readonly string[];
-  /** The client used to report demand when a connection arrives for a Service that is scaled to zero. */
+  /**
+   * The client that asks the API server to scale up a job when a connection arrives for a Service that is
+   * scaled to zero.
+   */
   client: Client;
   isAllowed?: WakerOptions['isAllowed'];
   logger: Logger;
@@ -57,7 +60,10 @@ const routesIntervalMs = 5_000;
 interface FamilyTable extends FamilySyntax {
   nodeAddress: string;
   keptTargets: Record<keyof typeof conntrackFilters, ServiceTargets>;
-  /** The session affinity set IDs in the installed table. If undefined, they must be read from the kernel. */
+  /**
+   * The IDs of the nftables sets that track session affinity in the installed table. If undefined, the IDs
+   * must be read from the kernel.
+   */
   known: string[] | undefined;
 }
 

@@ -51,7 +51,7 @@ export function sourceTable(links: readonly TaskLink[]): string {
         : []),
       'drop',
     ].map((rule) => `add rule ${inTable} from_task ${rule}`),
-    // Priority -310 runs before the network policy bridge chain.
+    // Use hook priority -310, so that this chain runs before the bridge chain for network policies.
     `add chain ${inTable} prerouting { type filter hook prerouting priority -310; policy accept; }`,
     `add rule ${inTable} prerouting iifname vmap @tasks`,
     ...links.flatMap(linkElements).sort(),
@@ -77,8 +77,8 @@ function linkElements({ link, mac, addresses }: TaskLink): string[] {
 const isIpv6 = (address: string): boolean => familyOf(address) === 6;
 
 /**
- * The target address field of a neighbor advertisement, at bit 64. The nft version in Debian 12 has no name
- * for it.
+ * The nftables expression for the target address of an IPv6 neighbor advertisement. It is a raw bit offset,
+ * because the nft version in Debian 12 has no name for this field.
  */
 const answeredFor = '@th,64,128';
 

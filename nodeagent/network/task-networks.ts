@@ -365,8 +365,8 @@ function mappingOf({ hostPort = 0, containerPort, protocol, hostIP }: ContainerP
 }
 
 /**
- * A dummy mapping for DEL. The portmap plugin removes all of a task's rules when given any mapping, and does
- * nothing when given none.
+ * A dummy port mapping to pass with the CNI DEL command. The portmap plugin removes all of a task's rules
+ * when given any mapping, and does nothing when given none.
  */
 const anyMapping: PortMapping = { hostPort: 1, containerPort: 1, protocol: 'tcp' };
 
@@ -375,8 +375,9 @@ function portmap(portMappings: readonly PortMapping[]): PluginConfig {
 }
 
 /**
- * Removes the task's own masquerade rules, if any. The bridge plugin leaves them if the interface was deleted
- * first, and fails if they are removed before it runs.
+ * Removes any leftover masquerade rules of the task. The bridge plugin leaves these rules behind if the
+ * task's interface was already deleted. Call this function after the plugin has run, because the plugin fails
+ * if the rules are missing.
  */
 async function removeMasquerading(uid: string): Promise<void> {
   const { stdout } = await tryCommand('iptables', ['-t', 'nat', '-S', 'POSTROUTING']);

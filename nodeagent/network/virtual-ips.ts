@@ -124,7 +124,10 @@ function nodePortRules(
   );
 }
 
-/** As in Kubernetes, the older annotation applies when the field is empty. */
+/**
+ * Returns the client CIDRs that may use a load balancer. As in Kubernetes, the older
+ * `load-balancer-source-ranges` annotation applies if `spec.loadBalancerSourceRanges` is empty.
+ */
 function sourceRangesOf({ metadata, spec }: Service): readonly string[] {
   if (spec.loadBalancerSourceRanges?.length) return spec.loadBalancerSourceRanges;
   const annotated = metadata.annotations?.['service.beta.kubernetes.io/load-balancer-source-ranges']?.trim();
@@ -199,8 +202,8 @@ interface TargetQuery {
 }
 
 /**
- * Returns the ready endpoints. If there are none, returns terminating endpoints that are still serving,
- * unless the job can scale up from zero.
+ * Returns the ready endpoints. If there are none, falls back to terminating endpoints that are still serving.
+ * A Service whose job can scale up from zero gets no such fallback.
  */
 function targetsOf(slices: readonly EndpointSlice[], wanted: TargetQuery): Target[] {
   const { family } = familySyntax(wanted.address);

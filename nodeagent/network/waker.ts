@@ -20,7 +20,10 @@ import type { ServicePortRule } from './virtual-ips.ts';
 export interface WakerOptions {
   /** The node addresses to listen on, at most one per IP family. */
   nodeAddresses: readonly string[];
-  /** Reports demand for the jobs (such as `default/web`). Called repeatedly while a connection waits. */
+  /**
+   * Asks for the jobs (such as `default/web`) to be scaled up from zero. Called repeatedly while a connection
+   * waits.
+   */
   demand: (jobs: readonly string[]) => Promise<void>;
   /**
    * Returns whether network policies allow the client to connect to the target (`10.0.0.1 . 8080`). The agent
@@ -41,7 +44,10 @@ export interface WakerOptions {
   maxHeld?: number;
 }
 
-/** How often demand is reported again while a connection waits, in case an earlier report had no effect. */
+/**
+ * How often the scale-up request is repeated while a connection waits, in case an earlier request had no
+ * effect.
+ */
 const repeatMs = 2_000;
 /** The delay between attempts to connect to a ready endpoint. */
 const retryMs = 100;
@@ -98,8 +104,9 @@ export class Waker {
   }
 
   /**
-   * Redirects the rule to a listener if it has no endpoints. The listener also stays open once there are
-   * endpoints, to serve the connections it holds.
+   * If a Service port has no endpoints, returns a rule that redirects its traffic to a listener in this
+   * agent. Otherwise returns the rule unchanged, but leaves the listener open to serve the connections that
+   * it already holds.
    */
   async #redirect(rule: ServicePortRule): Promise<ServicePortRule> {
     const { address, port } = await this.#listenerOf(rule);

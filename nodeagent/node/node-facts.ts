@@ -19,9 +19,9 @@ import type { AllowedPath } from '../volumes/host-path.ts';
 import type { TaskCertificates } from '../volumes/task-certificates.ts';
 
 export interface AgentPrograms {
-  /** The path of the Node.js binary that runs the programs. */
+  /** The path of the Node.js binary that runs Gantry's helper programs, such as `gantry-fetch`. */
   node: string;
-  /** The directory that contains the programs and their dependencies. */
+  /** The directory that contains Gantry's helper programs and their dependencies. */
   directory: string;
 }
 
@@ -85,7 +85,7 @@ export interface NodeFacts {
   programs?: AgentPrograms;
   /** The download caches for `gantry-fetch --cache`. If unset, files are downloaded every time. */
   fetchCaches?: FetchCaches;
-  /** Absent with the unconfined driver. */
+  /** Manages the node's cgroups. Unset with the `unconfined` driver, which runs tasks as plain processes. */
   cgroups?: Cgroups;
   /**
    * The device number of the disk that holds task files, such as `254:0`. Unset if it does not support I/O

@@ -32,7 +32,10 @@ export interface NodeLeaseOptions {
   /** The `address:port` of this agent, which identifies it uniquely. */
   agent: string;
   leaseDurationSeconds: number;
-  /** The layer 2 announcer. While it announces load balancer IPs, the lease is renewed more often. */
+  /**
+   * The component that announces load balancer IPs through ARP and NDP. While it announces any, the node's
+   * lease is renewed more often.
+   */
   answered?: Pick<L2Announcer, 'links' | 'isAnswering' | 'onChange' | 'heard'> | undefined;
   /**
    * Called before each renewal is sent. The function that it returns is called after the renewal succeeds.
@@ -42,7 +45,10 @@ export interface NodeLeaseOptions {
   clock?: Clock;
 }
 
-/** The renewal interval while the node announces load balancer IPs: a quarter of their lifetime. */
+/**
+ * The lease renewal interval while the node announces load balancer IPs. It is a quarter of the time after
+ * which an unrenewed IP expires from the node's interface.
+ */
 const answeringMs = (announcerTimeoutSeconds * 1000) / 4;
 
 /** The Lease annotation that holds the address of the agent that renews it. */
@@ -58,8 +64,8 @@ interface OtherHolder {
 
 export class NodeLease {
   /**
-   * Resolves after the first renewal succeeds or fails with an error. The agent may then start managing
-   * tasks.
+   * Resolves when the first attempt to renew the lease has succeeded or thrown an error. The agent may then
+   * start managing tasks.
    */
   readonly settled: Promise<void>;
   /** Resolves with the other agent's address if another agent is renewing the lease. */
@@ -182,7 +188,10 @@ export class NodeLease {
   }
 }
 
-/** Returns the error for an agent that was started with the name of a node that already has one. */
+/**
+ * Returns the error to report when this agent was started with the name of a node that another agent already
+ * runs.
+ */
 export function takenError(node: string, agent: string): ApiError {
   return new ApiError(
     'Conflict',

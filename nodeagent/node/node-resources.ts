@@ -52,9 +52,15 @@ export interface NodeResourcesOptions {
 
 export interface NodeResources {
   usage: UsageSampler;
-  /** Evicts tasks under resource pressure. Unset with the unconfined driver. */
+  /**
+   * Evicts tasks under resource pressure. Unset with the `unconfined` driver, which runs tasks as plain
+   * processes without limits.
+   */
   evictor?: Evictor;
-  /** Manages overcommit. Unset with the unconfined driver or `--lending off`. */
+  /**
+   * Offers requested but unused resources to other tasks (overcommit). Unset with `--lending off`, and when
+   * tasks run as plain processes (the `unconfined` driver).
+   */
   lender?: OvercommitManager;
   start(): void;
   stop(): Promise<void>;
@@ -121,7 +127,10 @@ function createLender(
   });
 }
 
-/** Creates the resource management for the unconfined driver, which only measures usage. */
+/**
+ * Creates the resource management for a node that runs tasks as plain processes (the `unconfined` driver). It
+ * only measures usage.
+ */
 export function plainResources({ flags, records, ...options }: PlainOptions): NodeResources {
   const usage = usageSampler({
     ...options,
@@ -203,7 +212,10 @@ function directoriesOf(
   };
 }
 
-/** Deletes the logs of finished and deleted tasks, which is all that they still have on disk. */
+/**
+ * Frees disk space by deleting the logs of finished and deleted tasks. Such tasks have no other files left on
+ * disk.
+ */
 async function removeOldLogs(
   { logDirectory }: Pick<AgentFlags, 'logDirectory'>,
   records: readonly TaskRecord[],

@@ -36,13 +36,16 @@ export interface NodeIdentity {
   devices?: NonNullable<NodeStatus['devices']>;
   driver: DriverName;
   /**
-   * Whether an unconfined node accepts all tasks, not only those that tolerate the gantry.dev/unconfined
-   * taint.
+   * Whether a node that runs tasks without isolation (the `unconfined` driver) accepts all tasks, not only
+   * those that tolerate the gantry.dev/unconfined taint.
    */
   plainForAll?: boolean;
   /** A human-readable explanation of why this driver was chosen. */
   driverReason: string;
-  /** When this agent process started. Its first status has a later heartbeat, which `gantry join` waits for. */
+  /**
+   * The time at which this agent process started. The agent's first status update sets a lastHeartbeatTime
+   * after this time, which lets `gantry join` detect that the agent is up.
+   */
   startedMs?: number;
 }
 
@@ -162,7 +165,8 @@ const heartbeatMs = 5 * 60_000;
 function heartbeat({ conditions }: NodeStatus, nowMs: number, startedMs = 0): string {
   const { lastHeartbeatTime = '' } = conditionOf(conditions, 'Ready') ?? {};
   const lastMs = Date.parse(lastHeartbeatTime);
-  // Timestamps have whole seconds.
+  // Check whether this agent process wrote the last heartbeat. Allow one second, because timestamps are
+  // truncated to whole seconds.
   const isOwn = lastMs + 1000 > Math.min(startedMs, nowMs);
   return isOwn && nowMs - lastMs < heartbeatMs ? lastHeartbeatTime : timestamp(nowMs);
 }

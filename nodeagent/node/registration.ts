@@ -64,8 +64,8 @@ export class Registration {
 
   start(): void {
     let isFromRestore = false;
-    // A Node that disappears in a restore was not deleted on purpose: the backup predates it. Register it
-    // again.
+    // If the Node disappears because the cluster was restored from an older backup, it was not deleted on
+    // purpose, so register it again.
     this.#node.onList((isRestored) => {
       isFromRestore = isRestored;
       queueMicrotask(() => {

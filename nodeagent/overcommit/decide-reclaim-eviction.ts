@@ -1,10 +1,12 @@
 /**
- * Decides which task on reclaimed resources to evict when the tasks that reserved those resources need them
- * back. Pure functions.
+ * Decides which overcommitted task to evict. Such a task runs on reclaimed resources: capacity that regular
+ * tasks have requested but are not using. It is evicted when the regular tasks need that capacity back. Pure
+ * functions.
  *
- * Memory must be freed in advance: free memory, minus the reserving tasks' expected growth during one
- * eviction, must stay above the reserve. CPU returns immediately through cgroup weights, so a task is evicted
- * only after prolonged starvation, to let it run elsewhere.
+ * Memory must be freed in advance. Free memory, minus the regular tasks' expected growth while one eviction
+ * completes, must stay above a configured reserve. Regular tasks get CPU back immediately through cgroup
+ * weights, so an overcommitted task is evicted for CPU only after prolonged starvation, to let it run
+ * elsewhere.
  *
  * Eviction order: the lowest priority band, then tasks above their request, then the task that frees enough
  * memory and loses the least work.
@@ -27,8 +29,8 @@ export interface MemoryView {
   /** The free memory available to tasks on the node. */
   leftBytes: number;
   /**
-   * The memory usage of all tasks that do not run on reclaimed resources. `requestedBytes` is their total
-   * request.
+   * The total memory usage of the regular (not overcommitted) tasks. The next field, `requestedBytes`, is
+   * their total memory request.
    */
   ownersBytes: number;
   requestedBytes: number;
@@ -52,7 +54,8 @@ export function evictionForMemory(
   }: { before?: MemoryView; guests: readonly OvercommitTask[]; reserveBytes: number },
 ): ReclaimEviction | undefined {
   const coming = guests.filter(({ isEnding }) => isEnding).reduce((sum, one) => sum + one.memoryBytes, 0);
-  // Anticipate growth only up to the tasks' requests. Beyond that, only the reserve protects them.
+  // Expect the regular (not overcommitted) tasks to grow only up to their memory requests. Growth beyond that
+  // must fit in the free memory reserve.
   const owed = Math.max(0, now.requestedBytes - now.ownersBytes);
   const growing = Math.min(owed, growthOf(now, before) * endingSeconds);
   const lackBytes = reserveBytes + growing - now.leftBytes - coming;
@@ -66,13 +69,15 @@ export function evictionForMemory(
   };
 }
 
-/** Returns how fast the reserving tasks' memory usage is growing, in bytes per second. */
+/**
+ * Returns how fast the memory usage of the regular (not overcommitted) tasks is growing, in bytes per second.
+ */
 function growthOf(now: MemoryView, before: MemoryView | undefined): number {
   const seconds = before ? (now.atMs - before.atMs) / 1000 : 0;
   return before && seconds > 0 ? Math.max(0, now.ownersBytes - before.ownersBytes) / seconds : 0;
 }
 
-/** A task that uses less than this fraction of the shortfall is not worth evicting. */
+/** A task is not worth evicting if it uses less than this fraction of the memory that must be freed. */
 const worthwhile = 0.02;
 
 function ranked(guests: readonly OvercommitTask[], lackBytes: number): OvercommitTask[] {
@@ -93,21 +98,22 @@ function ranked(guests: readonly OvercommitTask[], lackBytes: number): Overcommi
 
 export interface CpuView {
   atMs: number;
-  /** The allocatable CPU minus the usage of all tasks that do not run on reclaimed resources. */
+  /** The node's allocatable CPU minus the usage of the regular (not overcommitted) tasks. */
   leftMilli: number;
-  /** The total CPU request of the tasks on reclaimed resources. */
+  /** The total CPU request of the tasks that run on overcommitted capacity. */
   requestedMilli: number;
 }
 
 /**
- * Tasks on reclaimed resources are starved when less than this fraction of their CPU request is available.
+ * Tasks that run on overcommitted capacity count as starved when less than this fraction of their CPU request
+ * is available.
  */
 const starvingShare = 0.1;
 const starvingMs = 5 * 60_000;
 
 /**
- * Returns the time since which tasks on reclaimed resources have been starved of CPU, or undefined if they
- * are not starved.
+ * Returns the time since which the tasks that run on overcommitted capacity have been starved of CPU, or
+ * undefined if they are not starved.
  */
 export function starvingSince(now: CpuView, since: number | undefined): number | undefined {
   return now.leftMilli < now.requestedMilli * starvingShare ? (since ?? now.atMs) : undefined;

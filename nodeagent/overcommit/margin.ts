@@ -1,18 +1,19 @@
 /**
- * Adapts the overcommit safety margin: the share of reserving tasks that can spike to their full request at
- * once without causing an eviction. The margin grows while evictions exceed the budget, and slowly shrinks
- * otherwise. Borg offered three fixed settings instead (EuroSys'15, section 5.5). Pure functions.
+ * Adapts the overcommit safety margin: the fraction of regular tasks that can spike to their full request at
+ * once without forcing the eviction of an overcommitted task. The margin grows while the eviction rate
+ * exceeds its target, and slowly shrinks otherwise. Google's Borg used three fixed settings instead
+ * (EuroSys'15, section 5.5). Pure functions.
  */
 
 export interface Margin {
   /**
-   * The fraction (0 to 1) of reserving tasks whose unused resources are withheld from overcommit, starting
-   * with the tasks that have the most unused.
+   * The fraction (0 to 1) of regular tasks whose unused resources are not offered for overcommit, in case
+   * those tasks spike. The tasks with the most unused resources are excluded first.
    */
   surging: number;
   /**
-   * The number of evictions from reclaimed resources. `taskDays` is the total time that tasks ran on them.
-   * Both decay with a half-life of 30 days.
+   * The number of overcommitted tasks that were evicted. The next field, `taskDays`, is the total run time of
+   * overcommitted tasks. Both values decay with a half-life of 30 days.
    */
   ends: number;
   taskDays: number;
@@ -21,19 +22,19 @@ export interface Margin {
 
 const dayMs = 24 * 3600_000;
 /**
- * The half-life of the eviction history. Within the budget, evictions are too rare to measure over a shorter
- * period.
+ * The half-life of the eviction history, in days. At the target eviction rate, evictions are too rare to
+ * measure over a shorter period.
  */
 const memoryDays = 30;
 /**
- * The initial margin. Half of all services rarely spike at once, and the other half still leaves a useful
- * amount to reclaim.
+ * The initial margin: the unused resources of half of the tasks are not overcommitted. More than half rarely
+ * spike at once, and the remaining tasks still provide a useful amount to overcommit.
  */
 const first = 0.5;
 const least = 0.1;
 /**
- * Each eviction over budget multiplies the margin by `growth`. Within the budget, the margin halves every
- * `shrinkDays`.
+ * Each eviction above the target rate multiplies the safety margin by `growth`. While the rate is within the
+ * target, the margin halves every `shrinkDays`.
  */
 const growth = 1.25;
 const shrinkDays = 30;
@@ -43,8 +44,8 @@ export function newMargin(atMs: number): Margin {
 }
 
 /**
- * Returns the margin after time has passed. `budget` is the allowed number of evictions per task-day on
- * reclaimed resources.
+ * Returns the safety margin, updated for the time that has passed. `budget` is the target eviction rate: the
+ * allowed number of evictions per day that an overcommitted task runs.
  */
 export function marginAfterTime(
   before: Margin,

@@ -47,11 +47,14 @@ import { unusedUnits } from './unused-reservations.ts';
 export interface OvercommitOptions {
   /** The half-life with which a task's forecast decays from a past peak towards its current usage. */
   halfLifeMs: number;
-  /** The target number of evictions per task-day on reclaimed resources. */
+  /** The target eviction rate: the allowed number of evictions per day that an overcommitted task runs. */
   endsPerDay: number;
   /** The node's allocatable CPU and memory. */
   allocatable: Amounts;
-  /** The amount of memory to keep free. Below it, tasks on reclaimed resources are evicted. */
+  /**
+   * The amount of memory to keep free. When less is free, tasks that run on overcommitted capacity are
+   * evicted.
+   */
   reserveBytes: number;
   /**
    * The cgroup memory limit for all tasks together. `availableBytes` returns the machine's available memory.
@@ -63,7 +66,9 @@ export interface OvercommitOptions {
   cgroupParent: string;
   usage: Pick<UsageSampler, 'tasks'>;
   records: () => readonly TaskRecord[];
-  /** Returns all tasks bound to the node, including the placeholder tasks of reservations. */
+  /**
+   * Returns all tasks bound to the node, including the placeholder tasks that hold capacity for Reservations.
+   */
   bound?: () => readonly Task[];
   evict: (uid: string, eviction: Eviction, graceSeconds?: number) => void;
   /** Called when the amount of reclaimable resources changes. */
@@ -82,8 +87,8 @@ interface OvercommitState {
 }
 
 /**
- * The safety margin on each forecast, for small fluctuations. Large spikes are covered by the capacity that
- * is withheld (margin.ts).
+ * The fraction added to each task's usage forecast to cover small fluctuations. For large spikes, some tasks'
+ * unused resources are excluded from overcommit altogether (margin.ts).
  */
 const forecastMargin = 0.1;
 const watchMs = 1000;
@@ -94,7 +99,10 @@ export class OvercommitManager {
   readonly #clock: Clock;
   readonly #watch: Loop;
   readonly #saving: Loop;
-  /** The offset from the monotonic clock to the timeline of the saved forecasts. */
+  /**
+   * The value to add to the monotonic clock to get a time comparable with the timestamps in the saved usage
+   * forecasts.
+   */
   readonly #offsetMs: number;
   #state: OvercommitState;
   #before: MemoryView | undefined;
@@ -104,8 +112,8 @@ export class OvercommitManager {
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
     this.#state = learnt ?? { forecasts: {}, margin: newMargin(this.#clock.now()), told: zeroAmounts };
-    // Resume the saved timeline, so that usage peaks decay only while the agent runs and are unaffected by
-    // clock changes.
+    // Continue counting time from the timestamp in the saved state. That way, recorded usage peaks decay only
+    // while the agent runs, and changes to the system clock do not affect them.
     this.#offsetMs = this.#state.margin.atMs - this.#clock.monotonicMs();
     const loop = { clock: this.#clock, logger: options.logger };
     this.#watch = new Loop({ ...loop, name: 'lent-memory', intervalMs: watchMs, step: () => this.watch() });
@@ -255,7 +263,8 @@ async function loadState(directory: string): Promise<OvercommitState | undefined
     } = JSON.parse(await readFile(fileIn(directory), 'utf8')) as OvercommitState;
     const numbers = [margin.ends, margin.taskDays, margin.atMs, before.cpuMilli, before.memoryBytes];
     if (!forecasts || !numbers.every(Number.isFinite)) return undefined;
-    // Files from earlier versions have no `surging` field.
+    // Start with a new safety margin if the file is from an earlier agent version, which did not save the
+    // `surging` field.
     const known = Number.isFinite(margin.surging) ? margin : newMargin(margin.atMs);
     return { forecasts, margin: known, told: before };
   } catch {
@@ -272,7 +281,10 @@ function isOwner({ task }: TaskRecord): boolean {
   return hasDedicatedCapacity(task.spec);
 }
 
-/** Returns the tasks' total requests by resource name. Reclaimed resources have their own names. */
+/**
+ * Returns the tasks' total requests by resource name. Requests for overcommitted CPU and memory are counted
+ * under separate resource names.
+ */
 function requestsOf(records: readonly TaskRecord[]): ResourceAmounts {
   return sumAllocatedResources(records.map(({ task }) => task));
 }

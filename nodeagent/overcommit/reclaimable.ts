@@ -69,8 +69,8 @@ export function reclaimable(
 }
 
 /**
- * The reported amount changes in steps of this fraction of the node, because each change is a write that
- * every scheduler receives.
+ * The reported overcommit capacity changes in steps of this fraction of the node's allocatable resources,
+ * because each change is a status write that every scheduler receives.
  */
 const stepShare = 0.05;
 const grains: Amounts = { cpuMilli: 100, memoryBytes: 32 * 1024 ** 2 };
@@ -80,8 +80,8 @@ export function told(before: Amounts, now: Amounts, allocatable: Amounts): Amoun
   const next = { ...before };
   for (const part of parts) {
     const step = Math.ceil((allocatable[part] * stepShare) / grains[part]) * grains[part];
-    // Report an increase only after two steps, because a small gain is not worth a write. Report a decrease
-    // after half a step.
+    // Report an increase only once it reaches two steps, because a small gain is not worth a status write.
+    // Report a decrease as soon as it exceeds half a step.
     const isOther = now[part] >= before[part] + 2 * step || now[part] < before[part] - step / 2;
     if (isOther) next[part] = Math.floor(now[part] / step) * step;
   }

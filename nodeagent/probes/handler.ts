@@ -224,7 +224,7 @@ async function readSome(response: IncomingMessage): Promise<string> {
   for await (const chunk of response) {
     chunks.push(chunk as Buffer);
     bytes += (chunk as Buffer).length;
-    // Leaving the loop closes the connection.
+    // Stop reading at the size limit. Breaking out of the loop also closes the connection.
     if (bytes >= maxResponseBytes) break;
   }
   return Buffer.concat(chunks).subarray(0, maxResponseBytes).toString();

@@ -1,5 +1,5 @@
 /** Starts a detached process in its own session, so that it outlives the agent. */
-// Uses child_process instead of execa, because this is on the task startup path (docs/design/0008).
+// Uses child_process instead of execa, whose extra CPU cost would slow every task start (docs/design/0008).
 import { type StdioOptions, spawn } from 'node:child_process';
 import { toolEnvironment } from '../command.ts';
 import { identify, type ProcessId } from './process-id.ts';

@@ -3,7 +3,10 @@ import { procStatSync } from '../../lib/proc-stat.ts';
 
 export interface ProcessId {
   pid: number;
-  /** Field 22 of /proc/<pid>/stat, clock ticks since boot; absent where there is no /proc. */
+  /**
+   * The process's start time in clock ticks since boot (field 22 of /proc/<pid>/stat). Unset on systems
+   * without /proc.
+   */
   startTicks?: string;
 }
 

@@ -7,8 +7,8 @@ import { procStat } from '../../lib/proc-stat.ts';
 import { isRunning, type ProcessId, signalProcess } from './process-id.ts';
 
 /**
- * Killing is repeated because a process may fork after being listed, and bounded because one blocked in the
- * kernel may not die promptly.
+ * The maximum number of rounds of killing a session's processes. Several rounds are needed because a process
+ * may fork after being listed. The limit exists because a process blocked in the kernel may not die promptly.
  */
 const maxRounds = 10;
 

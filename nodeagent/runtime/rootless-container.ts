@@ -93,7 +93,10 @@ export async function rootlessCommand(
   return [...(await nsenterPrefix(directory)), ...runc, ...exec];
 }
 
-/** A `runc run` that was killed leaves its state behind and, where the user may create them, cgroups named after the container. */
+/**
+ * Cleans up after a `runc run` that was killed. It leaves behind runc's state and, if the user may create
+ * cgroups, the container's cgroups.
+ */
 export async function cleanUpRootless(directory: string): Promise<void> {
   const [root, cid] = [join(directory, 'runc'), basename(directory)];
   if (existsSync(join(root, cid))) await tryCommand('runc', ['--root', root, 'delete', '--force', cid]);

@@ -4,8 +4,8 @@ import { readIfExists } from '../cgroup/cgroup-files.ts';
 import type { GroupUsage } from '../cgroup/cgroups.ts';
 
 /**
- * Loopback and virtual interfaces, which are skipped: their external traffic is counted on the outgoing
- * interface.
+ * Matches loopback and virtual interfaces. They are skipped, because any of their traffic that leaves the
+ * machine is also counted on the external interface.
  */
 const inner = /^(?:lo|veth|bwp|ifb|gantry-|gtry-|docker|br-|virbr|cni)/;
 

@@ -1,5 +1,6 @@
 /** Lists the machine's processes with their CPU and memory usage. */
-// Uses child_process because the call is synchronous, so execa could not be imported lazily.
+// Uses child_process instead of execa, which would have to be imported at startup because a synchronous call
+// cannot wait for a lazy import.
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { procStatSync } from '../../lib/proc-stat.ts';

@@ -18,8 +18,8 @@ export interface ProcessUsageOptions {
 }
 
 /**
- * Queries this close together share one read of the process table, because the sampler queries all groups in
- * a row.
+ * Usage queries within this interval share one read of the process table, because the sampler queries all
+ * tasks and containers in quick succession.
  */
 const sampleReuseMs = 500;
 const nothing: GroupUsage = {

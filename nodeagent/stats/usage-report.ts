@@ -9,8 +9,8 @@ type Usage = NonNullable<TaskStatus['usage']>;
 type Percentiles = Pick<Usage, 'p50' | 'p95' | 'peak'>;
 
 /**
- * A 25% change is reported after one minute, and a 10% change after five. Changes below `floors` are never
- * reported.
+ * When to report changed usage: a 25% change one minute after the last report, and a 10% change after five
+ * minutes. Changes smaller than the absolute amounts in `floors` are never reported.
  */
 const rules = [
   { afterMs: 60_000, share: 0.25 },

@@ -33,7 +33,8 @@ export interface UsageSamplerOptions {
 /** A task's directories on disk, excluding its containers' writable layers. */
 export interface TaskDirectories {
   /**
-   * The directories of disk-backed emptyDir volumes by volume name, and (`logs`) of logs by container name.
+   * `volumes` maps the name of each disk-backed emptyDir volume to its directory. `logs` maps each container
+   * name to its log directory.
    */
   volumes: ReadonlyMap<string, string>;
   logs: ReadonlyMap<string, string>;

@@ -35,8 +35,8 @@ export class ClockChanges {
 }
 
 /**
- * Shifts the record's times. Also caps them, because a clock change while the agent was down cannot be
- * measured.
+ * Shifts the timestamps in a task's record by `byMs`. Also limits how far in the future they can be, because
+ * the clock may have changed by an unknown amount while the agent was down.
  */
 function moveTimes({ stop, containers }: TaskRecord, byMs: number, nowMs: number): void {
   const past = (atMs: number): number => Math.min(atMs + byMs, nowMs);

@@ -46,7 +46,8 @@ export function containerSecurity(
 ): ContainerSecurity {
   const { securityContext: common = {} } = spec;
   const privileged = own.privileged ?? false;
-  // NET_RAW is for simple ping implementations, which require raw sockets.
+  // Add NET_RAW if the task has its own network namespace, because simple ping implementations need raw
+  // sockets.
   const usual = spec.hostNetwork === false ? [...defaultCapabilities, 'NET_RAW'] : defaultCapabilities;
   const { fsGroup, supplementalGroups = [] } = common;
   return {

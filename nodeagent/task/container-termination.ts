@@ -86,7 +86,8 @@ export class ContainerTerminator {
   /** Removes a container that the task's record no longer references, with its mounts and files. */
   async remove(cid: string): Promise<void> {
     const { runtime, node, volumes, save } = this.#options;
-    // `save` does not throw, so the container is deleted even if its own files have filled the disk.
+    // `save` does not throw on a full disk, so the container is still deleted when its own files have filled
+    // the disk.
     await save();
     await runtime.delete(cid);
     await volumes.release(cid);

@@ -11,7 +11,8 @@ export function stopForNewImage(record: TaskRecord, container: ContainerRecord, 
   const { life } = container;
   const { image } = containerSpec(record, container);
   if (life.state !== 'running' || life.stop || image === undefined) return false;
-  // Older agent versions did not record the image.
+  // Older agent versions did not record a running container's image, so assume that it is the image in the
+  // current spec.
   life.image ??= image;
   if (life.image === image) return false;
   const { terminationGracePeriodSeconds: graceSeconds } = record.task.spec;

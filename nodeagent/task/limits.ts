@@ -63,8 +63,8 @@ export function oomQosClass(spec: TaskSpec): QosClass {
 }
 
 /**
- * Computes the task cgroup's limits: the larger of the main containers plus sidecars, and any one init
- * container plus sidecars.
+ * Computes the limits of the task's cgroup. They must fit the larger of two totals: all main containers plus
+ * the sidecars, or any one init container plus the sidecars.
  */
 export function wholeTaskLimits(
   { containers, initContainers = [], lent }: Pick<TaskSpec, 'containers' | 'initContainers' | 'lent'>,

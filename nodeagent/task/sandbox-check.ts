@@ -48,8 +48,8 @@ export class SandboxCheck {
     const { bootId = '' } = this.#options.node;
     const hasRebooted = record.bootId !== undefined && record.bootId !== bootId;
     record.bootId = bootId;
-    // Skip a stopping task, whose network may be partly removed, and a task already marked as lost by a node
-    // shutdown.
+    // Skip a task that is stopping or has finished, because its network may be partly removed. Also skip a
+    // task whose sandbox is already marked as lost, for example by a node shutdown.
     if (record.stop || allContainersTerminated(record) || record.lost) return;
     if (hasRebooted) record.lost = rebooted;
     // A new task has no address yet, and so no network to check.

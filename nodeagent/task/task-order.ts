@@ -63,8 +63,8 @@ export function reinitializeTask(record: TaskRecord): void {
     if (isEphemeral(container) || !(isDone || life.state === 'waiting')) continue;
     container.life = { state: 'waiting', reason: 'TaskInitializing', retryAtMs: 0 };
     container.waitsAgain = true;
-    // Devices and CPUs are allocated again at start, because an init container's may now belong to another
-    // task.
+    // Drop the container's devices and CPUs so that they are allocated again at start. Those of a finished
+    // init container may since have been assigned to another task.
     delete container.devices;
     delete container.cpus;
   }

@@ -16,7 +16,10 @@ import type { ContainerStartFailure, UserRange } from '../runtime/runtime.ts';
 export interface Termination {
   cid: string;
   exitCode: number;
-  /** Completed, Error, OOMKilled, ContainerCannotRun, ContainerStatusUnknown. */
+  /**
+   * The termination reason, such as Completed, Error, OOMKilled, ContainerCannotRun or
+   * ContainerStatusUnknown.
+   */
   reason: string;
   message?: string;
   startedAtMs?: number;
@@ -58,8 +61,8 @@ export type ContainerLife =
       signalledAtMs?: number;
     }
   /**
-   * Terminated, with no restart. `knownSinceMs` is when the agent noticed; the grace period of containers
-   * that stop after this one starts then.
+   * The container has terminated and will not restart. `knownSinceMs` is when the agent noticed the exit. For
+   * containers that must wait for this one to stop, such as sidecars, the grace period starts at that time.
    */
   | { state: 'ended'; termination: Termination; knownSinceMs?: number };
 
@@ -80,8 +83,8 @@ export interface ContainerRecord {
    */
   waitsAgain?: true;
   /**
-   * Consecutive exits without a long enough run (`failures`) and consecutive failed creation attempts
-   * (`refusals`). Each drives its own backoff.
+   * `failures` counts consecutive exits that came too soon after a start. `refusals` counts consecutive
+   * failed attempts to create the container. Each counter has its own backoff.
    */
   failures: number;
   refusals: number;

@@ -43,8 +43,8 @@ export class TaskRecords {
     try {
       return adopted(JSON.parse(await readFile(path, 'utf8')));
     } catch (error) {
-      // Without a record, the task's containers are removed as orphans and the task starts again from
-      // scratch.
+      // Discard the unreadable record. The agent then removes the task's containers as orphans and starts the
+      // task again from scratch.
       this.#logger.warn({ path, err: error }, 'failed to read task record; discarding it');
       await this.remove(uid);
       return undefined;

@@ -50,7 +50,10 @@ export interface RunnerContext extends RecordWriterOptions {
 
 /** The interval at which running containers are checked, even if no exit was reported. */
 const checkMs = 10_000;
-/** How long to keep looking for a running container that the runtime cannot find, and (below) how often. */
+/**
+ * When the runtime cannot find a container that should be running, the agent checks again every
+ * `missingCheckMs`, for up to `missingMs`.
+ */
 const missingMs = 2000;
 const missingCheckMs = 100;
 
@@ -273,8 +276,8 @@ export class TaskRunner {
     const { uid, containers } = this.record;
     for (const { name } of containers) images.forget(imageOwner(uid, name));
     const group = removeTaskCgroup(node, this.record);
-    // If a process cannot be killed, the task stays registered with the fence guard, but the rest of the
-    // cleanup continues.
+    // If a process cannot be killed, continue the rest of the cleanup, but leave the task registered with the
+    // guard process that kills AtMostOnce tasks when the node's lease expires.
     const tried = group.catch(() => {});
     await allDone([
       group.then(() => node.fence?.unlist(uid)),

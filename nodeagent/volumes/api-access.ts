@@ -73,7 +73,9 @@ interface CachedToken {
 
 export interface ApiAccessOptions {
   client: Pick<Client, 'raw'>;
-  /** The base URL of the API server, and (below) the PEM certificate of its CA. */
+  /**
+   * `server` is the base URL of the API server, and `certificateAuthority` is the PEM certificate of its CA.
+   */
   server: string;
   certificateAuthority: string;
   clock: Clock;
@@ -100,7 +102,10 @@ export class ApiAccess {
     };
   }
 
-  /** Tasks get this ca.crt at the next refresh of their volumes. */
+  /**
+   * Replaces the CA certificate (ca.crt) that tasks use to verify the API server. Tasks get it at the next
+   * refresh of their volumes.
+   */
   trust(certificateAuthority: string): void {
     this.rootCertificates = new Map([['ca.crt', Buffer.from(certificateAuthority)]]);
   }
@@ -114,7 +119,7 @@ export class ApiAccess {
       try {
         held.token = Promise.resolve(await held.ask());
       } catch (error) {
-        // The task or its service account no longer exists.
+        // These errors mean that the task or its service account no longer exists, so drop the cached token.
         if (!hasReason(error, 'NotFound', 'Conflict', 'Forbidden')) throw error;
         this.#held.delete(key);
       }

@@ -69,7 +69,8 @@ export class ClaimDirectories {
         : { [dataMissingAnnotation]: isMissing ? 'true' : null }),
     };
     const change = { type: 'merge', body: { metadata: { annotations } } } as const;
-    // On a full disk the annotations matter more than the record, which a later call writes.
+    // Ignore a failure to save the volume's spec locally, so that a full disk does not block the annotation
+    // update. A later call saves the spec.
     if (exists) await recordVolume(rootDirectory, volume).catch(() => {});
     if (Object.keys(annotations).length > 0)
       await client.patch(PersistentVolume, { name: metadata.name }, change);

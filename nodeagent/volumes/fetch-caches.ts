@@ -42,8 +42,8 @@ export class FetchCaches {
   async #namespaceUid({ metadata: { namespace = '', name, uid } }: Task): Promise<string> {
     const { client } = this.#options;
     const { metadata } = await client.get(Namespace, { name: namespace });
-    // The node may not know yet that the task was deleted with an earlier namespace. A task that still exists after the
-    // namespace was read belongs to that namespace.
+    // Read the task after the namespace, to confirm that it still exists. Otherwise a task from a deleted
+    // namespace could get the cache of a new namespace with the same name.
     const current = await client.get(Task, { namespace, name });
     if (current.metadata.uid !== uid) throw new Error(`task "${name}" was deleted`);
     return metadata.uid ?? '';

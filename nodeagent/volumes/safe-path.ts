@@ -11,8 +11,8 @@ import { hasCode } from './system-errors.ts';
 const anyFlags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 const directoryFlags = anyFlags | constants.O_DIRECTORY;
 /**
- * Includes Linux's O_PATH, for which Node.js has no constant. It avoids the side effects of really opening a
- * device.
+ * The flags for opening a file only as a handle. The octal value is Linux's O_PATH, for which Node.js has no
+ * constant. O_PATH avoids the side effects of really opening a device.
  */
 const pathFlags = constants.O_NOFOLLOW | 0o10_000_000;
 
@@ -96,8 +96,8 @@ export function handlePath({ fd }: FileHandle): string {
 }
 
 /**
- * Creates the mount point `place` and bind-mounts the open file there. Without --no-canonicalize, mount(8)
- * would resolve the handle to a path, which the kernel would walk again.
+ * Creates the mount point `place` and bind-mounts the open file there. `--no-canonicalize` stops mount(8)
+ * from resolving the handle back to a path, in which a task could meanwhile have planted a symlink.
  */
 export async function bindHandle(handle: FileHandle, place: string): Promise<void> {
   await mkdir(dirname(place), { recursive: true, mode: 0o711 });

@@ -24,7 +24,10 @@ export const recordDirectoryIn = (rootDirectory: string): string => join(rootDir
 const recordFile = (rootDirectory: string, name: string): string =>
   join(recordDirectoryIn(rootDirectory), `${name}.json`);
 
-/** Writes only when the record has changed. A volume whose claim was deleted is recorded without it. */
+/**
+ * Saves a PersistentVolume's spec on the node's disk, unless it is unchanged. If the volume's claim was
+ * deleted, `claimRef` is omitted.
+ */
 export async function recordVolume(
   rootDirectory: string,
   { metadata, spec, status }: PersistentVolume,

@@ -95,7 +95,8 @@ export class TaskCertificates {
       (await client.get(ConfigMap, serviceCaConfigMap).catch(undefinedIfNotFound))?.data?.['ca.crt'];
     let pem = await read();
     if (!pem) {
-      // The CA is created when it signs its first certificate, so request one.
+      // The signer creates its CA only when it signs its first certificate, so request a certificate and then
+      // read the CA again.
       await this.credential(record, { signerName, keyType: 'ECDSAP256', maxExpirationSeconds: 86_400 });
       pem = await read();
     }

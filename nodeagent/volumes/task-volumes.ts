@@ -143,8 +143,8 @@ export class TaskVolumes {
     const pin = parseConfigPins(metadata).get(`${kind.toLowerCase()}/${name}`);
     const id = `${kind}/${name}@${pin?.revision ?? ''}`;
     const known = this.#known.get(id);
-    // Use the cache for a pinned revision: it never changes, and historical reads are expensive for the API
-    // server.
+    // If the task is pinned to a past revision of the ConfigMap or Secret, use the cached data. That revision
+    // never changes, and historical reads are expensive for the API server.
     if (known && pin) return known;
     try {
       const data = await this.#configs.read(kind, { namespace, name }, pin?.revision);
@@ -212,7 +212,8 @@ export class TaskVolumes {
   }
 
   /**
-   * Applies fsGroup to a claim's volume, whose files may have no such group yet or that of an earlier task.
+   * Applies the task's fsGroup to the volume of a PersistentVolumeClaim. The volume's existing files may
+   * belong to another group, such as the fsGroup of an earlier task.
    */
   async #prepareClaimVolume({ persistentVolumeClaim: claim }: Volume, directory: string): Promise<string> {
     const { fsGroup, fsGroupChangePolicy } = this.#record.task.spec.securityContext ?? {};

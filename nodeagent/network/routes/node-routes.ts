@@ -168,8 +168,8 @@ export class NodeRoutes {
     const wanted = {
       mtu: ((await linkMtu(address)) ?? usualMtu) - tunnelHeaderBytes[family],
       mac: tunnelMac(address),
-      // Use the same address as the task bridge, so that replies to the node's own traffic return through the
-      // tunnel.
+      // Give the tunnel the same address as the task bridge. The address is in this node's task CIDR, so
+      // replies to the node's own traffic return through the tunnel.
       end: addressText(parseRange(own).base + 1n),
     };
     const [tunnel] = await readTunnel(family);

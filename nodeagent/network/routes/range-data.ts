@@ -52,7 +52,8 @@ export class RangeData {
 
   async start(): Promise<void> {
     this.#copied = await this.#readCopy();
-    // If the API server has no record at all, the on-disk copy is from another cluster, so discard it.
+    // If the API server has no ConfigMap of node CIDRs when the informer first syncs, the on-disk copy is
+    // from another cluster, so discard the copy.
     void this.#record.whenSynced().then(() => {
       if (this.#record.cache.list().length === 0) this.#copied = [];
     });

@@ -24,7 +24,10 @@ export const labels = {
   agent: 'gantry.dev/agent',
   /** The UID of the task. */
   task: 'gantry.dev/task',
-  /** The agent's ID of the container. On a sandbox, the ID of the container that it was first created for. */
+  /**
+   * The container ID that the agent assigned, as opposed to the engine's ID. On a sandbox, this label holds
+   * the ID of the sandbox's first container.
+   */
   cid: 'gantry.dev/cid',
   /** The path of the container's cgroup. */
   group: 'gantry.dev/group',

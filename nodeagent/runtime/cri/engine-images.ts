@@ -74,7 +74,8 @@ export class EngineImages {
       try {
         const [root, archive] = [join(scratch, 'rootfs'), join(scratch, 'archive')];
         makeSkeleton(root);
-        // Put busybox in /usr: containers mount the host's /usr over it, and sandboxes need no other files.
+        // Put busybox in /usr. A pod sandbox needs only these files for its pause process, and other
+        // containers never see them because the host's /usr is mounted on top.
         await runCommand('sh', ['-c', 'cp -L "$(command -v busybox)" "$0"', join(root, 'usr/busybox')]);
         await symlink('busybox', join(root, 'usr/sh'));
         await symlink('busybox', join(root, 'usr/sleep'));

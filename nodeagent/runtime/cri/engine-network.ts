@@ -1,7 +1,8 @@
 /**
- * Gives containers of an engine the network that the agent has set up for their task (`nodeagent/network`). For every
- * sandbox the engine creates an empty network namespace and calls a CNI plugin to configure it. The plugin written here
- * mounts the task's namespace over the empty one, so that networks are set up in one way, whatever the driver.
+ * Connects containers of a CRI engine to the network namespace that the agent has already set up for their
+ * task (`nodeagent/network`). For every pod sandbox, the engine creates an empty network namespace and calls
+ * a CNI plugin to configure it. This module generates a plugin that mounts the task's namespace over the
+ * empty one, so that all runtime drivers share the same network setup. It writes these files:
  *
  *   <run>/containerd/cni/gantry.conflist, plugins/gantry, plugins/loopback
  */

@@ -24,8 +24,8 @@ export class TaskSandboxes {
   }
 
   /**
-   * Removes the sandboxes that were created for `cid` or held these deleted containers, if they are now
-   * empty.
+   * Removes pod sandboxes that have no containers left. Considers only the sandbox created for container
+   * `cid` and the sandboxes of the deleted `containers`.
    */
   async removeEmpty(cid: string, containers: readonly ListedContainer[]): Promise<void> {
     for (const { id, labels: its } of await this.#engine.sandboxes()) {
@@ -40,7 +40,7 @@ export class TaskSandboxes {
     const ready = known.find(({ state }) => state === sandboxReady);
     const sandbox = sandboxConfig(spec, engine);
     const podSandboxId = ready?.id ?? (await engine.call('RunPodSandbox', { config: sandbox })).podSandboxId;
-    // Each container has a group of its own below the task's.
+    // Override the cgroup parent, so that each container gets its own cgroup below the task's cgroup.
     const linux = { ...sandbox.linux, cgroupParent: containerGroup(spec) };
     await engine.call('CreateContainer', { podSandboxId, config, sandboxConfig: { ...sandbox, linux } });
   }

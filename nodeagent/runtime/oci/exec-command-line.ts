@@ -36,8 +36,9 @@ export interface ExecTerminal {
   /** The file that receives the path of the terminal device on the host, shortly after the command starts. */
   file: string;
   /**
-   * Must be called before the command starts. The command then waits on file descriptor 3 for a line with the
-   * same size (`<rows> <columns>`, or empty), and exits on EOF.
+   * Sets the initial terminal size, and must be called before the command starts. The command then waits
+   * until it reads a line with that size (`<rows> <columns>`, or empty) from file descriptor 3. It exits if
+   * it reads EOF instead.
    */
   prepare(size: TerminalSize | undefined): void;
 }

@@ -5,7 +5,7 @@
  * Invariant: a separate process reads the FIFO. The agent can be killed at any time, and an interrupted read
  * would make the container fail.
  */
-// Uses child_process instead of execa, because this is on the task startup path (docs/design/0008).
+// Uses child_process instead of execa, whose extra CPU cost would slow every task start (docs/design/0008).
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { toolEnvironment } from '../../command.ts';

@@ -22,8 +22,8 @@ import type { ExecCommandLine, PrepareExec } from './exec-command-line.ts';
 const killed = 137;
 const pollMs = 10;
 /**
- * How long runc may take to write the PID file, and (below) to exit after its command, whose output a daemon
- * may hold open.
+ * `startTimeoutMs` is how long runc may take to write the PID file. `endTimeoutMs` is how long runc may take
+ * to exit after the command has exited; a background process that holds the output open can delay it.
  */
 const startTimeoutMs = 10_000;
 const endTimeoutMs = 1000;

@@ -48,8 +48,8 @@ export async function readHostFacts(): Promise<HostFacts> {
 }
 
 /**
- * Adds the private host files to mask in a container without an image. They are looked up for each container,
- * because they change.
+ * For a container without an image, which sees the host's files, adds the list of private host files to hide
+ * from it. The list is computed for each container, because the host's files can change.
  */
 export async function withPrivatePaths(
   host: HostFacts,

@@ -24,7 +24,7 @@ export const hostMounts = [
 
 export interface SearchRoot {
   path: string;
-  /** Levels below `path` that are searched. */
+  /** The number of directory levels below `path` to search for private files. */
   depth: number;
 }
 
@@ -41,9 +41,10 @@ const searchRoots: readonly SearchRoot[] = [
 ];
 
 /**
- * Files and directories that an ordinary user of the node cannot read, without those inside such a directory. Synchronous: it runs
- * at each container start, and its few hundred system calls cost less than waiting for a thread.
- * `scanned` are the paths that an earlier scan found; those that are still private are included.
+ * Returns the files and directories that an ordinary user of the node cannot read. A private directory is
+ * listed without its contents. `scanned` holds the paths that an earlier background scan found; those that
+ * are still private are included. The function runs at each container start, and is synchronous because its
+ * few hundred system calls cost less than waiting for the thread pool.
  */
 export function findPrivatePaths(
   scanned: readonly string[],

@@ -134,8 +134,8 @@ export class OciRuntime implements Runtime {
   #createDirectories({ cid, logPath, userRange, networkNamespace }: ContainerSpec): RootfsOptions {
     const [bundle, runDirectory] = [this.#bundle(cid), this.#runDirectory(cid)];
     const mounts = join(runDirectory, 'mounts');
-    // In a user namespace the init process is unprivileged on the host, so the path to its root must be
-    // world-searchable.
+    // Make the directories above the container's root searchable by all users. With a user namespace, the
+    // container's init process is unprivileged on the host and could not reach its root otherwise.
     for (const open of [bundle, mounts]) mkdirSync(open, { recursive: true, mode: 0o711 });
     for (const way of [this.#options.runDirectory, dirname(runDirectory)]) chmodSync(way, 0o711);
     const closed = [

@@ -26,7 +26,10 @@ interface ScanResult {
 
 export const scanIntervalMs = 600_000;
 
-/** For `find`: the same modes as `isPrivate` in node-files.ts. */
+/**
+ * The `find` arguments that match files and directories that other users cannot read. They mirror `isPrivate`
+ * in node-files.ts.
+ */
 const privateModes = '( -type d ! -perm -005 -o ! -type d ! -type l ! -perm -004 )'.split(' ');
 
 export class PrivateFileScan {
@@ -42,7 +45,7 @@ export class PrivateFileScan {
     const { clock, logger } = this.#options;
     this.#loop = new Loop({
       name: 'private-file-scan',
-      // A scan that takes longer than the interval must not run without a pause.
+      // Wait at least a tenth of the interval between scans, so that slow scans do not run back to back.
       step: async () => Math.max(this.#remainingMs(await this.#refresh()), scanIntervalMs / 10),
       intervalMs: scanIntervalMs,
       backoff: { baseMs: 1000, maxMs: scanIntervalMs },
@@ -61,7 +64,10 @@ export class PrivateFileScan {
     return this.#loop.stop();
   }
 
-  /** Waits only until there is a first result. Throws when that scan fails, so that no container starts unmasked. */
+  /**
+   * Returns the private paths from the latest scan, waiting only if no scan has finished yet. Throws if that
+   * first scan fails, so that no container starts with private files visible.
+   */
   async paths(): Promise<string[]> {
     return (this.#result ?? (await this.#refresh())).paths;
   }
@@ -103,7 +109,7 @@ export class PrivateFileScan {
     const args = ['-H', directory, '-mindepth', '1', ...privateModes, '-prune', '-print0'];
     const options = { timeoutMs: 0, signal: this.#stopped.signal };
     const { exitCode, stdout, stderr } = await tryCommand('find', args, options);
-    // A package upgrade can remove files during the scan.
+    // Ignore "No such file or directory" errors, because a package upgrade can remove files during the scan.
     const problem = stderr.split('\n').find((line) => line && !line.endsWith('No such file or directory'));
     const isComplete = exitCode === 0 || (exitCode === 1 && problem === undefined);
     if (!isComplete) throw new Error(`cannot search ${directory} for private files: ${problem ?? stderr}`);

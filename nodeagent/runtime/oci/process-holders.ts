@@ -59,7 +59,10 @@ export class ProcessHolders {
     });
   }
 
-  /** Filters out the holder containers that are still referenced. */
+  /**
+   * Returns the container IDs without those of holder (pause) containers whose PID namespace another
+   * container still uses.
+   */
   withoutHolders(cids: readonly string[]): string[] {
     const named = new Set(cids.map((cid) => this.of(cid)));
     return cids.filter((cid) => !named.has(cid));

@@ -69,8 +69,8 @@ async function makeRoot(root: ContainerRoot, places: RootfsOptions): Promise<str
 }
 
 /**
- * Creates an empty file or directory under `place` for each mount, and returns the mounts with these as their
- * sources.
+ * Creates an empty file or directory under `place` as a mount point for each mount. Returns copies of the
+ * mounts whose `source` is the new mount point.
  */
 async function mountPoints(mounts: readonly BindMount[], place: string): Promise<BindMount[]> {
   const points = mounts.map((mount, index) => ({ ...mount, source: join(place, `${index}`) }));
