@@ -87,16 +87,19 @@ export interface Call {
   query: URLSearchParams;
   user: User;
   request: ApiRequest;
-  /** Sent as Warning headers. */
+  /** Warnings for the client, which are returned in the response's Warning headers. */
   warnings: string[];
-  /** Written into the audit log with the request. */
+  /** Details that the handler adds to this request's audit log record. */
   audit: AuditNotes;
 }
 
 /** Handles one API verb, such as get or create, and returns the response. */
 export type VerbFunction = (call: Call) => Promise<ApiResponse>;
 
-/** `namespace/name`, or `name`: the key of the object in the path. */
+/**
+ * Returns the key of the object that the request path names: `namespace/name`, or `name` for a cluster-scoped
+ * object.
+ */
 export function keyOfCall({ path }: Call): string {
   return path.namespace === undefined ? (path.name ?? '') : `${path.namespace}/${path.name}`;
 }
@@ -105,7 +108,10 @@ export function forbiddenToNode({ user, verb, path }: Call, reason: string): Api
   return forbidden({ ...path, user, verb }, reason);
 }
 
-/** Throws ApiError NotFound for a namespaced path to a cluster-scoped kind, or the other way round. */
+/**
+ * Throws ApiError NotFound if the path has a namespace but the kind is cluster-scoped, or if the kind is
+ * namespaced and the path has no namespace. Lists and watches across all namespaces are allowed.
+ */
 export function checkScope({ served: { kind }, path, verb }: Call): void {
   const acrossNamespaces = path.name === undefined && ['list', 'watch'].includes(verb);
   if (kind.namespaced ? path.namespace !== undefined || acrossNamespaces : path.namespace === undefined)

@@ -123,7 +123,9 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
   if (!verb) throw methodNotAllowed(request.method);
   authorizeResource(pipeline, { user, verb, path, query });
   if (remote) return proxyToAggregatedServer(pipeline, remote, { request, path, user });
-  // Most review kinds are cluster-scoped, so permissions within a namespace must not grant access to them.
+  // Check whether the request is for an authentication or authorization review, such as a TokenReview. The
+  // lookup includes the namespace, so that a namespaced path, which a RoleBinding can authorize, never
+  // reaches a cluster-scoped review.
   const review = reviewKindOf(path.group, path.version, path.resource, path.namespace);
   requireServable(request.headers['accept'], Boolean(review) || plainSubresources.has(path.subresource));
   const handle = review
@@ -149,7 +151,7 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
 
 function pathOf(rawPath: string, query: URLSearchParams): Readonly<RequestPath> {
   if (!rawPath.startsWith('/')) throw new ApiError('BadRequest', 'the request target must be a path');
-  // The dashboard validates its own paths.
+  // Do not parse or validate paths under the dashboard's prefix; the dashboard process does that itself.
   if (isDashboardPath(rawPath)) return { type: 'other', path: rawPath };
   const path = parseRequestPath(rawPath);
   return path.type === 'resource' && path.isWatch ? watchedCollection(path, query) : path;

@@ -1,4 +1,8 @@
-/** The API server's flags that set limits. `gantry up` and `gantry server` check and pass them on as `--apiserver-flag`. */
+/**
+ * The API server's command-line flags for limits, such as the number of concurrent requests. Users of `gantry
+ * up` and `gantry server` set them with `--apiserver-flag`; those commands validate the flags and forward
+ * them to the API server.
+ */
 import type { Command } from 'commander';
 import { ApiError } from '../meta/api-error.ts';
 import { formatBytes, isQuantity, wholeUnits } from '../meta/quantity.ts';
@@ -88,7 +92,7 @@ export function limitsOf(given: (name: LimitFlag) => string | undefined): Server
     return wholeUnits(text);
   };
   const messageBytes = count('max-stream-message') * 1024;
-  // Node agents reject larger messages.
+  // The stream message limit cannot be raised above its default, because node agents reject larger messages.
   if (messageBytes > defaultStreamLimits.messageBytes) throw invalid('max-stream-message', 'at most 1024');
   const streams = count('max-streams');
   return {

@@ -175,7 +175,8 @@ async function main(): Promise<void> {
       : undefined;
   logger.info({ port, store: flags.store }, 'listening');
   stopOnSignal(async () => {
-    // Do not wait: defragmentation can take minutes, and etcd completes it without this process.
+    // Do not wait for etcd maintenance to stop: a defragmentation can take minutes, and etcd completes it
+    // even after this process exits.
     void maintenance?.stop();
     await Promise.all([
       renewals.stop(),

@@ -50,7 +50,10 @@ export function serviceAccountUser(namespace: string, name: string): User {
   };
 }
 
-/** Undefined for a user name that is not of the form `system:serviceaccount:NAMESPACE:NAME`. */
+/**
+ * Parses a user name of the form `system:serviceaccount:NAMESPACE:NAME`. Returns undefined for any other
+ * name.
+ */
 export function parseServiceAccountName(userName: string): { namespace: string; name: string } | undefined {
   const [, namespace, name] = /^system:serviceaccount:([^:]+):([^:]+)$/.exec(userName) ?? [];
   return namespace && name ? { namespace, name } : undefined;

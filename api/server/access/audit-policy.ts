@@ -26,7 +26,7 @@ interface GroupResources {
   resourceNames?: string[];
 }
 
-/** An absent or empty list matches everything. */
+/** Returns whether a list in an audit rule matches. A list that is unset or empty matches every request. */
 export interface AuditRule {
   level: AuditLevel;
   users?: string[];
@@ -98,13 +98,17 @@ function namespaceOf({ namespace, group, resource, name }: ResourcePath): string
   return namespace ?? (group === '' && resource === names.Namespace.plural ? (name ?? '') : '');
 }
 
-/** Pods and tasks are the same objects: a client must not evade a rule about one by using the other name. */
+/**
+ * Pods and Gantry tasks are two API names for the same objects, so an audit rule for either resource also
+ * matches requests for the other.
+ */
 function matchesResource(listed: GroupResources, path: ResourcePath): boolean {
   if (matchesAs(listed, path, path.group, path.resource)) return true;
   const { Pod, Task } = names;
   if (path.resource === Pod.plural && path.group === Pod.group)
     return matchesAs(listed, path, Task.group, Task.plural);
-  // A rule that covers the whole core API group does not match Gantry's own kinds.
+  // A rule that names `pods` also matches requests for tasks. A rule for the whole core API group, with no
+  // resource list, does not.
   const isTask = path.resource === Task.plural && path.group === Task.group;
   return isTask && !!listed.resources?.length && matchesAs(listed, path, Pod.group, Pod.plural);
 }

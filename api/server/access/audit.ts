@@ -19,10 +19,13 @@ import {
 export interface AuditRecord {
   time: string;
   user: string;
-  /** The authenticated user, if the request impersonated `user`. */
+  /** The user who actually authenticated. Set only if that user impersonated the one in the `user` field. */
   impersonator?: string;
   verb: string;
-  /** Empty for a non-resource request, which has `path` instead. */
+  /**
+   * The API resource that the request targets. Empty for a non-resource request, whose URL is in `path`
+   * instead.
+   */
   resource: string;
   path?: string;
   namespace: string | undefined;
@@ -42,8 +45,8 @@ export interface AuditRecord {
   /** The command that an exec request runs in the container. */
   command?: string[];
   /**
-   * Unset on the record for the response. A `received` record precedes that record, and an `ended` record
-   * follows it when a stream or watch closes.
+   * The request stage that this record describes: `received` before the request is handled, `ended` when a
+   * stream or watch closes, and unset for the main record, which is written with the response.
    */
   stage?: 'received' | 'ended';
   /** The request body. Recorded at the audit levels Request and RequestResponse. */

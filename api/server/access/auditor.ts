@@ -143,7 +143,8 @@ export class Auditor {
     if (Object.keys(notes.annotations).length > 0) record.annotations = notes.annotations;
     if (!of) return record;
     if (of.subresource === 'exec') record.command = query.getAll('command');
-    // The query of a proxied request belongs to the application behind it.
+    // Do not record the query parameters of a proxy request: they are meant for the proxied application, not
+    // for the API server.
     const isRead = (verb === 'get' || verb === 'list' || verb === 'watch') && of.subresource !== 'proxy';
     const given = isRead ? readParameters.filter((name) => query.has(name)) : [];
     if (given.length > 0)

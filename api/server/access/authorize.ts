@@ -30,8 +30,8 @@ export type Verb = 'get' | 'list' | 'watch' | 'create' | 'update' | 'patch' | 'd
 export interface ResourceAttributes {
   user: User;
   /**
-   * Usually a `Verb`. An access review may also query other verbs, which the built-in rules generally grant
-   * only to administrators.
+   * The verb to authorize, usually a standard API verb such as `get`. A SubjectAccessReview may ask about any
+   * other string; the built-in rules generally allow such verbs only for administrators.
    */
   verb: string;
   group: string;
@@ -104,8 +104,8 @@ const controllerRules: readonly Rule[] = [
   { verbs: ['create'], group: 'gantry.dev', resources: ['jobs', 'tasks', 'tasks/eviction'] },
   { verbs: ['create'], group: 'apps', resources: ['controllerrevisions', 'replicasets'] },
   { verbs: ['create'], group: 'batch', resources: ['jobs'] },
-  // Controllers may submit jobs to any queue. The user's own permission to use the queue was checked when the
-  // user wrote the object that generates the job.
+  // Controllers may submit jobs to any queue. When a controller creates a job from another object, such as a
+  // CronJob, admission has already checked that the object's author may use the queue.
   { verbs: ['use'], group: 'gantry.dev', resources: ['queues'] },
   ...['kubernetes.io/*', 'gantry.dev/*'].map((name) => ({
     verbs: ['approve', 'sign'],
@@ -119,7 +119,7 @@ const controllerRules: readonly Rule[] = [
     group: '',
     resources: ['configmaps', 'persistentvolumeclaims', 'secrets', 'serviceaccounts'],
   },
-  // The Services that expose Gateways.
+  // Controllers create a Service in kube-system to expose each Gateway.
   { verbs: ['create'], group: '', resources: ['services'], namespace: systemNamespace },
   { verbs: ['create'], group: 'coordination.k8s.io', resources: ['leases'] },
   eventRule,
@@ -196,13 +196,13 @@ function nodeRules(name: string): readonly Rule[] {
     // Any task on the node may connect to any Service, so the node may request that any job be scaled up from
     // zero (see verbs/scale.ts).
     { verbs: ['create'], group: 'gantry.dev', resources: ['jobs/demand'] },
-    // Service account tokens for the node's own tasks (see verbs/token.ts).
+    // Lets the node request service account tokens for the tasks that it runs (see verbs/token.ts).
     { verbs: ['create'], group: '', resources: ['serviceaccounts/token'] },
     // node-restriction.ts limits which ConfigMaps and Secrets the node may read.
     { verbs: ['get'], group: '', resources: ['configmaps', 'secrets'] },
-    // The address ranges of the other nodes, which are needed to route traffic to their tasks.
+    // Lets the node read the pod address ranges of other nodes, so that it can route traffic to their tasks.
     { verbs: ['list', 'watch'], group: '', resources: ['configmaps'], ...nodeRanges },
-    // The ConfigMap that records revoked certificates and credential rotations.
+    // Lets the node read the ConfigMap that lists revoked certificates and credential rotations.
     { verbs: ['list', 'watch'], group: '', resources: ['configmaps'], ...credentialsRecord },
     // The node resolves the names and addresses of all Services for its tasks.
     { verbs: read, group: '', resources: ['services'] },
@@ -220,8 +220,8 @@ function nodeRules(name: string): readonly Rule[] {
     { verbs: ['create'], group: '', resources: ['nodes/removal'], name },
     // Lets a node renew its own certificates.
     { ...bootstrapRule, verbs: ['get', 'create'] },
-    // A node reads kube-system because its UID identifies the cluster. node-restriction.ts limits access to
-    // other namespaces to those of the node's tasks.
+    // A node may read the kube-system Namespace, whose UID identifies the cluster. node-restriction.ts lets
+    // it read other Namespaces only if it runs tasks in them.
     { verbs: ['get'], group: '', resources: ['namespaces'] },
     {
       verbs: ['get', ...write],

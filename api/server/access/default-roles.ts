@@ -191,9 +191,8 @@ const delegated: readonly PolicyRule[] = [
 ];
 
 /**
- * Builds an aggregated ClusterRole. ClusterRoles for custom resources extend it through the
- * `aggregate-to-<name>` label. It also aggregates the ClusterRoles that are labelled for the less privileged
- * roles in `lesser`.
+ * Builds an aggregated default ClusterRole. It inherits the rules of every ClusterRole that has the
+ * `aggregate-to-<name>` label for this role or for one of the less privileged roles listed in `lesser`.
  */
 const aggregatedRole = (name: string, rules: readonly PolicyRule[], lesser: readonly string[] = []) => ({
   metadata: { name },

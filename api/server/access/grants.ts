@@ -70,8 +70,8 @@ function bindingsBySubject(objects: Iterable<CachedObject>): Map<string, Binding
 }
 
 /**
- * Returns the index key for a subject. The key includes the namespace because a group may be bound in
- * thousands of namespaces, while a request concerns only one.
+ * Returns the key under which an RBAC subject's bindings in one namespace are indexed. Indexing by namespace
+ * keeps lookups fast for a group that has bindings in thousands of namespaces.
  */
 function within(subject: string, namespace: string | undefined): string {
   return namespace === undefined ? subject : `${subject} in ${namespace}`;

@@ -171,8 +171,8 @@ function nodeObjectDenialReason(
     return 'a node may only access its own Node object';
   if (verb === 'delete' || verb === 'deletecollection') return 'a node may not delete itself';
   if (object === undefined || subresource === 'status') return undefined;
-  // With an owner reference, a node could make the garbage collector delete its Node, and then register again
-  // with different labels.
+  // Forbid changes to ownerReferences. A node could otherwise use them to make the garbage collector delete
+  // its Node object, and then register again with different labels.
   if (!isDeepStrictEqual(object.metadata.ownerReferences ?? [], old?.metadata.ownerReferences ?? []))
     return 'a node may not change its own metadata.ownerReferences';
   return labelDenialReason(object, old) ?? (old ? specDenialReason(object, old) : undefined);

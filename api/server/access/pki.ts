@@ -49,8 +49,9 @@ export async function createCertificateAuthority(commonName = 'gantry-ca'): Prom
       keys,
       signingAlgorithm,
       extensions: [
-        // No path length limit: each server has an intermediate CA under this root, and signs the
-        // intermediate CAs of further servers.
+        // The root CA sets no path length limit, because chains can be of any depth: each control plane
+        // server has its own intermediate CA, which signs the intermediate CAs of the servers that join
+        // through it.
         new x509.BasicConstraintsExtension(true, undefined, true),
         new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
         await x509.SubjectKeyIdentifierExtension.create(keys.publicKey, false, webcrypto),
@@ -118,7 +119,7 @@ function validity(days: number): { notBefore: Date; notAfter: Date } {
 }
 
 async function importSigningKey(x509: X509, keyPem: string): Promise<webcrypto.CryptoKey> {
-  // Skip to the key, because the PEM file may also contain the certificate (see
+  // Start decoding at the private key block, because the same PEM file may also contain a certificate (see
   // client/access/identity-files.ts).
   const [der] = x509.PemConverter.decode(keyPem.slice(Math.max(0, keyPem.indexOf('-----BEGIN PRIVATE KEY'))));
   if (der === undefined)

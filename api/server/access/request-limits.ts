@@ -74,8 +74,9 @@ export class RequestLimits {
 function specialLane(user: User, path: RequestPath): Lane | undefined {
   const { resource = '', namespace } = path.type === 'resource' ? path : {};
   if (nodeNameOf(user) !== undefined)
-    // Events use a separate lane because tenant workloads can trigger them on all nodes at once. Node agents
-    // use transactions only to batch Events.
+    // Events get their own concurrency limit, because tenant workloads can make all nodes send Events at
+    // once. A node's transactions count toward that limit too, because node agents use transactions only to
+    // batch Events.
     return resource === names.Event.plural || resource === 'transactions' ? 'event' : 'system';
   const isClusterLease =
     resource === names.Lease.plural && (namespace === systemNamespace || namespace === nodeLeaseNamespace);

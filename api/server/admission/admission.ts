@@ -95,8 +95,9 @@ export function admit(call: Call, object: AnyObject, old?: AnyObject): void {
 }
 
 /**
- * Restores the namespace finalizer if any user other than the controllers removes it. Otherwise leftover
- * objects would appear in the next namespace that is created with the same name.
+ * Puts the finalizer of a Namespace back if a user other than Gantry's controllers removes it. Without the
+ * finalizer, the namespace could be deleted before its objects, which would then reappear in a new namespace
+ * of the same name.
  */
 function preserveNamespaceFinalizer({ user }: Call, { metadata }: AnyObject, old?: AnyObject): void {
   const { finalizers = [] } = metadata;

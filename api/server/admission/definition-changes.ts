@@ -71,8 +71,9 @@ function prunedFields(
 }
 
 /**
- * Returns a function that lists the fields that the definition would prune from a stored object. Without a
- * conversion webhook, the schema of the storage version is used.
+ * Returns a function that lists the fields of a stored object that the CustomResourceDefinition's schema
+ * would prune. If the CRD has no conversion webhook, objects are checked against the schema of its storage
+ * version.
  */
 function pruning(definition: CustomResourceDefinition): (object: CachedObject) => string[] {
   const kind = storedKind(definition);

@@ -32,8 +32,9 @@ export function admitGrants(call: Call, object: AnyObject, old?: AnyObject): voi
 }
 
 /**
- * Returns the object without the metadata that the garbage collector changes. Labels are retained because
- * they determine role aggregation.
+ * Returns the role or binding without the metadata that the garbage collector changes, such as finalizers and
+ * ownerReferences. Labels stay in the result, because they control ClusterRole aggregation and so affect
+ * permissions.
  */
 function withoutGcMetadata({ metadata, ...fields }: AnyObject): unknown {
   const { finalizers, ownerReferences, managedFields, resourceVersion, ...others } = metadata;

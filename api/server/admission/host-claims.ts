@@ -1,7 +1,7 @@
 /**
- * Records in an annotation when an Ingress or a Gateway API route first claimed each of its host names. This
- * prevents an edit to an old object from taking over a host that another namespace has claimed in the
- * meantime.
+ * Records in an annotation the time at which an Ingress or a Gateway API route first listed ("claimed") each
+ * host name. With these times, adding a host to an old object cannot take it away from another namespace that
+ * claimed the host earlier.
  *
  * Invariant: the annotation is derived only from the stored objects and the clock. Any value that a client
  * writes is discarded.
@@ -37,8 +37,8 @@ export function admitHostClaims(call: Call, object: AnyObject, old?: AnyObject):
  * another Ingress in the namespace, so that a team can move a host between Ingresses without losing it.
  */
 function ingressTimes({ backend: { cache, clock } }: Call, object: AnyObject, old?: AnyObject): Times {
-  // An Ingress served by another controller claims no hosts, so its claims start only when it changes to a
-  // Gantry class.
+  // Only an Ingress with a Gantry-managed IngressClass claims host names. An Ingress that switches from
+  // another controller's class therefore claims its hosts at the time of the switch.
   const claimsOf = (ingress?: AnyObject): string[] =>
     ingress && isOwnIngress(cache, ingress) ? ingressClaims(ingress as Ingress) : [];
   const { times, added } = compare(claimsOf(object), claimsOf(old), old);

@@ -1,6 +1,7 @@
 /**
  * Allocates node ports for Services. Ports are preserved across updates and released when the Service type no
- * longer needs them. Uniqueness across Services is enforced by claims (claims.ts).
+ * longer needs them. Each port is reserved by a unique store key (writes/claims.ts), so two Services never
+ * share one.
  */
 import { names } from '../../kinds/names.ts';
 import {

@@ -17,8 +17,8 @@ export function admitPod({ backend: { cache } }: Call, pod: AnyObject): void {
   defaultServiceAccount(spec);
   const { nodeName, ...others } = spec;
   if (typeof nodeName !== 'string') return;
-  // Use a node selector instead, so that the scheduler binds the task and checks that the node has enough
-  // capacity.
+  // Replace `spec.nodeName` with a node selector for that node, so that the Pod goes through the scheduler,
+  // which checks the node's capacity.
   delete spec['nodeName'];
   spec['nodeSelector'] = { ...(others['nodeSelector'] as object), [hostnameLabel]: nodeName };
 }

@@ -67,8 +67,8 @@ function taskPlaces(task: AnyObject, isStored: boolean): TaskSpecLocation[] {
   const spec = task.spec as TaskSpec;
   if (spec.reservation !== undefined) return [];
   if (!isStored) return [{ spec, path: 'spec' }];
-  // Ignore fields that grant no new privileges, so that they can still be updated on a task that violates a
-  // policy tightened after its creation.
+  // Leave tolerations, scheduling gates and the deadline out of the check, because they grant no privileges.
+  // Users can then still update them on a task that was created before the namespace's policy was tightened.
   const {
     tolerations: _tolerations,
     schedulingGates: _gates,

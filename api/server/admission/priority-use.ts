@@ -43,8 +43,9 @@ export function admitPriority(call: Call, object: AnyObject, old?: AnyObject): v
     const { className, content } = use;
     if (className === undefined) continue;
     const isGuarded = backend.cache.kind(names.PriorityClass).get(className)?.fact(isGuardedClass);
-    // In a template, a missing class requires permission, because it could be created later with any value. A
-    // task that references a missing class is rejected as invalid elsewhere.
+    // If the PriorityClass does not exist, a task template still needs the `use` permission, because the
+    // class could later be created with any priority. A Task needs no check here, because it is rejected
+    // elsewhere if its class is missing.
     if (!(isGuarded ?? !isTask) || mayUse(call, className)) continue;
     const isSame = (one: ClassUse): boolean =>
       one.className === className && isDeepStrictEqual(one.content, content);

@@ -1,12 +1,12 @@
 /**
- * Admission for queues. Any user who may create jobs in a namespace may use that namespace's queue (its
- * `gantry.dev/queue` label), which is also the default for jobs. Any other queue requires the `use` verb on
- * it.
+ * Admission checks for the use of Queues. A namespace's `gantry.dev/queue` label names its default queue,
+ * which any user who may create jobs in the namespace may use. Using any other queue requires the `use` verb
+ * on that queue.
  *
- * Only the controllers may change what a queue accounts for: users can neither add tasks to a queue directly
- * nor resize them beyond what the queue has admitted. The tasks of a Mesos framework are assigned to a queue
- * by the component that launches them. Any other task without a job waits for admission by its namespace's
- * queue (api/kinds/jobs/queued-task.ts).
+ * Only the controllers may change the resources that are charged to a queue. Users cannot add tasks to a
+ * queue directly, or resize tasks beyond what the queue has admitted. The tasks of a Mesos framework are
+ * assigned to a queue by the component that launches them. Any other task without a job waits until its
+ * namespace's queue admits it (api/kinds/jobs/queued-task.ts).
  */
 import { forbidden } from '../../kinds/causes.ts';
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../kinds/jobs/job-labels.ts';
@@ -164,8 +164,9 @@ function queueOf({ metadata: { labels = {} } }: AnyObject): string | undefined {
 }
 
 /**
- * Defaults a job's `spec.queue`, and rejects a change of queue unless the job is suspended, because its
- * resources are accounted for in the current queue. Moving a suspended job clears its admission status.
+ * Sets the default `spec.queue` of a job, and validates changes to it. A job may move to another queue only
+ * while it is suspended, because a running job's resources are charged to its current queue. Moving a job
+ * clears its `status.admission`.
  */
 function chooseQueue(
   { served }: Call,

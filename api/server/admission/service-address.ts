@@ -1,7 +1,8 @@
 /**
  * Allocates the cluster IPs and node ports (node-ports.ts) of Services. On creation, a Service gets one
  * address from the service range for each of its IP families. Addresses are preserved across updates, and
- * user-specified addresses are validated. Uniqueness across Services is enforced by claims (claims.ts).
+ * user-specified addresses are validated. Each address is reserved by a unique store key (writes/claims.ts),
+ * so two Services never share one.
  */
 
 import {

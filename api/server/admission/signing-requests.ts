@@ -31,9 +31,10 @@ export function admitSigningRequest(call: Call, object: AnyObject): void {
 }
 
 /**
- * Returns the hosts that the API server attests for a requesting node: its node name and its source address.
- * Hosts in the API server's own certificate are excluded (the source address can be one of these behind a
- * proxy), because a certificate for them would let the node impersonate the API server.
+ * Returns the host names and addresses that the API server confirms as belonging to a node that requests a
+ * certificate: its node name and the request's source address. Hosts in the API server's own certificate are
+ * excluded, because a certificate for them would let the node impersonate the API server. Behind a proxy, the
+ * source address can be such a host.
  */
 function hostsOf({ user, request, backend }: Call): string[] {
   const node = nodeNameOf(user);
@@ -60,8 +61,8 @@ function rejectSuperuserGroups({ signerName, request }: Record<string, unknown>)
 }
 
 /**
- * Admits an update to a CertificateSigningRequest. The hosts that the API server attested at creation cannot
- * be changed.
+ * Admits an update to a CertificateSigningRequest. The update cannot change the node's host names and
+ * addresses, which the API server recorded when the request was created.
  */
 export function admitRequestChange(call: Call, object: AnyObject, old: AnyObject): void {
   setVerifiedHosts(object.metadata, verifiedHosts(old.metadata));

@@ -107,8 +107,9 @@ export class ApiServices {
     const { name } = metadata;
     if (this.#documents.isOwn(spec.group, spec.version)) return this.#report(service, localCondition);
     if (!spec.service) {
-      // Delete only APIServices for custom resources. Those for built-in groups are retained, because an API
-      // server of another release may still serve them.
+      // This server does not serve the API version. Delete its APIService only if it was created for custom
+      // resources: a built-in API version may still be served by an API server that runs another Gantry
+      // release.
       if (metadata.labels?.[automanaged] === ofCustomKinds)
         await this.#change(name, () => ({ type: 'remove' }));
       return;

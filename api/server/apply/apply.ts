@@ -41,8 +41,8 @@ export interface Application {
 export interface Applied {
   object: AnyObject;
   /**
-   * The field owners after the apply. The applying manager is last, and still has the timestamp of its
-   * previous entry.
+   * The field managers and their fields after the apply. The last entry is the manager that made the apply;
+   * its timestamp has not been updated yet.
    */
   owners: Ownership[];
 }

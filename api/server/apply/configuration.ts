@@ -54,8 +54,8 @@ function normalized(schema: JsonSchema, value: unknown): unknown {
 }
 
 /**
- * Returns the replacement for a null member: the map's default value (an empty string in a string map), or
- * undefined to drop the member.
+ * Returns the value that replaces a `null` in an applied configuration. For a map entry, this is the default
+ * of the map's values, such as '' in a string map. Otherwise it is undefined, and the field is dropped.
  */
 function emptyMember({ properties = {}, additionalProperties }: JsonSchema, name: string): unknown {
   const isNamed = Object.hasOwn(properties, name);

@@ -14,8 +14,9 @@ import type { TrackedView } from './tracked-view.ts';
 type Children = ReadonlyMap<string, Child> | undefined;
 
 /**
- * Returns the fields that a configuration specifies. An object or list counts as a field itself only if it is
- * empty or is an item of a list or map.
+ * Returns the set of fields that an applied configuration specifies. For a nested object or list, the set
+ * normally has only the fields inside it. The object or list itself is included if it is empty, or if it is a
+ * list item or a map value.
  */
 export function fieldsOf(schema: JsonSchema, configuration: unknown): FieldSet {
   return fieldsAmong(childrenOf(schema, configuration));
@@ -109,8 +110,8 @@ function collect(
 }
 
 /**
- * Returns the fields of `set` that exist in `value`. Fields inside a value that the schema now declares
- * atomic collapse into that single field.
+ * Returns the fields of `set` that still exist in `value`. If the schema now declares an object or list
+ * atomic, the fields inside it are replaced by one entry for the whole object or list.
  */
 export function fieldsWithin(schema: JsonSchema, set: FieldSet, value: unknown): FieldSet {
   const children = childrenOf(schema, value);

@@ -28,8 +28,8 @@ export interface Child {
   schema: JsonSchema;
   value: unknown;
   /**
-   * Whether this is an item of a list or a map entry, rather than a declared property. The manager that added
-   * an item owns the item itself as well as its fields.
+   * Whether the field is a list item or a map entry, as opposed to a property declared in the schema. A field
+   * manager that adds such an item owns both the item and the fields inside it.
    */
   item: boolean;
 }

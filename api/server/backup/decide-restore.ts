@@ -32,7 +32,10 @@ export interface Step {
   modRevision: number;
   /** The value to write, or undefined to delete the key. */
   value: Buffer | undefined;
-  /** The change to report to the user. Unset for writes that are only a consequence of other writes. */
+  /**
+   * The change to list in the restore's report to the user. Unset for internal writes that merely follow from
+   * a reported change.
+   */
   told?: { effect: Effect; object: AnyObject };
 }
 
@@ -121,8 +124,8 @@ class SameClusterRestore {
     const { ownerReferences: before = [], ...metadata } = object.metadata;
     const ownerReferences = before.filter(({ uid }) => {
       const owner = this.#now.withUid(uid);
-      // Keep references to tasks: a claim owned by a task is ephemeral, or is already being deleted by a
-      // scale-down.
+      // Keep an owner reference that points to a task. Such a PersistentVolumeClaim is meant to be deleted
+      // with its task: it is an ephemeral volume, or a scale-down is removing it.
       return !owner || owner.kindId === tasks || this.#stays(owner);
     });
     if (ownerReferences.length === before.length) return undefined;
@@ -193,8 +196,9 @@ class SameClusterRestore {
 }
 
 /**
- * Returns whether the backup holds an earlier object of the same name, such as a namespace, that was being
- * deleted. Restoring that namespace would delete the PersistentVolumeClaims created since.
+ * Returns whether the backed-up object was terminating and has since been replaced by a new object with the
+ * same name. Such an object must not be restored: restoring a terminating namespace, for example, would
+ * delete the PersistentVolumeClaims of the new namespace.
  */
 function isFormer({ object: { metadata } }: Item, item: Item): boolean {
   return metadata.deletionTimestamp !== undefined && metadata.uid !== item.object.metadata.uid;
@@ -264,8 +268,9 @@ function joinedAgain(old: Item, { object }: Item): AnyObject {
 }
 
 /**
- * Returns the object to restore. An unfinished AtMostOnce task is restored as terminating, because a
- * replacement may have been started after the backup was taken.
+ * Returns the object to write during a restore. An unfinished task with `runPolicy: AtMostOnce` is marked for
+ * deletion, because a replacement may have started after the backup was taken and the work must not run
+ * twice.
  */
 function orEnded(item: Item, end: MarkForDeletion): AnyObject {
   const mustEnd =

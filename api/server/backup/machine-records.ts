@@ -16,7 +16,8 @@ const secret = (name: string): string => storeKey(names.Secret, `${systemNamespa
 const keys = new Set([
   configMap(storeRecord.name),
   storeKey(names.ConfigMap, `${publicNamespace}/${clusterInfo}`),
-  // This ConfigMap holds the client CA and the CA of the front-proxy-client Secret below.
+  // This ConfigMap publishes two CA certificates: the cluster's client CA, and the CA that signed the
+  // certificate in the front-proxy-client Secret.
   configMap('extension-apiserver-authentication'),
   secret('front-proxy-client'),
 ]);
@@ -27,6 +28,7 @@ const keys = new Set([
  */
 export function isMachineRecord(key: string, exists: boolean): boolean {
   if (keys.has(key) || key.startsWith(secret(bootstrapSecretName('')))) return true;
-  // Deleting or backdating the record of a removal would make that node's certificates valid again.
+  // Leave the record of a removed node unchanged. Deleting it, or restoring an older removal time, would make
+  // the node's revoked certificates valid again.
   return exists && key.startsWith(configMap(removalPrefix));
 }

@@ -31,14 +31,18 @@ const transientKinds = new Set([
 export function isTransient({ key, leaseId = 0 }: { key: string; leaseId?: number }): boolean {
   const parsed = parseStoreKey(key);
   if (parsed.type === 'object') return leaseId !== 0 || transientKinds.has(parsed.kindId);
-  // Of the non-object keys, only allocation and claim records are backed up, because they belong to objects.
-  // The rest is transient coordination state between API servers.
+  // Among the keys that are not API objects, back up only the per-node resource allocations and the
+  // reservations of IP addresses and ports, because they must match the objects. All other keys are temporary
+  // state with which API servers coordinate.
   return !isAllocationKey(key) && !isClaimKey(key);
 }
 
 export class RegistryState {
   readonly objects = new Map<string, Item>();
-  /** The entries that are not API objects: node allocation records, and claims on IP addresses and ports. */
+  /**
+   * The store entries that are not API objects: the resource allocation of each node, and the reservations of
+   * IP addresses and ports.
+   */
   readonly records = new Map<string, Entry>();
   readonly #byUid = new Map<string, Item>();
 

@@ -58,7 +58,10 @@ export class ClaimSnapshots {
     );
   }
 
-  /** Records the claim as just read from the store, and reads its volume from the store as well. */
+  /**
+   * Remembers a PersistentVolumeClaim that was just read from the store, and also reads the PersistentVolume
+   * that it is bound to.
+   */
   async learn(key: string, kv: KeyValue | undefined): Promise<void> {
     const claim = kv && CachedObject.fromStore(key, kv);
     const { volumeName } = snapshotOf(claim, () => undefined).claim?.spec ?? {};
@@ -94,7 +97,10 @@ function snapshotOf(
 export interface TaskClaims {
   /** The host path of each claim's volume, keyed by claim name. Stored in the task's `spec.claimPaths`. */
   paths: Record<string, string>;
-  /** The `namespace/name` keys of the claims. Stored in the task's entry in the node allocation record. */
+  /**
+   * The `namespace/name` of each PersistentVolumeClaim that the task uses. They are saved in the node's
+   * allocation record, which lists the tasks bound to the node.
+   */
   keys: string[];
   /** The volumes to create for this task, keyed by the claim's `namespace/name`. */
   made: Map<string, PersistentVolume>;
@@ -134,7 +140,10 @@ export class ClaimPlan {
     return looked;
   }
 
-  /** Adds the result of `look` to the plan, and charges the new volumes to the node's disk. */
+  /**
+   * Adds a task's PersistentVolumeClaims and new volumes to the pending transaction, and counts the new
+   * volumes against the node's disk space.
+   */
   take({ keys, made }: TaskClaims, { allocation, used }: NodeSpace): void {
     for (const key of keys) this.#used.add(key);
     for (const [key, volume] of made) {
@@ -146,8 +155,8 @@ export class ClaimPlan {
   }
 
   /**
-   * The transaction's preconditions. Those for the claims come first, because `learn` expects their results
-   * in that order.
+   * The transaction's preconditions. Those for PersistentVolumeClaims come before those for volumes, because
+   * `learn` reads the results of a failed transaction in that order.
    */
   get compares(): Compare[] {
     return [
@@ -201,8 +210,8 @@ export class ClaimPlan {
 }
 
 /**
- * Returns why a task cannot use the claim on the node, as a phrase that follows the claim's name, or
- * undefined if it can.
+ * Returns the reason why a task cannot use the PersistentVolumeClaim on the node, or undefined if it can. The
+ * caller puts the claim's name in front of the reason.
  */
 function claimProblem(
   { metadata, spec }: PersistentVolumeClaim,

@@ -1,11 +1,11 @@
 /**
- * One store transaction of a scheduler plan. It binds tasks to one node, or atomically to several nodes. The
- * transaction checks the revisions of the tasks, the nodes and the nodes' allocation records, and writes the
- * tasks and the records. As a result, the tasks bound to a node never exceed its capacity at any revision,
- * with any number of schedulers and API servers (guarantee R6).
+ * Binds tasks to nodes in one store transaction, on behalf of a scheduler. One transaction covers one node,
+ * or several nodes if the binds must be atomic.
  *
- * Conflicts are detected per node; there is no cluster-wide lock (Omega, EuroSys'13 section 3.4). This closes
- * the race that Nomad's plan check leaves open.
+ * The transaction succeeds only if the tasks, the nodes and the nodes' allocation records (which list the
+ * tasks bound to each node) are unchanged. It writes both the tasks and the allocation records. As a result,
+ * the tasks bound to a node never exceed its capacity, with any number of schedulers and API servers.
+ * Conflicts are detected per node, so no cluster-wide lock is needed (Omega, EuroSys'13 section 3.4).
  */
 
 import { names } from '../../kinds/names.ts';
@@ -264,8 +264,8 @@ export class BindTransaction {
       this.#tasks.set(task.key, kv && CachedObject.fromStore(task.key, kv));
     }
     await claims.learn(current.slice(2 * count + accepted.length));
-    // Tasks that were rejected based on cached state were not in the transaction, so they must still be read
-    // from the store later.
+    // The known state is up to date only if the failed transaction included every task. Tasks that were
+    // rejected based on cached state were left out, and must still be read from the store.
     this.#fresh = accepted.length === this.#open.length;
   }
 
@@ -386,9 +386,9 @@ function fitOf(
 }
 
 /**
- * Returns the resources that must be free on the node itself: the task's requests that its reservation unit
- * does not cover, plus the disk space of its new volumes. Those volumes keep their space after the task is
- * deleted.
+ * Returns the resources that must be free on the node for a task: the requests that no Reservation covers,
+ * plus the disk space of the task's new volumes. The volumes always count against the node, because they keep
+ * their space after the task is deleted.
  */
 function requiredFromNode(
   { unit: _unit, ...own }: TaskAllocation,

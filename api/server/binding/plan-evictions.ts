@@ -1,10 +1,8 @@
 /**
- * Performs the evictions of a scheduler plan. In one atomic write, the victims are marked for deletion with
- * their grace period and the reason in their status, and the preempting tasks are nominated for their nodes.
- * Disruption budgets are respected unless an eviction explicitly overrides them.
- *
- * Node allocations do not change here: the capacity is released only after the node agents have stopped the
- * victims (guarantee R8).
+ * Performs the evictions that a scheduler requests for preemption. One atomic write marks the victims for
+ * deletion, with their grace period and the reason in their status, and nominates the preempting tasks for
+ * their nodes. Disruption budgets are respected unless an eviction explicitly overrides them. The victims'
+ * resources are not released here: they become free only after the node agents have stopped the victims.
  */
 import { names } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
@@ -50,9 +48,9 @@ const maxAttempts = 16;
  * Evicts the victims and nominates the preempting tasks. Throws ApiError NotFound or Conflict if a task
  * cannot be nominated, and TooManyRequests if an eviction would violate a disruption budget.
  *
- * A victim that is already deleted, finished or terminating counts as evicted. A victim whose bind is still
- * in flight causes a Conflict: it would otherwise start running, and the preempting task would wait for it in
- * vain.
+ * A victim that is already deleted, finished or terminating counts as evicted. A victim that is still being
+ * bound to its node causes a Conflict, because it would otherwise start running and never free its resources
+ * for the preempting task.
  */
 export async function evictAndNominate(backend: BindBackend, requests: Requests): Promise<void> {
   const disruptions = requests.evictions.map((eviction) => ({
@@ -66,8 +64,8 @@ export async function evictAndNominate(backend: BindBackend, requests: Requests)
     commitWithRetries(guard, backend, requests),
   );
   const victims = written.filter(({ metadata }) => metadata.deletionTimestamp !== undefined);
-  // Nominated tasks come first in `written`, so the Events are attributed to the preempting task's scheduler,
-  // if there is one.
+  // Use the scheduler name of the first written task as the source of the eviction Events. That task is the
+  // preempting task, if there is one, because nominated tasks are written first.
   const component = written[0]?.spec.schedulerName ?? '';
   await reportEvictions(backend, victims, { component, type: 'Warning' });
 }

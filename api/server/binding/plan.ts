@@ -1,13 +1,13 @@
 /**
- * Commits plans. A plan is a batch of decisions that a scheduler made from its own view of the cluster, and
- * the API server validates it against the current state (shared-state scheduling; Omega, EuroSys'13). Any
- * number of schedulers may submit plans concurrently.
+ * Commits scheduler plans. A plan is a batch of bind and eviction decisions that a scheduler made from its
+ * own copy of the cluster state. The API server validates the plan against the current state, so any number
+ * of schedulers may submit plans concurrently (shared-state scheduling; Omega, EuroSys'13).
  *
  * - Without evictions, the tasks are bound in one transaction per node, or in a single transaction in
  *   AllOrNothing mode.
  * - With evictions, one atomic write marks the victims for deletion and nominates the preempting task (in
  *   AllOrNothing mode, all tasks) for its node. The capacity is free only after the node agents confirm that
- *   the victims have stopped (guarantee R8). A later plan without evictions then binds the task.
+ *   the victims have stopped. A later plan without evictions then binds the task.
  */
 import { names } from '../../kinds/names.ts';
 import { asApiError } from '../../meta/api-error.ts';

@@ -1,7 +1,7 @@
 /**
- * Serves core/v1 Endpoints: the objects that users wrote, plus one computed from the EndpointSlices of each
- * other Service. After the first request for Endpoints, the computed objects are maintained in the watch
- * cache like stored objects.
+ * Serves core/v1 Endpoints. Endpoints that users created are served from the store. For every other Service,
+ * an Endpoints object is computed from its EndpointSlices. After the first request for Endpoints, the
+ * computed objects are maintained in the watch cache like stored objects.
  *
  * Invariant: a computed Endpoints object depends only on its Service and that Service's EndpointSlices, and
  * changes in the same order as they do.

@@ -64,8 +64,8 @@ export class EtcdMaintenance {
   readonly #options: MaintenanceOptions;
   readonly #loop: Loop;
   /**
-   * The store revision at the last NOSPACE recovery. While the revision is unchanged, nothing has been
-   * deleted, so another recovery would free no space.
+   * The store revision at which this server last tried to clear an etcd NOSPACE alarm. If the revision has
+   * not changed since, nothing was deleted, so another attempt would free no space.
    */
   #shrunkAtRevision = 0;
 
@@ -156,8 +156,8 @@ export class EtcdMaintenance {
 
   async #defragment({ endpoint, sizeBytes, usedBytes }: MemberStatus): Promise<void> {
     const { etcd, dataDirectory, logger } = this.#options;
-    // Only the local disk can be checked. It stands in for the member's disk, since all members hold the same
-    // data.
+    // Check the free space on this machine's disk, because the disks of other etcd members cannot be checked.
+    // All members hold the same data, so the local disk is a reasonable estimate.
     if (freeBytesIn(dataDirectory) < usedBytes)
       throw new ApiError(
         'InsufficientStorage',

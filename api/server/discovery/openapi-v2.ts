@@ -37,8 +37,8 @@ export function openApiV2(kinds: readonly AnyKind[]): Buffer {
 }
 
 /**
- * Returns a minimal path entry that lists the patch types a kind supports, which is all that clients read
- * from the paths.
+ * Returns a minimal OpenAPI path entry for a kind, containing only its PATCH operation and the supported
+ * patch types. Clients of the protobuf document read nothing else from the paths.
  */
 function patchPath({ group, version, kind, plural }: AnyKind): Buffer {
   const names: ProtobufField[] = extensions(

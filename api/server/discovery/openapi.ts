@@ -68,8 +68,8 @@ export interface Dialect {
   refPrefix: string;
   oneOf: (...types: string[]) => JsonSchema;
   /**
-   * Whether clients treat the listed properties as exhaustive. If so, a kind that preserves unknown fields is
-   * published without properties.
+   * Whether clients of this OpenAPI version reject fields that a schema does not list. If so, the schema of a
+   * kind that preserves unknown fields is published without `properties`, so that clients accept any field.
    */
   isClosed?: boolean;
 }

@@ -103,7 +103,8 @@ export class EncryptedStore implements Store {
 
   watch(prefix: string, fromRevision: Revision, handler: WatchHandler): Watch {
     if (!mayHaveSecrets(prefix)) return this.stored.watch(prefix, fromRevision, handler);
-    // Events are delivered in order, so an event that waits for a missing key delays all later ones.
+    // Watch events must be delivered in order. While one event waits for its decryption key to be fetched,
+    // all later events wait too.
     let waiting: Promise<void> | undefined;
     let isOver = false;
     const inTurn = (ready: Promise<void> | undefined, deliver: () => void): void => {
@@ -175,8 +176,9 @@ export class EncryptedStore implements Store {
   #encrypt(operation: Operation): Operation {
     if (operation.type !== 'put' || !isSecretStoreKey(operation.key)) return operation;
     if (!this.isSealing) {
-      // A history entry is retained for 30 days and never rewritten, so store a placeholder instead of the
-      // plaintext Secret.
+      // Encryption is not enabled yet. Write the Secret itself as plaintext, but replace an entry of its
+      // history with a placeholder: history entries are never re-encrypted, so the plaintext would stay in
+      // the store for 30 days.
       const isPast = isVersionKey(operation.key);
       return isPast ? { ...operation, value: unreadableVersion('it was not encrypted yet') } : operation;
     }

@@ -1,15 +1,20 @@
 /**
- * Bounds the open connections of a listener without locking anyone out. When the table is full, it accepts the new
- * connection and closes the oldest one of the source address that has the most.
+ * Limits the number of open connections of a listener without blocking new clients. When the limit is
+ * reached, the new connection is accepted, and the source address with the most connections loses its oldest
+ * one.
  *
- * Invariant: a protected connection (of a node, a component or an administrator) is never closed to make room.
+ * Invariant: the connections of nodes, system components and administrators are protected and are never
+ * closed for this reason.
  */
 import type { Socket } from 'node:net';
 
 export class ConnectionTable {
   readonly #limit: number;
   #total = 0;
-  /** Unprotected connections by source address and port, oldest first. */
+  /**
+   * The connections that may be closed when the limit is reached, keyed by source address and port, oldest
+   * first.
+   */
   readonly #byAddress = new Map<string, Map<number, Socket>>();
 
   constructor(limit: number) {

@@ -21,7 +21,10 @@ const maxMembers = 50_000;
 const [quote, backslash, openBrace, closeBrace, openBracket, closeBracket, colon, comma] =
   Buffer.from('"\\{}[]:,');
 
-/** Throws ApiError BadRequest or RequestEntityTooLarge. The value is an object or an array (JSON patch). */
+/**
+ * Decodes a JSON request body into an object, or an array in the case of a JSON patch. Throws ApiError
+ * BadRequest or RequestEntityTooLarge.
+ */
 export function decodeJson(body: Buffer): unknown {
   if (body.length > maxBodyBytes)
     throw new ApiError(
@@ -65,7 +68,10 @@ function scan(body: Buffer): number {
   return members;
 }
 
-/** Index of the quote that ends the string beginning at `start`, or the end of the body. */
+/**
+ * Returns the index of the closing quote of the JSON string that begins at `start`, or the end of the body if
+ * the string is unterminated.
+ */
 function endOfString(body: Buffer, start: number): number {
   let at = start + 1;
   while (at < body.length && body[at] !== quote) at += body[at] === backslash ? 2 : 1;

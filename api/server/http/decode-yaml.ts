@@ -13,7 +13,10 @@ export const yamlMediaType = 'application/yaml';
 const maxYamlBytes = 64 * 1024;
 const maxAliases = 100;
 
-/** Throws ApiError BadRequest or RequestEntityTooLarge. */
+/**
+ * Decodes a YAML request body. Throws ApiError BadRequest if it is invalid, or RequestEntityTooLarge if it
+ * exceeds the limits.
+ */
 export async function decodeYaml(body: Buffer): Promise<unknown> {
   if (body.length > maxYamlBytes)
     throw new ApiError(

@@ -21,7 +21,7 @@ import { extractProtocolToken } from './token-protocol.ts';
 import { type StreamLimits, UpgradeHandler } from './upgrade.ts';
 
 export interface ListenOptions {
-  /** Addresses to bind; the same port on each. */
+  /** The IP addresses to listen on. All of them use the same port. */
   addresses: readonly string[];
   /** The port to listen on, or 0 for any free port. */
   port: number;
@@ -65,7 +65,10 @@ export interface Listener {
 type Handle = (request: ApiRequest) => Promise<ApiResponse>;
 
 const maxConnections = 20_000;
-/** Organizations in the certificates of administrators, nodes and the control plane. */
+/**
+ * The groups (certificate Organization values) of administrators, nodes and control plane components. Their
+ * connections are never closed to stay within the connection limit.
+ */
 const protectedGroups: readonly string[] = [groupNames.masters, groupNames.nodes, 'system:gantry'];
 /**
  * The maximum number of bytes of a rejected request body that the server reads and discards before it

@@ -1,12 +1,12 @@
 /**
  * Limits the number of in-flight requests, so that overload results in status 429 instead of a crash. Each
- * class of request has a "lane" with its own capacity; access/request-limits.ts chooses the lane and the
- * owner (the client that is charged).
+ * class of request has its own pool of slots, called a lane. access/request-limits.ts chooses a request's
+ * lane and its owner, which is the client that the request counts against.
  *
- * Invariant: an owner gets another slot only while it holds fewer than are free (dynamic thresholds:
- * Choudhury and Hahne, 1998). One owner can take half of an empty lane. With n busy owners, each gets 1/(n +
- * 1), and the same share stays free for a new owner. The only exception is the first two slots of an owner,
- * which may come from a reserve above the capacity.
+ * Invariant: an owner gets another slot only while it holds fewer slots than the lane has free (dynamic
+ * thresholds: Choudhury and Hahne, 1998). A single owner can therefore take half of a lane. With n busy
+ * owners, each gets 1/(n + 1) of the lane, and the same share stays free for a new owner. As an exception, an
+ * owner's first two slots may come from a reserve beyond the lane's capacity.
  */
 import { ApiError } from '../../meta/api-error.ts';
 import type { Metrics } from '../metrics.ts';
@@ -15,9 +15,15 @@ import type { Metrics } from '../metrics.ts';
 export interface Capacities {
   reads: number;
   writes: number;
-  /** Watches, logs, proxied and aggregated requests. */
+  /**
+   * The maximum number of concurrent long-running requests: watches, logs, proxied requests and requests to
+   * aggregated API servers.
+   */
   longRunning: number;
-  /** Upgraded connections, those of administrators included: the listener enforces this total. */
+  /**
+   * The maximum number of upgraded connections, such as exec and port-forward. The listener enforces this
+   * limit for all users, including administrators.
+   */
   streams: number;
 }
 
@@ -28,8 +34,8 @@ function laneCapacities({ reads, writes, longRunning, streams }: Capacities) {
     read: reads,
     write: writes,
     'long-running': longRunning,
-    // Including the reserve, tenants can use five sixths of the stream limit. The rest is left for
-    // administrators.
+    // Tenants get two thirds of the listener's stream limit, or five sixths with the extra slots for clients
+    // that hold few. The rest stays available to administrators.
     stream: Math.ceil((streams * 2) / 3),
     dashboard: 2000,
     'admin-read': 400,
@@ -47,7 +53,10 @@ export type Lane = keyof ReturnType<typeof laneCapacities>;
 const waitingLanes: readonly string[] = ['long-running', 'stream', 'dashboard'] satisfies Lane[];
 
 const guaranteedSlots = 2;
-/** The number of extra slots for owners below `guaranteedSlots`, as a fraction of the lane's capacity. */
+/**
+ * The number of slots beyond a request class's capacity, as a fraction of that capacity. Only clients that
+ * hold fewer than `guaranteedSlots` slots may use them.
+ */
 const reserve = 0.25;
 const retryAfterSeconds = 1;
 
@@ -105,7 +114,10 @@ class LaneUse {
     this.capacity = capacity;
   }
 
-  /** The number of free slots. Negative while the reserve above the capacity is in use. */
+  /**
+   * The number of free request slots. It is negative while clients use the extra slots that are allowed
+   * beyond the capacity.
+   */
   get free(): number {
     return this.capacity - this.total;
   }

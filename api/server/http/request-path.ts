@@ -10,7 +10,7 @@ import { pathSegmentError } from '../../meta/names.ts';
 
 export interface ResourcePath {
   type: 'resource';
-  /** '' for the core group. */
+  /** The API group, or '' for the core group. */
   group: string;
   version: string;
   resource: string;
@@ -23,7 +23,7 @@ export interface ResourcePath {
   proxied?: string;
 }
 
-/** Health, discovery, metrics: anything that is not an object or a collection of them. */
+/** A non-resource path, such as a health check, discovery or metrics. */
 export interface OtherPath {
   type: 'other';
   path: string;

@@ -10,7 +10,7 @@ import type { User } from '../user.ts';
 
 export interface ApiRequest {
   method: string;
-  /** Raw path and query, as they came over the wire. */
+  /** The request's path and query string, exactly as the client sent them. */
   url: string;
   headers: Readonly<Record<string, string | undefined>>;
   body: Buffer;
@@ -25,7 +25,7 @@ export interface ApiRequest {
   bodyStream?(): AsyncIterable<Buffer>;
   /** The already authenticated user, for in-process calls. */
   user?: User;
-  /** Subject of the client's verified certificate. */
+  /** The subject of the client's verified TLS certificate. */
   certificate?: ClientCertificate;
   /**
    * Returns the reason why the client's certificate was rejected, or undefined if it was accepted or the
@@ -51,9 +51,12 @@ export interface ApiResponse {
    * response.
    */
   messages?: MessageBoundary;
-  /** For status 101, the upstream side to which the client's connection is relayed. */
+  /**
+   * For a 101 Switching Protocols response, the backend stream (such as a node agent's) to which the client's
+   * connection is relayed.
+   */
   stream?: AgentSide;
-  /** To be called when the stream is over. */
+  /** A callback that the HTTP layer must call when the upgraded stream has closed. */
   onStreamEnd?: () => void;
 }
 

@@ -18,14 +18,16 @@ export function onResponseEnd(request: ApiRequest, response: ApiResponse, listen
     request.signal.removeEventListener('abort', end);
     listener();
   };
-  // Transports abort the signal after every response, also after a complete one.
+  // The request's abort signal fires at the end of every response, including successful ones, and not only
+  // when the client disconnects.
   request.signal.addEventListener('abort', end);
   if (Buffer.isBuffer(body))
     response.onStreamEnd = () => {
       onStreamEnd?.();
       end();
     };
-  // Watches rely on the signal alone: a wrapper would cost time for each event and each watcher.
+  // Wrap a streamed body to detect its end, except for watches. They use only the abort signal, because the
+  // wrapper would add overhead to every event of every watcher.
   else if (messages !== 'lines') response.body = followedBy(body, end);
 }
 

@@ -79,7 +79,8 @@ function ofTask(
   const phase = next && String(next.status?.['phase']);
   const isOver = phase === undefined || isTerminal(phase as Task['status']['phase']);
   if (!isOver || isTerminal(current.field(kind, 'status.phase') as Task['status']['phase'])) return undefined;
-  // Use the stored Task, because the Pod view has no field for the job.
+  // If the request was for a Pod, read the stored Task instead, because only the Task has the `spec.job`
+  // field.
   const task = (kind.view || !next ? current.parse() : next) as Task;
   const { namespace = '', name, uid, labels } = task.metadata;
   const queue = labels?.[queueLabel];
@@ -110,7 +111,10 @@ function ofTask(
   };
 }
 
-/** Returns the reason why the task was removed, if a replacement was started for it first. */
+/**
+ * Returns the message of the task's leaving condition, which says why the task was removed. A task has this
+ * condition if its replacement was started before its removal.
+ */
 function removalReason({ status }: Task): string[] {
   const { message } = conditionOf(status.conditions, leavingCondition) ?? {};
   return message ? [message] : [];

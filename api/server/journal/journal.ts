@@ -32,11 +32,17 @@ export interface JournalDependencies {
 const writeEveryMs = 5_000;
 /** The maximum number of buffered entries. While the store rejects writes, the oldest entries are dropped. */
 const maxBufferedEntries = 100_000;
-/** The maximum number of entries in a bundle. Compressing this many takes a few milliseconds. */
+/**
+ * The maximum number of journal entries that are compressed together into one store value (a bundle).
+ * Compressing this many takes a few milliseconds.
+ */
 const entriesAtOnce = 1_000;
 const boundEveryMs = 3_600_000;
 const defaultMaxBytes = 64 << 20;
-/** Trimming decodes every bundle, so it frees enough that it need not run again soon. */
+/**
+ * The fraction of the size limit to which the journal is trimmed. Trimming decodes the whole journal, so it
+ * frees extra space to avoid running again soon.
+ */
 const trimmedFraction = 0.9;
 
 export class Journal implements WriteObserver {
@@ -123,13 +129,17 @@ async function entriesOf(bundle: Buffer): Promise<JournalEntry[]> {
 }
 
 /**
- * Formats a time with zero padding, so that keys sort chronologically. A bundle's key has the time of its
- * first entry.
+ * Formats a time with zero padding, so that store keys sort chronologically. The key of each batch of journal
+ * entries contains the time of the batch's first entry.
  */
 export const keyTime = (epochMs: number): string =>
   String(Math.max(0, Math.trunc(epochMs))).padStart(15, '0');
 
-/** The longest expected time span of one bundle. The span grows while the store is unavailable. */
+/**
+ * The longest expected time between the first and last journal entry of one stored batch. Reads start this
+ * much earlier, to find batches that overlap the requested period. Batches span more time while the store is
+ * unavailable.
+ */
 const longestBundleMs = 600_000;
 
 /** Yields the journal entries between `fromMs` and `toMs`, in stored order. */
@@ -177,7 +187,7 @@ export async function boundJournal(store: Store, mostBytes: number = defaultMaxB
   }
 }
 
-/** Returns each entry of a bundle with its share of the bundle's compressed size. */
+/** Returns each journal entry of a stored batch, with its share of the batch's compressed size. */
 async function entriesWithSizes(
   bundle: Buffer,
 ): Promise<{ entry: JournalEntry; namespace: string; bytes: number }[]> {
@@ -192,7 +202,8 @@ async function entriesWithSizes(
 }
 
 /**
- * Replaces a bundle's entries and keeps its lease. Returns false if the bundle has changed since it was read.
+ * Replaces the entries of a stored batch, keeping the store lease that expires it. Returns false if the batch
+ * has changed since it was read.
  */
 async function replaceBundle(
   store: Store,

@@ -83,7 +83,10 @@ function parseMeasurementsQuery(query: URLSearchParams): MeasurementsQuery {
   return { of, namespace, name, job };
 }
 
-/** For each measurement target, the kind that the user must be allowed to read. */
+/**
+ * The kind that a user must be allowed to read in order to see each type of metrics history (cluster, node,
+ * queue and so on).
+ */
 const kindsMeasured = {
   cluster: names.Node,
   node: names.Node,

@@ -35,7 +35,10 @@ import { takeSample } from './take-sample.ts';
 const minuteMs = 60_000;
 /** The maximum number of objects in one store value, which limits it to a few hundred kilobytes. */
 const maxObjectsPerValue = 4_000;
-/** The storage limit per target type and resolution. The limits add up to 64 MiB. */
+/**
+ * The maximum stored size of the metrics history for each object type (such as node or job) and resolution.
+ * The limits add up to 64 MiB.
+ */
 const mostBytes = (thing: MeasurementScope): number => (thing === 'task' ? 17 : 3) << 20;
 /** The maximum random delay, so that API servers that started together do not all sample at once. */
 const spreadMs = 10_000;

@@ -32,7 +32,10 @@ const maxTaskSeries = 20_000;
 interface TaskFacts {
   uid: string;
   node: string | undefined;
-  /** The aggregates that the task counts toward, besides the cluster, as pairs of target type and key. */
+  /**
+   * The totals, other than the cluster's, that include this task. Each is a pair of an object type (such as
+   * `job`) and the object's key.
+   */
   groups: [MeasurementScope, string][];
   state: 'pending' | 'running' | 'succeeded' | 'failed' | 'unknown';
   /** The task's requests and limits. Empty unless the task is bound to a node and has not terminated. */
@@ -61,7 +64,8 @@ export async function takeSample(
     const used = state === 'running' ? usedOf(usage.get(uid)) : {};
     const measured = { ...held, ...used, [state]: 1 };
     for (const [thing, key] of groups) sums.add(thing, key, measured);
-    // Leave out the task's usage, because the node's own usage already includes it.
+    // Do not add the task's measured usage to the cluster and node totals, because the usage that the node
+    // reports already includes it.
     sums.add('cluster', clusterKey, { ...held, [state]: 1 });
     if (node !== undefined) sums.add('node', node, { ...held, [state]: 1 });
     if (state === 'running' && tasks++ < maxTaskSeries) sums.add('task', object.key, { ...held, ...used });
@@ -69,7 +73,7 @@ export async function takeSample(
   return sums.samples();
 }
 
-/** Sums metric values by target type and key. */
+/** Sums metric values per object, identified by its type (such as `node` or `job`) and key. */
 class Sums {
   readonly #things = new Map<MeasurementScope, Map<string, Measured>>();
 

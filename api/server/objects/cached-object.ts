@@ -36,18 +36,22 @@ export function describeValue(value: Buffer, object: AnyObject, kinds: readonly 
 }
 
 export class CachedObject {
-  /** `namespace/name`, or `name`. */
+  /** The object's key: `namespace/name`, or `name` for a cluster-scoped object. */
   readonly key: string;
   readonly revision: Revision;
   /** The serialized JSON, including the resourceVersion. */
   readonly bytes: Buffer;
   /**
-   * Cached selector labels and fields per kind, newest first. Each version, view or updated definition of a
-   * kind may have different selectable fields.
+   * The object's labels and selectable fields, cached once per kind under which it was requested, newest
+   * first. The fields can differ between API versions, between kinds that expose the same object (Pod and
+   * Task), and after a CRD update.
    */
   #metas: readonly SelectableMeta[] = [];
   #facts: Map<Reader<unknown>, unknown> | undefined;
-  /** The custom kind for which the stored bytes are known to need no conversion, pruning or defaulting. */
+  /**
+   * For a custom resource, the kind and version in which the stored JSON can be served as is, without
+   * conversion, pruning or defaulting.
+   */
   #fits: AnyKind | undefined;
 
   constructor(key: string, revision: Revision, bytes: Buffer) {
@@ -63,7 +67,8 @@ export class CachedObject {
     const object = new CachedObject(key, modRevision, withRevision(value, modRevision));
     const metas = described.get(value);
     if (metas) object.#metas = metas;
-    // Remove the entry now, because an in-process store may keep the buffer alive for a long time.
+    // Delete the precomputed selector data instead of waiting for the buffer to be garbage collected, because
+    // an in-process store may hold the buffer for a long time.
     if (metas) described.delete(value);
     return object;
   }
@@ -74,8 +79,9 @@ export class CachedObject {
   }
 
   /**
-   * Returns the object converted to the kind's version or view. An object that needs a conversion webhook is
-   * returned unchanged; use `VersionConverter` for that case.
+   * Returns the object converted to `kind`, which may be another API version or a kind derived from the
+   * stored one (Pod from Task). An object that needs a conversion webhook is returned unchanged; use
+   * `VersionConverter` for that case.
    */
   inVersion(kind: AnyKind): CachedObject {
     if (kind.view) return this.#shownBy(kind.view);

@@ -21,7 +21,10 @@ const claimPrefix = '/registry/claims/';
 const disruptionPrefix = '/registry/disruptions/';
 export const apiServerPrefix = '/registry/apiservers/';
 export const restoringKey = '/registry/restoring';
-/** Exists once an API server has enforced storage limits on this store. */
+/**
+ * The key of a marker that is written when an API server first enforces per-namespace storage limits on this
+ * store.
+ */
 export const storageLimitsKey = '/registry/storagelimits';
 export const tokenKeyPrefix = '/registry/tokenkeys/';
 const allocationPrefix = '/registry/allocations/';
@@ -37,7 +40,10 @@ export const progressKey = '/registry/progress';
 
 type StoredNames = Pick<KindNames, 'group' | 'plural' | 'viewOf'>;
 
-/** Identifies a kind's objects in the store, whatever version or view of them is served: `core/nodes`. */
+/**
+ * Returns the ID under which a kind's objects are stored, such as `core/nodes`. All API versions of a kind
+ * share the ID, as do kinds that expose the same objects (Pod and Task).
+ */
 export function kindId(kind: StoredNames): string {
   const { group, plural } = kind.viewOf ?? kind;
   return `${group === '' ? 'core' : group}/${plural}`;
@@ -47,7 +53,7 @@ export function kindPrefix(kind: StoredNames): string {
   return `${registryPrefix}${kindId(kind)}/`;
 }
 
-/** `key` is `namespace/name`, or `name` for cluster-scoped kinds. */
+/** Returns the store key of an object. `key` is `namespace/name`, or `name` for a cluster-scoped kind. */
 export function storeKey(kind: StoredNames, key: string): string {
   return kindPrefix(kind) + key;
 }
@@ -80,7 +86,10 @@ export function disruptionKey(budget: string): string {
   return disruptionPrefix + budget;
 }
 
-/** Returns the key that is written on every create in a namespace that has quotas. */
+/**
+ * Returns the store key that is written whenever an object is created in a namespace that has ResourceQuotas.
+ * Concurrent creates conflict on it, so they cannot exceed a quota together.
+ */
 export function quotaKey(namespace: string): string {
   return quotaPrefix + namespace;
 }
@@ -89,7 +98,10 @@ export function tokenKeyKey(address: string): string {
   return tokenKeyPrefix + address;
 }
 
-/** Returns whether several writes that are batched into one transaction may all write this key. */
+/**
+ * Returns whether the key may be written by more than one of the writes that are combined into a transaction.
+ * This is true for a node's allocation record and a namespace's quota key.
+ */
 export function isSharedKey(key: string): boolean {
   return isAllocationKey(key) || key.startsWith(quotaPrefix);
 }

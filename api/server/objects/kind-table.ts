@@ -34,7 +34,7 @@ export class KindTable {
     return [...this.#byPath.values()];
   }
 
-  /** Adds a kind, or replaces the definition of an existing kind. */
+  /** Adds a kind to the table, or replaces its entry if the kind is already served. */
   put(kind: AnyKind): void {
     this.#put(kind);
     for (const listener of this.#listeners) listener();

@@ -33,8 +33,8 @@ function nameCauses({ strategy }: AnyKind, { name, generateName }: ObjectMeta): 
       { field: 'metadata.name', message: 'name or generateName is required', reason: 'FieldValueRequired' },
     ];
   }
-  // Validate the prefix with a five-character suffix, because a prefix may end in a character that a name may
-  // not.
+  // Validate `generateName` with five characters appended, as in a generated name. On its own it may end in a
+  // character, such as `-`, that is invalid at the end of a name.
   return causeIf('metadata.generateName', nameError(`${generateName}xxxxx`));
 }
 

@@ -18,7 +18,7 @@ export const orphanFinalizer = 'orphan';
 
 const uidBytes = Buffer.alloc(16);
 
-/** A version 4 UUID from the injected randomness. */
+/** Returns a version 4 UUID generated from the given random source. */
 export function newUid(random: Random): string {
   for (let at = 0; at < uidBytes.length; at += 4)
     uidBytes.writeUInt32BE(Math.floor(random.next() * 0x1_0000_0000), at);
@@ -177,8 +177,8 @@ function deadlineAfter(
       deletionGracePeriodSeconds: wanted,
     };
   }
-  // If the object no longer needs a grace period (its default is 0), treat the request as
-  // gracePeriodSeconds=0.
+  // Keep the existing deletion deadline unless this request shortens it. A request without gracePeriodSeconds
+  // shortens it only if the object's default grace period has since become 0.
   if (wanted >= granted || (gracePeriodSeconds === undefined && usual > 0)) return {};
   const deadlineMs = Date.parse(deletionTimestamp) - (granted - wanted) * 1000;
   return { deletionTimestamp: timestamp(deadlineMs), deletionGracePeriodSeconds: wanted };

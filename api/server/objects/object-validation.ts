@@ -80,8 +80,8 @@ export function fillDefaults({ kind, schema }: ServedKind, object: AnyObject, ol
 }
 
 /**
- * Fills in all defaults (in place), then checks all rules. `old` is what the object replaces.
- * Throws ApiError Invalid with one cause per broken field.
+ * Applies all defaults to the object in place, and then validates it. For an update, `old` is the stored
+ * object. Throws ApiError Invalid with one cause per invalid field.
  */
 export function validateObject(served: ServedKind, object: AnyObject, old?: AnyObject): void {
   const { kind, schema } = served;

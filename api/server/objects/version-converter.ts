@@ -20,7 +20,10 @@ export interface VersionConverterParts {
   ): Promise<AnyObject[]>;
 }
 
-/** Every method throws ApiError InternalError when the webhook fails. */
+/**
+ * Converts custom resources between API versions. Every method throws ApiError InternalError if the
+ * conversion webhook fails.
+ */
 export class VersionConverter {
   readonly #parts: VersionConverterParts;
 
@@ -70,7 +73,10 @@ export class VersionConverter {
     return objects.map((object) => (object.apiVersion === apiVersion ? object : converted[next++]!));
   }
 
-  /** The webhook may rely on defaults that were added to the stored version after the object was written. */
+  /**
+   * Applies the current defaults of the object's stored API version before conversion. The conversion webhook
+   * may rely on defaults that were added to the CRD after the object was written.
+   */
   #withStoredDefaults({ group, plural }: AnyKind, object: CachedObject): CachedObject {
     const served = this.#parts.kinds.byPlural(group, object.storedVersion, plural);
     return served ? object.inVersion(served.kind) : object;

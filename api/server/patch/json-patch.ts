@@ -45,7 +45,10 @@ export class OperationFailure extends Error {
   }
 }
 
-/** Throws OperationFailure, or ApiError RequestEntityTooLarge for a patch that would take too long. */
+/**
+ * Applies JSON patch operations to `root` in place. Throws OperationFailure if an operation cannot be
+ * applied, or ApiError RequestEntityTooLarge if the patch would take too long.
+ */
 export function applyOperations(root: object, operations: readonly Operation[]): void {
   const patching = new Patching(root);
   for (const [index, operation] of operations.entries()) {

@@ -100,8 +100,8 @@ class Merge {
       const merged = result[list];
       const key = this.#keys[joined(path, list)];
       if (!Array.isArray(merged)) continue;
-      // kubectl sends an order for every list that it believes is merged. A replaced list is already in the
-      // right order.
+      // Ignore `$setElementOrder` for a list that this server replaces instead of merging. kubectl may still
+      // send the directive, but the list from the patch is already in the right order.
       if (key === undefined) continue;
       const idOf = (item: unknown): string | undefined =>
         key === '' ? JSON.stringify(item) : keyOf(item, key);
@@ -120,8 +120,8 @@ class Merge {
 }
 
 /**
- * Merges two ordered lists. An item of `left` is placed before an item of `right` if both were in the
- * original list in that order.
+ * Interleaves two lists, preserving the order within each. The next item of `left` is taken first only if it
+ * preceded the next item of `right` in the list before the patch.
  */
 function interleaved(
   left: unknown[],

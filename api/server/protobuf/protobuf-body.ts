@@ -148,7 +148,7 @@ function addField(
   const json = jsonValue(type, value);
   if (form === 'inlined') Object.assign(object, json);
   else if (form === 'list') listAt(object, name).push(json);
-  // Go writes unset text as '' and an unset time as an empty message.
+  // Skip empty values, because Go clients encode an unset string as '' and an unset time as an empty message.
   else if (json !== undefined && json !== '' && !(isZeroUnset && !json)) object[name] = json;
 }
 

@@ -1,7 +1,10 @@
 /** A minimal protobuf wire format codec. It can read any message, but writes only length-delimited fields. */
 import { ApiError } from '../../meta/api-error.ts';
 
-/** Field number and content: text, bytes or an embedded message. */
+/**
+ * A protobuf field to encode: its field number, and its content as a string, raw bytes or an encoded nested
+ * message.
+ */
 export type ProtobufField = readonly [number: number, content: string | Buffer];
 
 const wireTypes = { varint: 0, fixed64: 1, lengthDelimited: 2, fixed32: 5 } as const;

@@ -10,7 +10,10 @@ import type { Backend } from '../call.ts';
 import { groupNames, nodeNameOf } from '../user.ts';
 import { ensureObject } from './bootstrap.ts';
 
-/** Matches the one-hour lifetime of an Event. */
+/**
+ * The interval between certificate expiry warnings. Events expire after one hour, so each new Event replaces
+ * the last.
+ */
 const intervalMs = 3_600_000;
 const component = 'gantry-apiserver';
 

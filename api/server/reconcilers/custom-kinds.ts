@@ -151,8 +151,9 @@ export class CustomKinds {
   }
 
   /**
-   * Deletes the objects of a terminating CRD. When none remain, removes the CRD's finalizer and returns true.
-   * The objects of a built-in kind are not deleted.
+   * Deletes the custom resources of a terminating CRD. When none remain, removes the CRD's finalizer and
+   * returns true. If the CRD describes a kind that Gantry has built in, only the finalizer is removed and the
+   * objects are kept.
    */
   async #empty(definition: CustomResourceDefinition): Promise<boolean> {
     const { cache, objects, clock } = this.#backend;

@@ -1,6 +1,7 @@
 /**
- * Keeps the large namespaces of an upgraded cluster working. The first API server that enforces storage limits gives
- * each namespace that already uses more than half of the default a limit of twice its size.
+ * Prevents per-namespace storage limits from blocking writes to large namespaces after an upgrade. When the
+ * limits are first enforced, each namespace that already uses more than half of the default limit gets its
+ * own limit, set to twice its current size.
  */
 import { storageLimitAnnotation } from '../../kinds/access/namespace.ts';
 import { names } from '../../kinds/names.ts';

@@ -7,7 +7,7 @@ import { ApiError } from '../../meta/api-error.ts';
 export type Representation =
   | { type: 'json' }
   | { type: 'table'; version: 'v1' | 'v1beta1'; includeObject: IncludeObject }
-  /** PartialObjectMetadata, or a list of them. */
+  /** The client requested only metadata: a PartialObjectMetadata or a PartialObjectMetadataList. */
   | { type: 'metadata'; version: 'v1' | 'v1beta1' }
   | { type: 'discovery'; version: 'v2' | 'v2beta1' };
 

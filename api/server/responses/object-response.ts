@@ -18,7 +18,7 @@ export interface ResponseContext {
   served: ServedKind;
   query: URLSearchParams;
   request: Pick<ApiRequest, 'headers'>;
-  /** Sent as Warning headers. */
+  /** Warnings for the client, which are returned in the response's Warning headers. */
   warnings: readonly string[];
 }
 

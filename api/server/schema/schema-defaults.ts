@@ -65,7 +65,10 @@ interface Member {
   acceptsNull: boolean;
   /** The field's schema, if its value may need defaulting or normalization. */
   inner: JsonSchema | undefined;
-  /** The empty value that is treated as unset, because it would otherwise fail validation. */
+  /**
+   * The empty value ('' or 0), if any, that is treated as if the field were unset. It would otherwise fail
+   * validation.
+   */
   absentAs: '' | 0 | undefined;
   initial: unknown;
 }

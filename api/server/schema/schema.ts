@@ -17,9 +17,12 @@ import { pruneUnknownFields, type UnknownField, unknownFields } from './unknown-
 export type { UnknownField };
 
 export interface CompiledSchema {
-  /** The schema itself, for OpenAPI. */
+  /** The underlying JSON Schema, which is published in the OpenAPI documents. */
   readonly json: JsonSchema;
-  /** Fills defaults in place, makes quantities canonical. Idempotent; leaves wrong types as they are. */
+  /**
+   * Applies defaults and converts quantities to canonical form, in place. Idempotent. Values of the wrong
+   * type are left for validation to report.
+   */
   applyDefaults(draft: AnyObject): void;
   /**
    * Checks types, enums, ranges and required fields. Expects defaults to be applied, and ignores unknown
@@ -44,7 +47,8 @@ export function compileSchema(schema: object, reading?: EmptyValueMode): Compile
       if (passesFastValidation(json, object)) return [];
       const quick = firstError();
       if (quick(object)) return [];
-      // Collecting every error of a huge hostile object would block the process.
+      // For a very large object, report only the first validation error, because collecting all errors would
+      // block the event loop.
       if (hasMoreNodesThan(object, maxNodesForAllErrors)) return causesOf(quick.errors ?? []);
       const thorough = allErrors();
       thorough(object);
@@ -66,8 +70,9 @@ function lazyValidator(schema: JsonSchema, allErrors: boolean): () => ValidateFu
 }
 
 /**
- * Compiles schema patterns with RE2, which runs in linear time, because users can supply patterns in CRDs.
- * ajv uses `code` only when generating standalone files.
+ * The regular expression engine for schema patterns. RE2 runs in linear time, so a pattern that a user
+ * supplies in a CRD cannot stall the server. ajv requires the `code` property, but uses it only to generate
+ * standalone validator files.
  */
 const linearRegExp = Object.assign((pattern: string) => new RE2JS(pattern), { code: 'new RE2JS' });
 

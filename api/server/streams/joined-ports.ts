@@ -10,7 +10,9 @@ const channelsPerPort = 2;
 export class JoinedPorts implements MessageStream {
   readonly #ports: readonly MessageStream[];
 
-  /** `ports` must be paused, and in the order in which the client listed them. */
+  /**
+   * `ports` holds one paused stream per forwarded port, in the order in which the client listed the ports.
+   */
   constructor(ports: readonly MessageStream[]) {
     this.#ports = ports;
   }

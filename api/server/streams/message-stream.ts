@@ -4,7 +4,10 @@
  * port-forward (spdy-port-connection.ts).
  */
 
-/** WebSocket close codes (RFC 6455, 7.4.1); the last two are never sent. */
+/**
+ * WebSocket close codes (RFC 6455, 7.4.1). `none` (1005) and `broken` (1006) are only reported locally and
+ * are never sent to a peer.
+ */
 export const closeCode = {
   normal: 1000,
   goingAway: 1001,

@@ -22,7 +22,7 @@ export class PortSocket extends Duplex {
   readonly #agent: MessageStream;
   #isNamed = false;
 
-  /** `agent` must be paused. */
+  /** `agent` is the port-forward stream from the node agent. It must be paused, so that no data is lost. */
   constructor(agent: MessageStream) {
     super({ allowHalfOpen: true });
     this.#agent = agent;

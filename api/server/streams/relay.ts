@@ -47,7 +47,8 @@ export async function relay(
   // reading.
   client.listen({ message() {}, closed: (code) => void (code === closeCode.broken && agent.terminate()) });
   forward(client, agent, { clock, onMessage, patienceMs: closeTimeoutMs });
-  // Use the longer timeout: a command may exit long before the client has read all of its output.
+  // For output to the client, use the long idle timeout instead of the short close timeout, because a command
+  // may exit long before the client has read all of its output.
   forward(agent, client, { clock, onMessage, patienceMs: idleMs });
   await Promise.all(closed);
   idle.cancel();

@@ -9,7 +9,10 @@ import type { Store } from '../../store/store.ts';
 import type { WriteStore } from './transaction-batcher.ts';
 
 const bucketMs = 60_000;
-/** For long TTLs, a lease is shared for this fraction (one thousandth) of the TTL instead of one minute. */
+/**
+ * Objects that are created within one thousandth of their TTL of each other share a store lease, if that
+ * period is longer than one minute. This constant is the divisor.
+ */
 const bucketsPerLife = 1000;
 
 interface Bucket {

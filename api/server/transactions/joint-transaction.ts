@@ -61,7 +61,8 @@ export class JointTransaction implements WriteStore {
       const distinct = new Map(compares.map((compare) => [idOf(compare), compare]));
       const operations = withoutOverwritten(members.flatMap(({ transaction }) => transaction.operations));
       const transaction = fitTransaction({ compares: [...distinct.values()], operations });
-      // Validate before the transaction is batched with unrelated ones, so that it cannot make them fail.
+      // Validate the transaction here. It may later be batched with unrelated transactions, and an invalid
+      // one would make the whole batch fail.
       checkTransaction(transaction);
       const result = await this.#store.transact(transaction);
       if (result.succeeded) for (const { resolve } of members) resolve(result);
@@ -84,8 +85,9 @@ export class JointTransaction implements WriteStore {
 }
 
 /**
- * Keeps only the last write to each shared key. That write either includes all earlier changes
- * (allocation-records.ts) or has no content.
+ * Removes all but the last write to each key that several writers share. This loses nothing: the last write
+ * to a node's allocation record includes all earlier changes (allocation-records.ts), and the other shared
+ * keys have no content.
  */
 function withoutOverwritten(operations: readonly Operation[]): Operation[] {
   const last = new Map(operations.map((operation) => [operation.key, operation]));

@@ -40,7 +40,10 @@ export class KeyedLock {
     return act();
   }
 
-  /** Holds several keys at once. They are locked in alphabetical order, so that no deadlock can arise. */
+  /**
+   * Runs `act` while holding the locks of several keys. They are acquired in sorted order to prevent
+   * deadlocks.
+   */
   runAll<T>(keys: readonly string[], act: () => Promise<T>): Promise<T> {
     const inOrder = [...new Set(keys)].sort();
     return inOrder.reduceRight((inner, key) => () => this.run(key, inner), act)();
@@ -50,7 +53,7 @@ export class KeyedLock {
 export type Lock = Pick<KeyedLock, 'run' | 'runAll'>;
 
 /**
- * A lock that does nothing, for the writers of one joint transaction. They wait for each other, so a real
- * lock would deadlock.
+ * A no-op lock for writers whose writes are committed together in one transaction. Each of them waits until
+ * all the others have submitted, so a real lock would deadlock.
  */
 export const noLock: Lock = { run: (_key, act) => act(), runAll: (_keys, act) => act() };

@@ -6,8 +6,8 @@
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 
 /**
- * A request that has been queued for less than this long is still sent to the store after the previous call
- * fails.
+ * When a store call times out, queued requests that have waited longer than this are rejected immediately.
+ * Requests that have waited less are still sent to the store.
  */
 export const maxQueuedMs = 1000;
 

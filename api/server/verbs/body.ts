@@ -8,7 +8,10 @@ import { decodeJson } from '../http/decode-body.ts';
 import { decodeYaml, yamlMediaType } from '../http/decode-yaml.ts';
 import { decodeProtobuf, protobufMediaType } from '../protobuf/protobuf-body.ts';
 
-/** Throws ApiError UnsupportedMediaType, BadRequest or RequestEntityTooLarge. No Content-Type means JSON. */
+/**
+ * Decodes a JSON or protobuf request body. A body without a Content-Type is treated as JSON. Throws ApiError
+ * UnsupportedMediaType, BadRequest or RequestEntityTooLarge.
+ */
 export function jsonBody({ request }: Pick<Call, 'request'>): unknown {
   if (request.json !== undefined) return request.json;
   const mediaType = request.headers['content-type']?.split(';', 1)[0]?.trim().toLowerCase();

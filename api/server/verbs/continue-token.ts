@@ -31,7 +31,7 @@ export function decodeContinue(token: string): Continuation {
     if (v === 'meta.k8s.io/v1' && Number.isSafeInteger(rv) && typeof start === 'string')
       return { revision: rv as number, after: start };
   } catch {
-    // Fall through to the error below.
+    // The token could not be decoded; the BadRequest error below reports that.
   }
   throw new ApiError(
     'BadRequest',

@@ -10,7 +10,10 @@ import { CachedObject } from '../objects/cached-object.ts';
 import { type EventFormat, type EventType, errorFrame } from '../responses/event-format.ts';
 import { type Selection, selectsConverted } from '../watch/selection.ts';
 
-/** The format in which the hub delivers the events that `convertedFrames` reads. */
+/**
+ * Returns a watch event format that leaves objects in their stored API version. `convertedFrames` reads these
+ * events and converts the objects to the version that the client requested.
+ */
 export function storedFormat({ bookmarkOf }: EventFormat): EventFormat {
   return {
     shareId: `stored/${bookmarkOf.kind}`,

@@ -62,7 +62,10 @@ export async function createDraft(call: Call, draft: AnyObject, track: Track): P
   }
 }
 
-/** Runs mutating admission on the draft. The result is untrusted, so it is sanitized like client input. */
+/**
+ * Runs the mutating admission webhooks on a new object. Their output is untrusted, so it is checked and
+ * pruned in the same way as a client's request body.
+ */
 async function changedBy(review: Review, call: Call, draft: AnyObject): Promise<AnyObject> {
   const { served } = call;
   delete draft.metadata.annotations?.[podAnnotation];
@@ -94,8 +97,8 @@ async function create(
   if (generated) call.audit.name = object.metadata.name;
   const more = review && object.metadata.annotations?.[podAnnotation];
   validateObject(served, object);
-  // Mutating webhooks see the task as a Pod and may set Pod-only fields. Preserve the annotation that holds
-  // them.
+  // A mutating webhook receives a task as a Pod, and may set fields that only Pods have. A task stores those
+  // fields in an annotation, so put that annotation back after validation.
   if (more !== undefined)
     object.metadata.annotations = { ...object.metadata.annotations, [podAnnotation]: more };
   admit(call, object);

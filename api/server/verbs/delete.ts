@@ -67,7 +67,7 @@ export async function deleteCollection(call: Call): Promise<ApiResponse> {
   return listResponse(call, deleted, { resourceVersion: String(revision) });
 }
 
-/** Throws ApiError NotFound, Conflict or Forbidden. */
+/** Deletes one object, or marks it as terminating. Throws ApiError NotFound, Conflict or Forbidden. */
 export function deleteOne(call: Call, key: string, parameters: DeleteParameters): Promise<Changed> {
   const { objects } = call.backend;
   const options = { ...parameters, author: authorOf(call) };

@@ -114,7 +114,8 @@ function jobForReplacement({ backend: { cache }, path }: Call, { metadata }: Evi
 const taskKind = anyKind(taskDefinition);
 
 /**
- * Marks a serving task as leaving. Returns false if the task is not serving and can be deleted immediately.
+ * Sets the leaving condition on a task that is serving traffic, so that it terminates only after its
+ * replacement is ready. Returns false if the task is not serving and can be deleted immediately.
  */
 async function markLeaving(
   call: Call,
@@ -138,7 +139,10 @@ async function markLeaving(
   return isMarked;
 }
 
-/** Returns the task with a fresh leaving condition, which restarts the timeout for its replacement. */
+/**
+ * Returns the task with a new leaving condition, which marks it as waiting for a replacement. Renewing the
+ * condition restarts the timeout of that wait.
+ */
 function marked(task: Task, message: string, nowMs: number): AnyObject {
   const others = (task.status.conditions ?? []).filter(({ type }) => type !== leavingCondition);
   const leaving = { type: leavingCondition, status: 'True', reason: 'Evicted', message } as const;

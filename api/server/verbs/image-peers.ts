@@ -17,7 +17,10 @@ import { type ApiResponse, jsonResponse } from '../http/request.ts';
 
 const mostPeers = 4;
 
-/** Throws ApiError BadRequest. */
+/**
+ * Responds with a few other nodes that have the image with the requested digest. Throws ApiError BadRequest
+ * if the digest is malformed.
+ */
 export async function imagePeers({ backend, path, query }: Call): Promise<ApiResponse> {
   const digest = query.get('digest') ?? '';
   if (!isDigest(digest))

@@ -22,9 +22,9 @@ import { asReadError, rejectFormerRevision } from './get.ts';
 interface Page {
   objects: CachedObject[];
   revision: Revision;
-  /** True when matching objects may follow. */
+  /** Whether more matching objects may exist after this page. */
   more: boolean;
-  /** How many objects follow, when that is known. */
+  /** The number of objects after this page, or undefined if it is unknown. */
   remaining: number | undefined;
 }
 
@@ -51,8 +51,8 @@ async function converted(call: Call, objects: readonly CachedObject[]): Promise<
 const shownAtOnce = 100;
 
 /**
- * Converts objects to the requested version or view. This is slow for views and custom kinds, so it
- * periodically yields to the event loop.
+ * Converts listed objects to the requested API version or kind (such as Task to Pod). Converting to another
+ * kind or converting custom resources is slow, so this periodically yields to the event loop.
  */
 async function shownAs(kind: AnyKind, objects: readonly CachedObject[]): Promise<CachedObject[]> {
   const shown: CachedObject[] = [];

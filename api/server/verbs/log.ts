@@ -40,8 +40,8 @@ export async function taskLog(call: Call): Promise<ApiResponse> {
 interface LogRequest {
   task: Task;
   /**
-   * The agent rejects requests for tasks older than this time, because they belonged to an earlier namespace
-   * with the same name.
+   * The node agent refuses to return the logs of tasks older than this time. Such tasks belonged to a deleted
+   * namespace that had the same name.
    */
   notBefore?: string | undefined;
 }
@@ -62,7 +62,10 @@ function deletedTask({ backend, query, path, served }: Call): Task | undefined {
   return { metadata: { namespace, name, uid }, spec: { nodeName, containers } } as Task;
 }
 
-/** Undefined when the parameter is absent or empty. Throws ApiError BadRequest. */
+/**
+ * Returns the value of a query parameter, or undefined if it is missing or empty. Throws ApiError BadRequest
+ * if `problemOf` rejects the value.
+ */
 function validParameter(
   query: URLSearchParams,
   name: string,

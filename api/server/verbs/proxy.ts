@@ -80,7 +80,7 @@ function withSlash(url: string): ApiResponse {
 function placeOf({ request: { url }, path: { proxied = '' } }: Call): { prefix: string; path: string } {
   const [path = '', ...query] = url.split('?');
   const prefix = path.slice(0, path.length - proxied.length);
-  // The Python client also escapes the slashes in the path.
+  // Decode `%2F` in the proxied path, because the Kubernetes Python client escapes the slashes in it.
   const behind = proxied.replace(/%2f/gi, '/') || '/';
   return { prefix, path: [behind, ...query].join('?') };
 }

@@ -1,9 +1,11 @@
 /**
  * Handles PUT and PATCH tasks/{name}/resize, which changes the CPU and memory of a running task. The task and
  * its node's allocation record are written in one transaction, so allocations never exceed the node's
- * capacity (guarantee R6). Resources released by shrinking become free only after the node agent has applied
- * the change (R8). A request without changes retries a deferred resize. A reservation unit (a placeholder
- * task) runs nothing, so its resize succeeds or fails immediately.
+ * capacity. When a task shrinks, the released resources become free only after the node agent has applied the
+ * change.
+ *
+ * A request without changes retries a deferred resize. The placeholder task of a Reservation runs no process,
+ * so its resize succeeds or fails immediately.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { names } from '../../kinds/names.ts';
@@ -114,8 +116,8 @@ function decideResize(
 }
 
 /**
- * Resizes a reservation unit without affecting the tasks in it. Throws ApiError Conflict if its node lacks
- * the capacity.
+ * Resizes the placeholder task of a Reservation, without affecting the tasks that use its capacity. Throws
+ * ApiError Conflict if the node lacks the capacity.
  */
 function unitOfSize(unit: Task, { allocation, node }: AllocatedSpace, key: string): Allocation {
   const held = allocation.tasks[key];

@@ -1,11 +1,13 @@
 /**
  * Handles streaming subresources of running tasks. The stream to the node agent is opened first, so that an
- * agent error reaches the client as a normal HTTP response. http/upgrade.ts then relays between the two.
+ * agent error reaches the client as a normal HTTP response. http/upgrade.ts then relays data between the
+ * client and the agent.
  *
  * - GET or POST tasks/{name}/exec, attach and portforward.
- * - GET and POST tasks/{name}/messages: messages between a framework's executor and its scheduler.
+ * - GET and POST tasks/{name}/messages: messages between a Mesos framework's executor and its scheduler.
  *
- * Each handler has a variant that takes an already loaded task, for kinds that are views of tasks.
+ * Each handler has a variant that takes an already loaded task, for kinds such as Pod that are served by
+ * converting tasks.
  */
 import type { WebSocket } from 'ws';
 import type { Task } from '../../kinds/tasks/task.ts';
@@ -36,7 +38,10 @@ export async function taskAttach(call: Call): Promise<ApiResponse> {
   return attachTo(call, await runningTaskOf(call));
 }
 
-/** Streams the executor's messages, one per line, until the client disconnects. */
+/**
+ * Streams the messages that a Mesos executor sends to its framework, one per line, until the client
+ * disconnects.
+ */
 export async function streamMessages(call: Call): Promise<ApiResponse> {
   const { backend, request } = call;
   const messageStream = await agentClient(backend).stream(
@@ -46,7 +51,7 @@ export async function streamMessages(call: Call): Promise<ApiResponse> {
   return bytesResponse(200, messageStream);
 }
 
-/** Sends one message (`{ data }`, base64-encoded) to the executor. Delivery is best effort. */
+/** Sends one message (`{ data }`, base64-encoded) to a Mesos executor. Delivery is best effort. */
 export async function sendMessage(call: Call): Promise<ApiResponse> {
   const { backend, request } = call;
   const { data } = Object(jsonBody(call)) as { data?: unknown };

@@ -10,8 +10,8 @@ export async function taskOf(call: Call): Promise<Task> {
 }
 
 /**
- * Returns the task that owns the containers: the executor's task if an executor runs the requested task,
- * otherwise the task itself. Throws ApiError NotFound.
+ * Returns the task whose containers run the requested task. This is the requested task itself, unless it runs
+ * inside a Mesos executor, in which case it is the executor's task. Throws ApiError NotFound.
  */
 export async function runningTaskOf(call: Call): Promise<Task> {
   const task = await taskOf(call);

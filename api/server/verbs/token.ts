@@ -26,7 +26,9 @@ const defaultSeconds = 3600;
 const minSeconds = 600;
 const maxSeconds = 365 * 24 * 3600;
 
-/** Throws ApiError NotFound, BadRequest or Invalid. */
+/**
+ * Handles a TokenRequest by issuing a service account token. Throws ApiError NotFound, BadRequest or Invalid.
+ */
 export async function createToken(call: Call): Promise<ApiResponse> {
   const body = jsonBody(call);
   const spec = isJsonObject(body) && isJsonObject(body['spec']) ? body['spec'] : {};
@@ -92,7 +94,7 @@ interface TokenSpec {
 }
 
 function readSpec(spec: JsonObject): TokenSpec {
-  // Go clients send null for unset fields.
+  // Treat null as unset, because Go clients send null for fields that they leave unset.
   const seconds = spec['expirationSeconds'] ?? defaultSeconds;
   const { boundObjectRef } = spec;
   const audiences = spec['audiences'] ?? [];

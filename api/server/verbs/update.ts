@@ -81,7 +81,10 @@ export async function patchObject(call: Call): Promise<ApiResponse> {
 /** Updates the managedFields of the object that is about to be stored. */
 export type Track = (call: Call, update: TrackedUpdate) => void;
 
-/** Throws ApiError NotFound, Conflict, Invalid or Forbidden. */
+/**
+ * Updates a stored object with the result of `propose`, after admission and validation. Throws ApiError
+ * NotFound, Conflict, Invalid or Forbidden.
+ */
 export function changeObject(call: Call, propose: Proposal, track: Track = trackUpdate): Promise<Changed> {
   const { backend, served, query } = call;
   const { dryRun } = writeParameters(query);
@@ -118,7 +121,8 @@ export function requireVisibleToNode(call: Call, old: AnyObject): void {
 
 function proposedOf(call: Call, old: AnyObject, propose: Proposal): AnyObject {
   const { served } = call;
-  // A node reports demand for jobs that it may not read. That request has no body that could probe the job.
+  // Skip the read access check for the `demand` subresource, which nodes call to scale up jobs that they may
+  // not read. That request has no body, so it cannot be used to learn the job's content.
   if (call.path.subresource !== 'demand') requireVisibleToNode(call, old);
   const proposed = propose(draftOf(old));
   const { uid, resourceVersion } = proposed.metadata;

@@ -12,9 +12,12 @@ import type { CachedObject } from '../objects/cached-object.ts';
 export interface KindEvent {
   type: 'ADDED' | 'MODIFIED' | 'DELETED';
   revision: Revision;
-  /** The object after the event; for DELETED its last state at the deletion's revision. */
+  /**
+   * The object after the event. For DELETED, this is the object's last state, with the resourceVersion of the
+   * deletion.
+   */
   object: CachedObject;
-  /** The object before the event; absent for ADDED. */
+  /** The object before the event, or undefined for ADDED. */
   previous: CachedObject | undefined;
 }
 
@@ -41,7 +44,10 @@ export class KindCache {
   #ringStart = 0;
   #ringBytes = 0;
   readonly #listeners = new Set<KindListener>();
-  /** Cached results of `fact`, cleared on every change. */
+  /**
+   * The values that `fact` has computed from all objects of this kind. They are discarded whenever an object
+   * changes.
+   */
   #facts: Map<Reader<unknown>, unknown> | undefined;
   #changes = 0;
   /** Events at or before this revision may be missing from the ring buffer. */
@@ -150,7 +156,7 @@ export class KindCache {
     this.#publish({ type: 'DELETED', revision, object, previous });
   }
 
-  /** Replaces the cache's contents with the state at `revision`, and tells listeners to start over. */
+  /** Replaces the cache's contents with the state at `revision`, and calls `onReset` on every listener. */
   reset(objects: readonly CachedObject[], revision: Revision): void {
     this.#objects.clear();
     this.#keys = new SortedMap();
@@ -161,7 +167,8 @@ export class KindCache {
     [this.#ring, this.#ringStart, this.#ringBytes] = [[], 0, 0];
     this.oldestRevision = revision;
     this.#facts = undefined;
-    // Count a change that is not in the ring, so that `keysChangedAfter` forces a full scan.
+    // Increment the change counter without adding an event to the ring buffer. `keysChangedAfter` then
+    // returns undefined, and its callers rescan all objects.
     this.#changes++;
     for (const listener of this.#listeners) listener.onReset();
   }

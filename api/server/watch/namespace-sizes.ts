@@ -19,7 +19,10 @@ export class NamespaceSizes {
     return this.#events.get(namespace) ?? 0;
   }
 
-  /** Counts the objects of a kind from now on. Its cache must still be empty. */
+  /**
+   * Starts adding the sizes of a kind's objects to the namespace totals. Call it while the kind's cache is
+   * still empty.
+   */
   follow(id: string, cache: KindCache): void {
     const sizes = id === eventKind ? this.#events : this.#objects;
     cache.subscribe({
@@ -31,7 +34,10 @@ export class NamespaceSizes {
     });
   }
 
-  /** Call before the caches of all kinds are reset. */
+  /**
+   * Resets all namespace totals to zero. Call it before the watch cache is refilled, which counts every
+   * object again.
+   */
   clear(): void {
     this.#objects.clear();
     this.#events.clear();

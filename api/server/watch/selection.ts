@@ -9,7 +9,10 @@ export interface Selection {
   namespace: string | undefined;
   labels: readonly Requirement[];
   fields: readonly FieldRequirement[];
-  /** Requirements that `selects` leaves to `selectsConverted`, because a webhook has to convert the object first. */
+  /**
+   * The field selector requirements that can be checked only after a conversion webhook has converted the
+   * object. `selects` skips them and `selectsConverted` checks them.
+   */
   convertedFields: readonly FieldRequirement[];
   /** A string that identifies the selection. Watchers with the same string share event batches. */
   text: string;

@@ -8,8 +8,8 @@ import { type Selection, selects } from './selection.ts';
 
 interface Remembered {
   /**
-   * The kind that the result was computed for. Another version, view or definition may have different
-   * selectable fields.
+   * The kind for which the result was computed. The result is not valid for another API version, a derived
+   * kind (Pod from Task) or an updated CRD, because their selectable fields may differ.
    */
   kind: Selection['kind'];
   /** The cache's change counter when `keys` was computed. */

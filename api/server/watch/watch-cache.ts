@@ -176,9 +176,9 @@ export class WatchCache {
   }
 
   /**
-   * Returns whether a client's resourceVersion comes from before a restore. That is the case if it is higher
-   * than the revision of the last full list, but the client has held it (for `heldMs`) since before that
-   * list.
+   * Returns whether a client's resourceVersion was issued before the store was restored. A revision above
+   * that of the cache's last full list must have been issued after the list. If the client has held it (for
+   * `heldMs`) since before the list, it therefore predates a restore.
    */
   isOfAnotherHistory(revision: Revision, heldMs: number): boolean {
     return revision > this.#fillRevision && heldMs > this.#clock.monotonicMs() - this.#fillMs;
@@ -188,7 +188,10 @@ export class WatchCache {
     return this.#allocations.get(node);
   }
 
-  /** Waits until the cache has everything that was acknowledged before this call; resolves with its revision. */
+  /**
+   * Waits until the cache includes every write that the store acknowledged before this call. Resolves with
+   * the cache's revision.
+   */
   async waitUntilCurrent(): Promise<Revision> {
     const revision = await this.#currentRevision();
     if (this.#revision < revision) {
@@ -198,7 +201,7 @@ export class WatchCache {
     return this.#revision;
   }
 
-  /** Throws ApiError Timeout when the cache has not reached `revision` in time. */
+  /** Waits until the cache has reached `revision`. Rejects with ApiError Timeout if that takes too long. */
   waitFor(revision: Revision): Promise<void> {
     if (this.#revision >= revision) return Promise.resolve();
     return new Promise((resolve, reject) => {
@@ -303,7 +306,10 @@ export class WatchCache {
     return revision;
   }
 
-  /** Visits every key, page by page, at one revision. */
+  /**
+   * Calls `visit` for every store key under /registry, reading all pages at the same revision. Returns that
+   * revision.
+   */
   async #listAll(visit: (kv: KeyValue) => void): Promise<Revision> {
     let page = await this.#store.list(registryPrefix, { limit: listPage });
     const { revision } = page;
@@ -373,7 +379,10 @@ export class WatchCache {
     }
   }
 
-  /** Compares the cache with the store, in the background; a difference is a bug of the store or of this file. */
+  /**
+   * Compares the cache with the store in the background. Any difference indicates a bug in the store or in
+   * the watch cache.
+   */
   async #audit(signal: AbortSignal): Promise<void> {
     if (!this.synced || this.isRestoring) return;
     const cached = new Map<string, Revision>();

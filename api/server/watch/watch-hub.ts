@@ -157,8 +157,8 @@ export class WatchHub implements KindListener {
   }
 
   /**
-   * Sets the next flush time from the duration of this flush. The socket writes finish before setImmediate
-   * callbacks run, so the callback can measure them.
+   * Schedules the next flush of watch events, waiting longer if this flush was slow. The duration is measured
+   * in a setImmediate callback, which runs after the socket writes have finished.
    */
   #paceNext(group: Group): void {
     const startMs = this.#clock.monotonicMs();

@@ -12,8 +12,8 @@ import { WatchHub } from './watch-hub.ts';
 const bookmarkIntervalMs = 10_000;
 
 /**
- * Returns the key of a kind's hub. Each version and view has its own hub, because its events are serialized
- * differently.
+ * Returns the key of the WatchHub for a kind. Each API version, and each kind derived from another (Pod from
+ * Task), has its own hub, because its events are serialized differently.
  */
 function hubId({ group, plural, version }: AnyKind): string {
   return `${kindId({ group, plural })}/${version}`;

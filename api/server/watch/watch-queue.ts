@@ -17,7 +17,10 @@ export class WatchQueue implements AsyncIterable<Buffer> {
   readonly #initial: Iterable<Buffer>;
   readonly #endListeners: (() => void)[] = [];
 
-  /** `initial` is sent first, and is consumed lazily as the client reads. */
+  /**
+   * `initial` holds the serialized events to send before any live events. It is consumed lazily as the client
+   * reads.
+   */
   constructor(initial: Iterable<Buffer>) {
     this.#initial = initial;
   }

@@ -55,7 +55,10 @@ export class AllocationRecords {
    */
   plan(_node: string, _write: AllocationWrite): void {}
 
-  /** A transaction of this server has put (or deleted) the record. */
+  /**
+   * Remembers that this server has written or deleted a node's allocation record, so that later writes need
+   * not wait for the watch cache.
+   */
   wrote(
     node: string,
     operation: { type: 'put'; value: Buffer } | { type: 'delete' } | undefined,

@@ -1,7 +1,8 @@
 /**
- * Tracks the resources allocated on each node in one internal record, `/registry/allocations/<node>`.
- * Binding, terminating or deleting a task updates the record in the same transaction. At every revision it
- * therefore lists exactly the bound tasks that have not terminated (guarantees R6 and R8).
+ * Tracks the resources allocated on each node in one internal store record, `/registry/allocations/<node>`.
+ * Binding, terminating or deleting a task updates this allocation record in the same transaction. It
+ * therefore always lists exactly the bound tasks that have not terminated. This ensures that a node's
+ * capacity is never exceeded, and that a task's resources are not reused before the task has stopped.
  */
 
 import { requestsOutsideUnit, reservationOf } from '../../kinds/reservations/reservation-units.ts';
@@ -28,7 +29,7 @@ export interface Allocation {
   volumes?: Record<string, number>;
 }
 
-/** The record as the store holds it. */
+/** A node's allocation record in its serialized form, with the store revision of its last write. */
 export type AllocationRecord = Pick<KeyValue, 'value' | 'modRevision'>;
 
 /** An updated allocation record that has not been committed yet. */
@@ -40,8 +41,8 @@ export interface PlannedRecord {
 
 export interface TaskAllocation {
   /**
-   * The resource requests: CPU in millicores, everything else in whole units. Every task also requests one of
-   * `pods`.
+   * The task's resource requests: CPU in millicores, everything else in whole units. They always include
+   * `pods: 1`, which counts toward the node's pod limit.
    */
   requests: ResourceAmounts;
   /** Whether the task runs on reclaimed CPU and memory, which other tasks have reserved but are not using. */
@@ -52,9 +53,12 @@ export interface TaskAllocation {
   devices?: DeviceShares;
   /** The PersistentVolumeClaims that the task mounts, as `namespace/name`. */
   claims?: string[];
-  /** For a reservation unit (a placeholder task that holds capacity), its reservation as `namespace/name`. */
+  /** If the task is the placeholder task of a Reservation, the `namespace/name` of that Reservation. */
   reservation?: string;
-  /** The key of the reservation unit whose capacity this task uses. */
+  /**
+   * If the task runs on reserved capacity, the `namespace/name` of the Reservation's placeholder task that
+   * holds this capacity.
+   */
   unit?: string;
 }
 
@@ -87,8 +91,9 @@ export function readAllocation(record: AllocationRecord | PlannedRecord | undefi
 
 function writtenAllocation({ tasks, ...rest }: Allocation): WrittenAllocation {
   /**
-   * Groups keyed by both object identity and JSON text. Decoded tasks share one object, whereas new tasks may
-   * only be equal by value.
+   * The groups of tasks that have equal allocations. Each group is indexed by the allocation object, which is
+   * fast for decoded tasks that share one object, and by its JSON text, which finds new tasks with an equal
+   * value.
    */
   const groups = new Map<TaskAllocation | string, Alike>();
   for (const [key, held] of Object.entries(tasks)) {
@@ -114,8 +119,8 @@ export function taskAllocation(task: Task): TaskAllocation {
 }
 
 /**
- * Returns the node resources that a task consumes, named as in roomOf. For a task in a reservation unit,
- * excludes what the unit provides.
+ * Returns the resources that a task takes from its node's capacity, keyed by resource name. For a task that
+ * runs on reserved capacity, the resources that the Reservation provides are excluded.
  */
 export function takenBy({
   requests,
@@ -134,7 +139,8 @@ export function sumOf({ tasks, volumes = {} }: Allocation): ResourceAmounts {
   for (const task of Object.values(tasks)) {
     if (task.unit === undefined) addAmounts(sum, takenBy(task));
     else if (Object.hasOwn(tasks, task.unit)) insiders.push(task);
-    // The task's reservation unit was deleted, so its requests count directly against the node.
+    // The Reservation placeholder whose capacity this task used has been deleted, so the task's requests
+    // count directly against the node.
     else addAmounts(sum, task.requests);
   }
   if (insiders.length > 0) addTasksInUnits(sum, tasks, insiders);
@@ -145,7 +151,7 @@ export function sumOf({ tasks, volumes = {} }: Allocation): ResourceAmounts {
 export interface NodeSpace {
   allocation: Allocation;
   used: ResourceAmounts;
-  /** The node's total capacity, as returned by roomOf. */
+  /** The node's total capacity for tasks, keyed by resource name. */
   room: ResourceAmounts;
   /** The names of the node's devices. */
   devices: readonly string[];

@@ -18,7 +18,7 @@ import type { Allocation } from './allocation.ts';
 
 /**
  * Returns the task with each `hostPort: 0` replaced by a free port, or undefined if the node has none left.
- * `apart` salts the choice, for nodes that must not pick the same ports as other nodes.
+ * `apart` is an extra input to the choice of port, so that nodes that share a machine choose different ports.
  */
 export function withAllocatedPorts(task: Task, { tasks }: Allocation, apart?: string): Task | undefined {
   const { containers, initContainers = [] } = task.spec;

@@ -37,7 +37,10 @@ function jobOf(cache: WatchCache, key: string): string | undefined {
   return job === undefined ? undefined : `${namespace}/${job}`;
 }
 
-/** A cheap byte search that rules out most jobs without parsing them. */
+/**
+ * Returns whether the job may have a disruption budget. Searches the serialized JSON for the field name, to
+ * rule out most jobs without parsing them.
+ */
 function setsBudget(job: CachedObject | undefined): boolean {
   return job?.bytes.includes('"disruption"') ?? false;
 }

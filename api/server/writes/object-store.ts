@@ -232,7 +232,8 @@ export class ObjectStore {
   }
 
   async #change(kind: AnyKind, key: string, decide: Decision, options: ChangeOptions): Promise<Changed> {
-    // A dry run writes nothing that could show the cached object to be stale.
+    // For a dry run, read the object from the store instead of the cache. A real write detects a stale cached
+    // object through its revision check, but a dry run writes nothing.
     const cached = options.dryRun ? undefined : this.#cache.kind(kind).get(key);
     const quick = cached && proposeOnCached(kind, cached, decide);
     let result: Changed | Undecided = quick
@@ -385,8 +386,9 @@ export class ObjectStore {
   }
 
   /**
-   * Returns the CRD of a custom kind, which the create transaction must compare. Otherwise an object could be
-   * created after the CRD's deletion has removed the others.
+   * Returns the CRD of a custom kind, so that the create transaction can check that the CRD is unchanged.
+   * Without that check, a custom resource could be created after its CRD's deletion has cleaned up all the
+   * others.
    */
   #openDefinition(kind: AnyKind): CachedObject | undefined {
     if (kind.storageVersion === undefined || kind.earlierVersions) return undefined;

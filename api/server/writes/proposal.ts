@@ -8,8 +8,8 @@ import type { CachedObject } from '../objects/cached-object.ts';
 import { encodeObject, sameJson, withRevision } from '../objects/object-bytes.ts';
 
 /**
- * The outcome of a Decision: store a new object, or remove it. `old` is the already parsed current object,
- * passed along to avoid parsing it again.
+ * A change to one object: either store a new version of it, or remove it. `old` is the current object,
+ * included so that it does not have to be parsed again.
  */
 export type Change = { type: 'put'; object: AnyObject; old?: AnyObject } | { type: 'remove' };
 
@@ -36,8 +36,8 @@ export function propose(kind: AnyKind, current: CachedObject, decide: Decision):
 }
 
 /**
- * Computes a proposal from a cached object. Returns undefined for an error or a no-op, because the cache may
- * be stale and only a write would detect that.
+ * Computes a proposed write from a cached object. Returns undefined if that fails or changes nothing. Either
+ * result may be caused by a stale cache, so the caller must then retry with the object from the store.
  */
 export function proposeOnCached(...details: Parameters<typeof propose>): Proposal | undefined {
   try {

@@ -101,7 +101,7 @@ export class QuotaGuard {
       for (const quota of this.#quotasOf(namespace)) this.#check(quota, change, old);
   }
 
-  /** Returns the namespaces that have quotas and to which the object is charged. */
+  /** Returns the namespaces whose ResourceQuotas the new object counts against. */
   #limitedNamespaces({ kind, object }: Addition): string[] {
     return [chargedNamespaceOf(kind, object), object.metadata.namespace].filter(
       (namespace): namespace is string => namespace !== undefined && this.#quotasOf(namespace).length > 0,

@@ -54,7 +54,8 @@ export class QuotaUsage {
     const ends = this.#kindsOf(parsed).map((kind) => {
       // Create this function once per quota, because each object caches its result by function identity.
       const usage = (object: AnyObject): ResourceAmounts => usageIn(parsed, kind, object);
-      // The Services of the namespace's Gateways are in kube-system.
+      // Also count Services in kube-system, because the Services that expose a namespace's Gateways are
+      // created there but count against that namespace's quota.
       const namespaces = new Set([
         namespace,
         ...(kindId(kind) === kindId(names.Service) ? [systemNamespace] : []),

@@ -1,8 +1,8 @@
 /**
- * Accounts for reservation units in an allocation record. A unit is a placeholder task that holds capacity
- * and runs nothing. Tasks bound into a unit use its capacity instead of the node's for as long as the unit
- * exists. Capacity moves between unit and task in the write that binds or terminates the task, so no other
- * task can take it in between.
+ * Accounts for Reservations in a node's resource allocation. A Reservation holds capacity through placeholder
+ * tasks, called units, which run nothing. A task that is bound into a unit uses the unit's capacity instead
+ * of the node's for as long as the unit exists. Capacity moves between the unit and the task in the same
+ * write that binds or terminates the task, so no other task can take it in between.
  */
 import {
   chooseUnit,
@@ -25,8 +25,9 @@ interface Held {
 type Tasks = Readonly<Record<string, Held>>;
 
 /**
- * Adds to `sum` the node resources used by tasks in reservation units: their pod slots, and any requests that
- * exceed their unit.
+ * Adds to `sum` the node resources used by tasks that run on reserved capacity. Each such task counts toward
+ * the node's pod limit, and any requests beyond the size of the Reservation's placeholder task count against
+ * the node.
  */
 export function addTasksInUnits(sum: ResourceAmounts, tasks: Tasks, insiders: readonly Held[]): void {
   for (const { requests } of insiders) addAmounts(sum, requestsOutsideUnit(requests));
@@ -41,8 +42,8 @@ export function unitCapacityOf(tasks: Tasks, key: string): UnitCapacity {
 }
 
 /**
- * Returns the key of the reservation unit that the task should use on this node. The task must fit in the
- * unit, unless it is annotated to accept a partial fit.
+ * Returns the key of the Reservation placeholder task on this node whose capacity the task should use. The
+ * task must fit in the placeholder's free capacity, unless it has the annotation that accepts a partial fit.
  */
 export function unitFor(task: Task, tasks: Tasks, requests: ResourceAmounts): string | undefined {
   const reservation = reservationFor(task);
@@ -53,7 +54,10 @@ export function unitFor(task: Task, tasks: Tasks, requests: ResourceAmounts): st
   return (chooseUnit(rooms, requests) ?? (acceptsPartialFit ? rooms[0] : undefined))?.key;
 }
 
-/** Returns the additional node resources that a task consumes when it is bound into the unit. */
+/**
+ * Returns the additional node resources that a task consumes when it runs on the capacity of a Reservation's
+ * placeholder task.
+ */
 export function takenWithUnit(tasks: Tasks, key: string, requests: ResourceAmounts): ResourceAmounts {
   const before = unitCapacityOf(tasks, key);
   const inside = { ...before.inside };

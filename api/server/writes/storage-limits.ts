@@ -47,11 +47,17 @@ export interface SizedWrite {
 
 /** The size limits for special cases, as multiples of the namespace's limit. */
 const allowances = {
-  /** Events count separately, so that a failing job cannot block the change that repairs it. */
+  /**
+   * Events have their own size limit, so that the Events of a failing job cannot fill the namespace and block
+   * the update that fixes the job.
+   */
   events: 0.25,
   /** Controllers may exceed the limit, so that they can replace failed tasks in a full namespace. */
   controllers: 1.25,
-  /** Small updates may exceed even the controllers' limit, so that users can still scale down. */
+  /**
+   * Small updates have the highest size limit, so that users can still scale down a job after controllers
+   * have filled the namespace.
+   */
   smallUpdates: 1.5,
 };
 const smallUpdateBytes = 1024;
@@ -59,8 +65,8 @@ const smallUpdateBytes = 1024;
 /** The write burst that a namespace is allowed, in seconds at the sustained rate. */
 const burstSeconds = 300;
 /**
- * A larger burst for updates that do not grow an object. They are not exempt, because each stores a whole new
- * revision.
+ * The write burst, in seconds at the sustained rate, that is allowed for updates that do not grow an object.
+ * These updates are still rate limited, because each one stores a full new copy of the object.
  */
 const shrinkingBurstSeconds = 360;
 
@@ -72,8 +78,8 @@ export class StorageLimits {
   readonly #grants: Pick<Grants, 'of'>;
   readonly #clock: Clock;
   /**
-   * For each namespace, the monotonic time at which its writes so far would have finished at the sustained
-   * rate.
+   * The state of each namespace's write rate limiter: the monotonic time at which all of its past writes will
+   * be paid off at the sustained rate.
    */
   readonly #busyUntilMs = new Map<string, number>();
   #sweptMs = 0;
@@ -98,7 +104,10 @@ export class StorageLimits {
     return annotated ?? (isOwn ? Number.POSITIVE_INFINITY : this.settings.namespaceBytes);
   }
 
-  /** Throws ApiError Forbidden when the namespace is full, TooManyRequests when it writes too fast. */
+  /**
+   * Checks a write against its namespace's limits. Throws ApiError Forbidden if the size limit would be
+   * exceeded, or TooManyRequests if the write rate limit is exceeded.
+   */
   check(write: SizedWrite): void {
     const { user, kind, current } = write;
     if (!kind.namespaced || isAdmin(user)) return;
@@ -117,8 +126,9 @@ export class StorageLimits {
     const { namespace = '' } = splitKey(key);
     const nowMs = this.#clock.monotonicMs();
     const fromMs = Math.max(nowMs, this.#busyUntilMs.get(namespace) ?? 0);
-    // Cap the accumulated debt. Cluster admins by role are charged but never rejected, and their writes must
-    // not block tenants for long.
+    // Stop counting writes once the namespace has used up its whole burst. Writes by users with a
+    // cluster-admin role are counted but never rejected, so without this cap they could block the namespace's
+    // other users for a long time.
     if (fromMs - nowMs > shrinkingBurstSeconds * 1000) return;
     this.#busyUntilMs.set(namespace, fromMs + (bytes / this.settings.writeBytesPerSecond) * 1000);
     if (nowMs - this.#sweptMs < burstSeconds * 1000) return;

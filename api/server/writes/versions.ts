@@ -69,7 +69,8 @@ export interface HistoryRecord {
   user: string;
   manager?: string;
   /**
-   * The labels and annotations right after the change. They may change later without creating a new version.
+   * The object's labels and annotations immediately after this change. Its current ones may differ, because
+   * changing only labels or annotations adds no history entry.
    */
   labels?: Readonly<Record<string, string>>;
   annotations?: Readonly<Record<string, string>>;
@@ -102,8 +103,8 @@ export function versionOperation(
   const object = next ?? before;
   if (before && whyUnreadable(before) !== undefined) return undefined;
   if (kind.plural === names.Secret.plural && revocable.has(object?.['type'])) return undefined;
-  // Skip objects that have a controller, which can recreate them, and changes that do not count as a new
-  // version.
+  // Record no history for an object that is owned by a controller, because the controller can recreate it, or
+  // for a change to only the status, labels or annotations.
   if (!object || controllerOf(object) || (before && next && !isOtherVersion(before, next))) return undefined;
   const { namespace, name, uid } = object.metadata;
   const prefix = versionsKey(kind, namespace === undefined ? name : `${namespace}/${name}`);

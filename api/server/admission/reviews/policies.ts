@@ -55,8 +55,8 @@ export interface BoundPolicy {
 }
 
 /**
- * Returns the bound policies that may match the request, judging by its attributes alone and not yet by its
- * objects.
+ * Returns the admission policies, with their bindings, whose resource rules match the request. Label
+ * selectors and match conditions are evaluated later.
  */
 export function policiesFor(cache: WatchCache, subject: Subject): BoundPolicy[] {
   const bindings = cache.kind(names.ValidatingAdmissionPolicyBinding).fact(bindingsIn);
@@ -84,8 +84,9 @@ const everything: NonNullable<MatchResources['resourceRules']>[number] = {
 };
 
 /**
- * Converts `matchResources` to a matcher. Without resource rules it matches everything, so such a binding
- * covers all that its policy matches.
+ * Converts the `matchResources` of a policy or binding to a matcher. If there are no resource rules, the
+ * matcher accepts every resource, so a binding without rules applies to every request that its policy
+ * matches.
  */
 function matcherOf(match: MatchResources | undefined): Matcher {
   const { resourceRules = [], ...rest }: Partial<MatchResources> = match ?? {};

@@ -27,8 +27,9 @@ export interface Matcher {
 }
 
 /**
- * Returns the representation (API version or view, such as Pod for a task) in which the webhook or policy
- * receives the request, or undefined if it does not match.
+ * Returns the kind and API version in which the webhook or policy receives the request's object, or undefined
+ * if it does not match the request. For example, a webhook for pods receives a Gantry Task converted to a
+ * Pod.
  */
 export function matchingForm(matcher: Matcher, subject: Subject, objects: Objects): Form | undefined {
   const form = formFor(matcher, subject);
@@ -53,8 +54,8 @@ function formFor({ rules = [], excludeResourceRules = [], matchPolicy }: Matcher
   if (excludeResourceRules.some((rule) => subject.forms.some((form) => covers(form)(rule)))) return undefined;
   if (rules.some(covers(own))) return own;
   return subject.forms.find((form) => {
-    // `matchPolicy: Exact` excludes only other versions of the same resource. A view, such as pods for tasks,
-    // is a different resource and always matches.
+    // `matchPolicy: Exact` only prevents matching another API version of the same resource. A different
+    // resource that exposes the same objects, such as pods for Gantry tasks, matches under either policy.
     const isVersion =
       form.resource.group === own.resource.group && form.resource.resource === own.resource.resource;
     return (matchPolicy === 'Equivalent' || !isVersion) && rules.some(covers(form));

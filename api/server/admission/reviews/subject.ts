@@ -1,7 +1,8 @@
 /**
- * The input to admission webhooks and policies: a request, and every representation (`Form`) of its objects.
- * Each API version of a kind is a form, and so is each view of it. For example, Pod is a view of Task, so a
- * webhook for pods is called for every task.
+ * The input to admission webhooks and policies: a request, and every representation (`Form`) in which its
+ * objects can be sent. There is one form per API version of the kind, and one per kind that is served by
+ * converting it. For example, Pods are served by converting Tasks, so a webhook for pods is called for every
+ * task.
  */
 
 import type { Operation } from '../../../kinds/admission/request-rules.ts';
@@ -36,14 +37,14 @@ export interface Form {
   kind: GroupVersionKind;
   resource: GroupVersionResource;
   /**
-   * Converts the objects to this API version with the kind's conversion webhook. The result is then passed to
-   * `show`.
+   * Converts the objects to this representation's API version by calling the CRD's conversion webhook. Runs
+   * before `show`.
    */
   convert?(objects: Objects): Promise<Objects>;
   show(object: AnyObject): AnyObject;
   /**
-   * Converts an object that a webhook mutated in this form back to the form of the request. `shown` is the
-   * object before the mutation.
+   * Converts an object that a mutating webhook returned back to the kind and API version of the original
+   * request. `shown` is the object that was sent to the webhook.
    */
   take(changed: AnyObject, shown: AnyObject): AnyObject | Promise<AnyObject>;
 }
@@ -57,7 +58,7 @@ export interface Subject {
   namespace: string | undefined;
   options: object | null;
   dryRun: boolean;
-  /** Whether the request has no object that a webhook could mutate. */
+  /** Whether the request lacks an object that a mutating webhook could change. */
   isFixed: boolean;
 }
 
@@ -81,8 +82,8 @@ export function formsOf(call: Call, part: GroupVersionKind | undefined): Subject
 const identityForm: Pick<Form, 'show' | 'take'> = { show: (object) => object, take: (changed) => changed };
 
 /**
- * Returns the kind of a subresource's body under another version or view. For example, `TaskExecOptions`
- * becomes `PodExecOptions` for pods, while Eviction is the same everywhere.
+ * Returns the kind that a subresource's request body has when the request is presented as one for the kind
+ * `other`. For example, `TaskExecOptions` becomes `PodExecOptions` for pods, while Eviction never changes.
  */
 function partKind(part: GroupVersionKind, own: AnyKind, other: AnyKind): GroupVersionKind {
   if (part.group !== own.group || !part.kind.startsWith(own.kind)) return part;
@@ -122,8 +123,8 @@ function viewForm({ served: { kind: own }, verb }: Call, served: ServedKind): Pi
     show: (object) => shownAs(other, stored(object)),
     take(changed, before) {
       if (!other.view) return shownAs(own, changed);
-      // Validate the object in the webhook's form now, because fields that the request's own form lacks are
-      // not validated later.
+      // Validate the mutated object before converting it back to the request's kind. The webhook may have set
+      // fields that only its own kind has, and later validation would not check those.
       if (verb === 'create') validateObject(served, changed);
       return shownAs(own, other.view.store(changed, stored(before)));
     },
