@@ -5,6 +5,7 @@
  * differently from other implementations could hide an entry from that check, so they are rejected.
  */
 import { Readable } from 'node:stream';
+import { finished } from 'node:stream/promises';
 import { type Extract, extract, type Header } from 'tar-stream';
 import { messageOf } from '../errors.ts';
 import { type ArchiveEntry, ArchiveError } from './entry.ts';
@@ -53,15 +54,30 @@ export async function* readTar(source: AsyncIterable<Buffer>): AsyncGenerator<Ar
       };
       stream.resume();
     }
-    if (received % blockBytes !== 0) throw truncated();
+    if (received % blockBytes !== 0 && !isPastEnd(parser)) throw truncated();
   } catch (error) {
     if (input.errored || error instanceof ArchiveError) throw error;
+    if (isPastEnd(parser)) {
+      // Like tar, ignore what follows the archive. Read it anyway, because the source may still fail.
+      await finished(input.unpipe().resume());
+      return;
+    }
     if (!input.readableEnded || messageOf(error) !== 'Unexpected end of data') throw broken(messageOf(error));
     // Some image builders omit the padding after the last file.
     if (received !== lastBodyEnd) throw truncated();
   } finally {
     input.destroy();
   }
+}
+
+/**
+ * Returns whether the last block that the parser accepted was an end-of-archive marker (all zeros). tar-stream
+ * keeps parsing after the marker, and has no public way to tell.
+ */
+function isPastEnd(parser: Extract): boolean {
+  const { _header: header, _offset: offset = 0 } = parser as { _header?: Header | null; _offset?: number };
+  // Zeros that are not at a block boundary are no marker: the parser has lost its position (see `checkHeader`).
+  return header === null && offset > 0 && offset % blockBytes === 0;
 }
 
 function checkHeader({ name, linkname, type, size }: Header, offset: number, parser: Extract): void {
