@@ -44,8 +44,8 @@ export interface MesosServiceOptions {
 }
 
 /**
- * Twice as long as for other components, because a busy master that loses its lease disconnects every
- * scheduler.
+ * The leader election timeouts. They are twice as long as those of other components, because a busy master
+ * that loses its lease disconnects every scheduler.
  */
 const leaseTimes = { leaseDurationMs: 30_000, renewDeadlineMs: 20_000 };
 
@@ -121,7 +121,11 @@ export class MesosService {
     return this.#redirectToLeader(request.path);
   }
 
-  /** Returns the Lease annotations. A getter re-evaluates the delivered resourceVersion on every renewal. */
+  /**
+   * Returns the annotations for the leader election Lease: the master's address, and the Task resourceVersion
+   * up to which status updates were delivered. The latter is a getter, so each Lease renewal writes the
+   * current value.
+   */
   #leaseAnnotations(address: string): Record<string, string> {
     const toldUntil = (): string =>
       this.#master?.toldUntil ?? this.#election.leaderAnnotations[deliveredVersionAnnotation] ?? '';
@@ -140,8 +144,9 @@ export class MesosService {
   }
 
   /**
-   * The address of a leader that can serve requests. If the Lease has this replica's address but no master
-   * runs here, the holder is either still starting or a dead predecessor.
+   * The address of the leader, or undefined if no leader can serve requests. That includes a Lease with this
+   * replica's own address while no master runs here: either this replica is still starting, or a dead process
+   * at the same address holds the Lease.
    */
   get #leaderAddress(): string | undefined {
     const { hostname, port } = this.#options.address;

@@ -83,7 +83,10 @@ function needOf(task: Task): Need {
   return need;
 }
 
-/** Returns the reservation units (placeholder tasks that hold capacity) among these tasks, by key. */
+/**
+ * Returns the placeholder tasks among `tasks`, keyed by `namespace/name`. A placeholder task holds capacity
+ * on a node for a Reservation.
+ */
 function unitsOf(tasks: readonly Task[]): Map<string, UnitCapacity> {
   const units = new Map<string, UnitCapacity>();
   for (const task of tasks)
@@ -92,7 +95,7 @@ function unitsOf(tasks: readonly Task[]): Map<string, UnitCapacity> {
   return units;
 }
 
-/** Returns the key of the reservation unit that the task runs in. */
+/** Returns the `namespace/name` of the Reservation placeholder task whose capacity this task uses. */
 function unitKey({ metadata, spec }: Task): string {
   return `${metadata.namespace}/${spec.unit}`;
 }

@@ -24,7 +24,10 @@ export interface UnschedulableTask {
 export interface Displacement {
   queued: QueuedTask;
   preemption: Preemption;
-  /** The job of the gang that the preemption is for. It applies to all members or to none. */
+  /**
+   * The job of the gang that the preemption is for. The preemptions for a gang are carried out for all of its
+   * members or for none.
+   */
   gang?: string;
 }
 

@@ -93,7 +93,8 @@ export class ClusterState {
       isCommitted = act();
     } finally {
       if (!isCommitted) {
-        // Undo steps record further undo steps and events, which are discarded.
+        // Running an undo step can itself record undo steps and events. Those are discarded with the
+        // transaction.
         for (const undo of attempt.undo.splice(0).reverse()) undo();
         this.#table.reliefs = reliefs;
       }
@@ -161,8 +162,8 @@ export class ClusterState {
   }
 
   /**
-   * Writes pending gang and budget changes to the change log, so that cached preemption victims are
-   * recomputed.
+   * Logs a change for the nodes of every job whose gang or disruption budget has changed, so that the
+   * preemption victims cached for those nodes are recomputed.
    */
   settleJobs(): void {
     this.#table.settleJobs();
@@ -355,8 +356,9 @@ export class ClusterState {
   }
 
   /**
-   * Recomputes what evicting each task of a reservation unit would free. Evicting the unit frees only its
-   * unused part, and evicting a task inside it frees only what the task uses outside the unit.
+   * Recomputes the resources that evicting a Reservation's placeholder task, or a task that uses its
+   * capacity, would free. Evicting the placeholder frees only its unused capacity. Evicting a task that uses
+   * the placeholder frees only what that task uses beyond the reserved capacity.
    */
   #settleUnit(slot: number, { footprint: { unitUse } }: PlacedTask): void {
     if (!unitUse) return;

@@ -48,13 +48,19 @@ interface Choice {
   amounts: ResourceAmounts;
 }
 
-/** The resources to offer, and whether only roles below their guarantee are eligible. */
+/**
+ * A query for the next framework to make an offer to. `amounts` are the resources to offer. If `isGuaranteed`
+ * is set, only roles that use less than their guaranteed quota are eligible.
+ */
 interface OfferQuery {
   amounts: ResourceAmounts;
   isGuaranteed: boolean;
 }
 
-/** Creates the offers for one cycle and records each in the view of its node and its framework. */
+/**
+ * Creates the offers for one allocation cycle, and records each offer as outstanding on its node and its
+ * framework.
+ */
 export function allocate(view: AllocationView): OfferedResources[] {
   return new Allocation(view).run();
 }
@@ -64,7 +70,7 @@ class Allocation {
   readonly #tree: ShareTree<Candidate>;
   /** Resource usage by queue, including outstanding offers. */
   readonly #used = new Map<string, ResourceAmounts>();
-  /** The queues that are below their guarantee. */
+  /** The queues that use less than their guaranteed quota. */
   readonly #short = new Set<string>();
   readonly #offers: OfferedResources[] = [];
 
@@ -135,7 +141,7 @@ class Allocation {
     this.#tree.add(seat, view.roles.has(role) && !view.suppressed.has(role));
   }
 
-  /** Returns whether the role is below its guarantee. */
+  /** Returns whether the role's queue uses less than its guaranteed quota. */
   #isShort(role: string): boolean {
     const queue = this.#view.queues.get(role);
     return queue !== undefined && isBelowGuarantee(queue, this.#used.get(role)!);
@@ -198,8 +204,8 @@ class Allocation {
   }
 
   /**
-   * Returns the cached result that no framework wants these resources, if it has not expired. The caller must
-   * still check for demand changes since it was cached.
+   * Returns the node's cached finding that no framework wants these resources, or undefined if it has
+   * expired. The caller must still check whether any framework's demand has changed since then.
    */
   #unwantedOf({ unwanted }: NodeView, amounts: ResourceAmounts): Unwanted | undefined {
     const holds = unwanted && unwanted.untilMs > this.#view.nowMs && covers(unwanted.amounts, amounts);
@@ -234,8 +240,8 @@ class Allocation {
       return most !== undefined;
     });
     if (!choice && !isGuaranteed) node.unwanted = { amounts, untilMs, news: news.count };
-    // In the guarantee pass, skip frameworks that have repeatedly declined, so that an unused guarantee does
-    // not block other roles.
+    // When serving roles that are below their guaranteed quota, skip frameworks that have repeatedly declined
+    // offers, so that unused quota does not block other roles.
     return isGuaranteed && choiceTurn !== firstRank ? undefined : choice;
   }
 

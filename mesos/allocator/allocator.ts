@@ -134,8 +134,8 @@ export class Allocator {
     if (!free || !this.#frameworks.has(offer.framework)) return;
     const isWhole = covers(free, offer.amounts);
     const left = isWhole ? offer.amounts : smallerAmounts(offer.amounts, free);
-    // Launching on part of an offer does not count as declining the rest, unless the framework set
-    // `refuseSeconds`.
+    // If the framework launched tasks on part of the offer, the rest does not count as declined, unless the
+    // framework set `refuseSeconds`.
     if (refuseSeconds > 0 || isWhole) this.#refusals.add(offer, left, refuseSeconds);
     if (!isWhole) this.#refusals.endRound(offer.node);
   }
@@ -148,7 +148,10 @@ export class Allocator {
     return taken;
   }
 
-  /** Resumes offers to a framework and clears its decline filters. Defaults to all of its roles. */
+  /**
+   * Resumes offers to a framework and clears its decline filters. If no roles are given, this applies to all
+   * of the framework's roles.
+   */
   revive(framework: string, roles?: readonly string[]): void {
     const view = this.#frameworks.get(framework);
     if (view) view.news = this.#demandChanges.add();
@@ -159,8 +162,8 @@ export class Allocator {
   }
 
   /**
-   * Stops new offers to a framework until `revive` is called. Outstanding offers stay valid. Defaults to all
-   * of its roles.
+   * Stops new offers to a framework until `revive` is called. Outstanding offers stay valid. If no roles are
+   * given, this applies to all of the framework's roles.
    */
   suppress(framework: string, roles?: readonly string[]): void {
     const view = this.#frameworks.get(framework);

@@ -10,8 +10,9 @@ import {
 } from './offered-resources.ts';
 
 /**
- * A cached result: until `untilMs`, no framework wants `amounts` (or less) from this node. It does not apply
- * to frameworks whose demand changed after the sequence number `news`.
+ * A cached finding that no framework wants `amounts` (or less) from a node, valid until `untilMs`. `news` is
+ * the sequence number of the latest demand change at the time of caching. Frameworks whose demand changed
+ * later must be checked again.
  */
 export interface Unwanted {
   amounts: ResourceAmounts;
@@ -44,7 +45,8 @@ export class NodeView {
   }
 
   /**
-   * Returns the previous object if the amounts are unchanged, so that decline filters can match by identity.
+   * Returns the object from the previous call if it holds the same amounts, and otherwise `amounts`. Reusing
+   * the object lets decline filters compare amounts by reference.
    */
   asBefore(amounts: ResourceAmounts): ResourceAmounts {
     const isSame = covers(this.#amounts, amounts) && covers(amounts, this.#amounts);
@@ -68,8 +70,8 @@ export class FrameworkView {
   capabilities: ReadonlySet<string> = new Set();
   suppressed = new Set<string>();
   /**
-   * By role: the resources that the framework's tasks use (`used`) and the number of offers made so far
-   * (`made`).
+   * Two maps keyed by role: `used` holds the resources that the framework's tasks use, and `made` holds the
+   * number of offers made to the framework so far.
    */
   readonly used = new Map<string, ResourceAmounts>();
   readonly made = new Map<string, number>();

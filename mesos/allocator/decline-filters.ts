@@ -60,7 +60,8 @@ export class DeclineFilters {
   }
 
   /**
-   * Records an expired offer as two declines, so that other frameworks immediately rank ahead of this one.
+   * Records an expired offer as two declines. Two declines rank a framework after all others for that node,
+   * so other frameworks are offered the resources first.
    */
   addUnanswered(offer: OfferedResources, amounts: ResourceAmounts): void {
     this.add(offer, amounts, 0);
@@ -86,7 +87,10 @@ export class DeclineFilters {
     return untilMs;
   }
 
-  /** Returns the rank of a framework that has no active filter for these resources. */
+  /**
+   * Returns the framework's rank for offers of this node, based on its past declines. Lower ranks are served
+   * first. Only for frameworks that have no active decline filter for these resources.
+   */
   turn(nodes: ByNode, node: string, amounts: ResourceAmounts): OfferRank {
     const refused = nodes.get(node);
     return refused && refused.times > 1 && covers(refused.amounts, amounts) ? refused.cycle : firstRank;

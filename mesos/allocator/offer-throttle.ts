@@ -1,7 +1,7 @@
 /**
- * Throttles frameworks that let offers expire, because they withhold resources from other frameworks. For a
- * limited time such a framework may hold only half as many offers as it held then. Each further timeout
- * halves the limit again.
+ * Throttles frameworks that let offers expire, because unanswered offers withhold resources from other
+ * frameworks. When an offer expires, the framework is temporarily limited to half the number of offers that
+ * it was holding. Each further expiry halves the limit again.
  */
 import type { Clock } from '../../lib/clock.ts';
 
@@ -22,8 +22,8 @@ export class OfferThrottle {
   }
 
   /**
-   * Halves the framework's offer limit. `held` is the number of offers that it held when some of them
-   * expired.
+   * Halves the number of outstanding offers that the framework may hold. `held` is the number that it was
+   * holding when an offer expired.
    */
   lose(framework: string, held: number): void {
     for (const [other, { untilMs }] of this.#limits)

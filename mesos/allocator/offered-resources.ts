@@ -42,8 +42,8 @@ export interface RolePolicy {
 }
 
 /**
- * The resources that have a Mesos name and appear in offers. Others, such as `pods`, only need to be
- * available.
+ * The resources that have a Mesos name and appear in offers. Other resources, such as `pods`, must be
+ * available on the node but are not listed in offers.
  */
 export const offeredResources: readonly string[] = ['cpu', 'memory', 'ephemeral-storage', gpuMilli];
 

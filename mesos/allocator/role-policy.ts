@@ -46,8 +46,8 @@ export function withinLimit(
 }
 
 /**
- * Returns whether another task could still fit in the queue's guarantee. This is false once any guaranteed
- * resource is used up.
+ * Returns whether the queue uses less than its guaranteed quota of every guaranteed resource. Returns false
+ * if the queue has no guarantee.
  */
 export function isBelowGuarantee({ guaranteed }: RolePolicy, used: ResourceAmounts): boolean {
   const names = Object.keys(guaranteed);

@@ -175,7 +175,10 @@ function inTurn(left: Ranked, right: Ranked): number {
   return left.share - right.share || left.offers - right.offers || (left.name < right.name ? -1 : 1);
 }
 
-/** Moves an item back to its sorted position. Receiving an offer never moves an item forward. */
+/**
+ * Moves an item toward the end of the list until the list is sorted again. An item that receives an offer can
+ * only sort later, so the other direction is not checked.
+ */
 function moveBack<Item extends Ranked>(items: Item[], item: Item): void {
   let at = items.indexOf(item);
   for (; at + 1 < items.length && inTurn(items[at + 1]!, item) < 0; at++) items[at] = items[at + 1]!;

@@ -18,8 +18,8 @@ const parts: Readonly<Record<string, keyof SchedulerCall | undefined>> = {
   ACKNOWLEDGE_OPERATION_STATUS: 'acknowledge_operation_status',
   RECONCILE_OPERATIONS: 'reconcile_operations',
   MESSAGE: 'message',
-  // The only known client that sends REQUEST puts the payload in another field, and the master ignores it
-  // anyway.
+  // Require no payload for REQUEST: the master ignores this call, and the only known client that sends it
+  // uses the wrong field for the payload.
   REQUEST: undefined,
   UPDATE_FRAMEWORK: 'update_framework',
 };

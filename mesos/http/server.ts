@@ -44,7 +44,8 @@ export async function listen(options: ServerOptions): Promise<MesosServer> {
   });
   server.server.headersTimeout = headersTimeoutMs;
   for (const method of METHODS) if (!server.supportedMethods.includes(method)) server.addHttpMethod(method);
-  // A plugin has its own error handler, which replaces the one that sends a v1.Status.
+  // Register the routes as a Fastify plugin, so that they get their own error handler instead of the default
+  // one, which responds with a Kubernetes v1.Status.
   await server.register(async (scope) => serve(scope, options));
   try {
     return { port: await listenOn(server, { host, port }), close: () => server.close() };
@@ -59,7 +60,8 @@ function serve(server: HttpServer, { admit, admitConnection, answer }: ServerOpt
   server.addHook('onRequest', async (request) => {
     request.setDecorator('principal', admit(headersOf(request.raw)));
     await admitConnection?.(request.raw.socket);
-    // Keeps fastify from parsing or rejecting the media type. The master gets the original from `request.raw`.
+    // Hide the Content-Type header from Fastify, so that Fastify neither parses nor rejects the body. The
+    // master reads the original header from `request.raw`.
     request.headers = { 'content-type': 'application/octet-stream' };
   });
   server.addContentTypeParser('application/octet-stream', { parseAs: 'buffer' }, (_request, body, done) =>

@@ -10,7 +10,8 @@ import type { Session } from '../master/session.ts';
 export interface AcceptedOffers {
   rooms: OfferedResources[];
   /**
-   * The Mesos error message if the offers are invalid. The caller must still return `rooms` to the allocator.
+   * The Mesos error message if the offers are invalid. Even then, the caller must return the offered
+   * resources (`rooms`) to the allocator.
    */
   problem?: string;
 }

@@ -49,8 +49,8 @@ export class Launcher {
    */
   readonly #open = new Map<string, Launch | undefined>();
   /**
-   * Launches whose API requests are still in flight. `settle` skips them, because a concurrent bind would
-   * drop a task that was already bound.
+   * The launches whose API requests are still in flight. `settle` must skip them: a second, concurrent bind
+   * could fail and report a task as dropped although the first bind succeeded.
    */
   readonly #inFlight = new Set<Launch>();
   /** The `framework/taskId` keys of the in-flight launches. */
@@ -82,7 +82,10 @@ export class Launcher {
     return false;
   }
 
-  /** Resolves when every task is bound, rejected or left for `settle` to resolve. */
+  /**
+   * Resolves when every task is bound or rejected, or its outcome is unknown. `settle` handles the unknown
+   * outcomes later.
+   */
   async launch(launches: readonly Launch[]): Promise<void> {
     for (const launch of launches) {
       this.#inFlight.add(launch);
@@ -254,8 +257,8 @@ function onItsNode<T extends Draft<Task>>(task: T): T {
 }
 
 /**
- * Disables managedFields tracking. It would make up half of the object, and framework tasks are not managed
- * with server-side apply.
+ * Disables managedFields tracking, because managedFields would make up half of each Task object, and
+ * framework tasks are not managed with server-side apply.
  */
 function untracked(draft: Draft<Task>): Draft<Task> {
   return { ...draft, metadata: { ...draft.metadata, managedFields: [{}] } };

@@ -1,6 +1,6 @@
 /**
- * Converts the operations of an ACCEPT call, in order, into task drafts, reservation changes and rejections.
- * Has no side effects outside its arguments.
+ * Converts the operations of a Mesos ACCEPT call, in order, into Task objects to create, reservation changes
+ * and rejections. Modifies nothing except its arguments.
  */
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';

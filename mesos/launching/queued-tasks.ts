@@ -1,7 +1,7 @@
 /**
- * Creates the tasks of frameworks. If a task's role is a queue or one of its subroles, the task is created in
- * the same transaction that updates the queue's usage. This keeps the master and the queue controller from
- * granting the same quota twice (guarantee R7).
+ * Creates the tasks of Mesos frameworks. If a task's Mesos role belongs to a quota queue, the task is created
+ * in the same transaction that updates the queue's usage. The Mesos master and the queue controller therefore
+ * cannot both grant the same quota.
  */
 import { queueLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { Queue, type Resource, Task } from '../../api/kinds/resources.ts';
@@ -17,7 +17,10 @@ import { createTasks } from './task-writes.ts';
 
 /** A transaction allows 100 writes, and one of them updates the queue. */
 const tasksPerWrite = 99;
-/** Conflicts are rare: other writers update the queue only when they grant or release quota. */
+/**
+ * The maximum number of attempts after a write conflict. Conflicts are rare, because other writers update the
+ * queue only when they grant or release quota.
+ */
 const maxTries = 10;
 
 interface PendingCreate {
@@ -29,7 +32,7 @@ interface PendingCreate {
 export class QueuedTasks {
   readonly #client: Client;
   readonly #cell: ClusterCache;
-  /** By queue: the create requests that wait for the in-flight transaction to finish. */
+  /** The task creation requests that are waiting for an in-flight transaction to finish, keyed by queue. */
   readonly #waiting = new Map<string, PendingCreate[]>();
 
   constructor({ client, cell }: { client: Client; cell: ClusterCache }) {
@@ -38,8 +41,8 @@ export class QueuedTasks {
   }
 
   /**
-   * Creates the tasks with as few API calls as possible. Returns the created task or the error for each
-   * draft.
+   * Creates the tasks with as few API calls as possible. Returns, for each requested task, either the created
+   * Task or the error.
    */
   async createAll(drafts: readonly Draft<Task>[]): Promise<(Task | ApiError)[]> {
     const queues = drafts.map((draft) => queueOf(originOf(draft)?.role ?? ''));

@@ -1,6 +1,7 @@
 /**
- * Lists the Mesos task IDs whose terminal status update the scheduler has acknowledged. This is the only
- * update state that cannot be derived from the task's status.
+ * The annotation that lists the Mesos task IDs whose terminal status update the framework's scheduler has
+ * acknowledged. It must be stored because, unlike other delivery state, it cannot be derived from the task's
+ * status.
  */
 import { type Resource, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';

@@ -152,8 +152,8 @@ export class ClusterCache {
 }
 
 /**
- * Returns whether the watched task is at least as recent as the written one. A task is created once and bound
- * once, so the UID and node name are enough to tell.
+ * Returns whether the copy of a task from the watch is at least as recent as the copy that this master wrote.
+ * A task is created once and bound once, so comparing the UID and node name is enough.
  */
 function isAsNew(seen: Task, written: Task): boolean {
   return (

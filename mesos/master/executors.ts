@@ -1,6 +1,6 @@
 /**
- * Builds task drafts for launches that use one framework's custom executors. An executor is created with its
- * first task.
+ * Builds the Task objects for launches that use a framework's custom executors. An executor is created
+ * together with the first task that it runs.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -29,7 +29,7 @@ export class Executors {
   readonly #known: Map<string, ExecutorInfo>;
   readonly #isNameOfAnother: (name: string) => boolean;
 
-  /** `tasks` are the framework's executor tasks. */
+  /** `tasks` are the Task objects that run the framework's custom executors. */
   constructor(tasks: readonly Task[], isNameOfAnother: (name: string) => boolean) {
     this.#isNameOfAnother = isNameOfAnother;
     const live = tasks.filter(({ status }) => !isTerminal(status.phase));
@@ -39,14 +39,15 @@ export class Executors {
   }
 
   /**
-   * Returns drafts for the tasks, preceded by a draft for their executor if it is not running yet. Throws
-   * LaunchError.
+   * Returns the Task objects to create for these Mesos tasks, preceded by one for their executor if it is not
+   * running yet. Throws LaunchError if the launch is invalid.
    */
   launch(executor: ExecutorInfo, infos: readonly TaskInfo[], terms: Terms): ExecutorLaunch[] {
     const { framework, node, room, isGroup = false } = terms;
     const reason = isGroup ? 'REASON_TASK_GROUP_INVALID' : 'REASON_TASK_INVALID';
     const name = executorName(framework, executor.executor_id.value, node.metadata.name);
-    // Tasks refer to their executor by name.
+    // Tasks refer to their executor's Task by name, so the name must not belong to a Task outside this
+    // framework.
     if (this.#isNameOfAnother(name))
       throw new LaunchError(
         `the task for ExecutorID ${executor.executor_id.value} would be named ${name}, but that name is in use outside this framework; choose another ID`,

@@ -155,5 +155,8 @@ export class Frameworks {
   }
 }
 
-/** Nulls for the merge patch, so that optional fields are removed unless the scheduler sends them again. */
+/**
+ * Null values for the optional Framework fields. In a merge patch they remove each field that the scheduler
+ * did not send again.
+ */
 const absent = { user: null, principal: null, hostname: null, webUrl: null };

@@ -51,8 +51,8 @@ const heartbeatSeconds = 15;
  */
 const longestSilenceMs = 5_000;
 /**
- * The minimum delay for coalescing changes into one offer cycle. `roundsPart` limits offer cycles to a tenth
- * of the master's time.
+ * `gatherMs` is the minimum delay before an offer cycle, so that several changes share one cycle.
+ * `roundsPart` is the maximum fraction of the master's time that is spent in offer cycles.
  */
 const gatherMs = 50;
 const roundsPart = 0.1;
@@ -140,7 +140,8 @@ export class Master {
   }
 
   /**
-   * The Task resourceVersion up to which the terminal updates of all deleted tasks have been acknowledged.
+   * A resourceVersion of the Task list. Schedulers have acknowledged the terminal status updates of all tasks
+   * that were deleted up to this version.
    */
   get toldUntil(): string {
     const { cell } = this.#options;
@@ -149,8 +150,9 @@ export class Master {
   }
 
   /**
-   * Starts the master. The caches must have synced. `missed` lists the tasks that were deleted after
-   * `toldUntil`, while there was no leader.
+   * Starts the master. The caches must have synced. `toldUntil` is the Task resourceVersion up to which the
+   * previous leader delivered status updates, and `missed` lists the tasks that were deleted after that
+   * version.
    */
   start({ missed, toldUntil = '' }: { missed: readonly Task[]; toldUntil: string | undefined }): void {
     this.#toldUntil = toldUntil;

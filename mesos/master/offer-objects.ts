@@ -1,7 +1,8 @@
 /**
- * Creates Offer objects to show which frameworks are holding on to offers (docs/design/0014). An offer gets
- * an object after one second in which its framework has responded to no offer. The object is deleted when the
- * offer is answered. Most offers are answered sooner and cost no write.
+ * Creates Offer API objects so that users can see which frameworks are holding offers without responding
+ * (docs/design/0014). An object is created for an outstanding offer once its framework has responded to no
+ * offer for one second, and is deleted when the framework responds. Most offers get a response sooner and
+ * cause no API write.
  */
 import { Offer } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -23,7 +24,10 @@ export interface OfferObjectsOptions {
 }
 
 const shownAfterMs = 1000;
-/** The age at which an offer gets an object even if its framework is busy responding to other offers. */
+/**
+ * The age at which an Offer API object is created for an outstanding offer, even if its framework is busy
+ * responding to other offers.
+ */
 const leftOutMs = 30_000;
 
 export class OfferObjects {

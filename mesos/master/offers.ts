@@ -162,7 +162,8 @@ export class Offers {
 
   #rescind(room: OfferedResources): void {
     const id = this.#ids.get(room);
-    // The framework's response to this offer is already being processed.
+    // An offer without an ID needs no RESCIND event, because the framework's response to it is already being
+    // processed.
     if (id === undefined) return;
     this.#close(id, room);
     this.#options.sessionOf(room.framework)?.send({ type: 'RESCIND', rescind: { offer_id: { value: id } } });

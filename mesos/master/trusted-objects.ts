@@ -1,6 +1,8 @@
 /**
- * The master acts on annotations of tasks and Reservations with its own permissions, and any tenant can write annotations. So it
- * reads them only in its own namespace, and only if they are well-formed. Other objects still count as load on their nodes. Pure.
+ * Pure functions that decide which annotations on tasks and Reservations the Mesos master trusts. The master
+ * acts on annotations with its own permissions, and any tenant can write them. It therefore reads annotations
+ * only from objects in its own namespace, and only if they are well-formed. Untrusted objects still count
+ * toward their nodes' resource usage.
  */
 import type { Reservation, Task } from '../../api/kinds/resources.ts';
 import { mesosReservedAnnotation } from '../reservations/stored-reservation.ts';

@@ -93,8 +93,8 @@ const answers: Readonly<Record<string, Answer | undefined>> = {
 
 /** Calls that every principal may make. Their handlers leave out the frameworks of other principals. */
 function isForAllPrincipals(type: string): boolean {
-  // GET_MAINTENANCE_STATUS exposes every framework's responses to inverse offers, so it is for operators
-  // only.
+  // GET_MAINTENANCE_STATUS is restricted to operator principals, because it exposes every framework's
+  // responses to inverse offers.
   if (type === 'GET_MAINTENANCE_STATUS') return false;
   return type.startsWith('GET_') || ['LIST_FILES', 'READ_FILE', 'TEARDOWN'].includes(type);
 }

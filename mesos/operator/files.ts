@@ -110,7 +110,8 @@ function textOf(
 }
 
 function partsOf(path: string): string[] {
-  // JSON calls of operators are not checked against Mesos' schema.
+  // Check the type here, because JSON requests to the operator API are not validated against the Mesos
+  // schema.
   if (typeof path !== 'string')
     throw new ApiError('BadRequest', `path ${JSON.stringify(path)} must be a string`);
   return path.split('/').filter((part) => part !== '');

@@ -1,4 +1,7 @@
-/** The master as one caller of the operator API may see it: an operator sees all frameworks, any other principal only its own. */
+/**
+ * The master's state, filtered for one caller of the operator API. A principal that is configured as an
+ * operator sees all frameworks. Any other principal sees only its own.
+ */
 import type { Framework } from '../../api/kinds/resources.ts';
 import type { Master } from '../master/master.ts';
 

@@ -85,7 +85,8 @@ export class Reservations {
   }
 
   /**
-   * Adds `room` to the stored reservation. Returns undefined if the reservation became empty and was deleted.
+   * Adds the resource amounts in `room` to the Reservation object for this agent and role. Returns undefined
+   * if the Reservation became empty and was deleted.
    */
   async #write({ agent, role, room: change }: StoredReservation): Promise<Reservation | undefined> {
     const { client, namespace } = this.#options;
@@ -137,7 +138,8 @@ export class Reservations {
     if (amount < 0) return void (await client.delete(PersistentVolumeClaim, key).catch(undefinedIfNotFound));
     const isMade = await this.#pollUntil(async () => {
       const before = await client.get(PersistentVolumeClaim, key).catch(undefinedIfNotFound);
-      // An earlier claim for the same volume ID may still be terminating.
+      // If the PersistentVolumeClaim already exists, use it. If it is still terminating, keep polling until
+      // it is gone.
       if (before) return before.metadata.deletionTimestamp === undefined;
       await client.create(PersistentVolumeClaim, draft);
       return true;

@@ -1,7 +1,7 @@
 /**
- * Stores Mesos reservations as Gantry Reservation objects, one per role and agent. Each has a single unit, a
- * placeholder task that holds capacity on the node. An annotation lists the reserved resources, and the spec
- * has their total size.
+ * Stores Mesos reservations as Gantry Reservation objects, one per role and agent. Each Reservation has a
+ * single placeholder task that holds capacity on the node. An annotation lists the reserved resources, and
+ * the spec has their total size.
  */
 import { createHash } from 'node:crypto';
 import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -55,8 +55,8 @@ export function storedReservationDraft(
       annotations: { [mesosReservedAnnotation]: JSON.stringify(kept) },
     },
     spec: {
-      // If only volumes are reserved, no node capacity is needed, because volumes have their own storage.
-      // Request a token amount.
+      // A reservation that consists only of volumes needs no node capacity, because volumes have their own
+      // storage. In that case, request a nominal 1 byte of ephemeral storage.
       resources: Object.keys(resources).length > 0 ? resources : { 'ephemeral-storage': '1' },
       affinity: {
         nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: terms } },
@@ -130,8 +130,8 @@ function isInside({ metadata }: Task, namespace: string | undefined, unit: strin
 }
 
 /**
- * Caps the reserved resources at what the placeholder task has left. Tasks that are only partly in the
- * reservation use as much of it as they can.
+ * Caps the reserved resources (`room`) at the capacity that is still unused in the Reservation's placeholder
+ * task (`left`). Persistent volumes are not capped.
  */
 function within(room: ResourceAmounts, left: ResourceAmounts): ResourceAmounts {
   const rest = { ...left };
@@ -156,8 +156,9 @@ function usedIn({ metadata }: Task): ResourceAmounts {
 }
 
 /**
- * Marks a task draft as using the reserved resources listed in `parts`. Throws LaunchError if they belong to
- * more than one role, because a task can run in only one reservation.
+ * Marks a Task that is about to be created as using the reserved resources listed in `parts`. Throws
+ * LaunchError if those resources belong to more than one role, because a task can run in only one
+ * reservation.
  */
 export function withReservedResources(
   draft: Draft<Task>,

@@ -10,8 +10,8 @@ export type Run = Pick<Container, 'command' | 'args' | 'workingDir'>;
 export const shell = ['/bin/sh', '-c'];
 
 /**
- * A shell prefix that changes to the sandbox if the image sets no working directory. This can only be
- * detected inside the container.
+ * A shell command prefix that changes into the Mesos sandbox directory if the image sets no working
+ * directory. Whether the image sets one can only be detected inside the container.
  */
 const intoSandbox = '[ "$PWD" != / ] || cd "$MESOS_SANDBOX"; ';
 

@@ -18,8 +18,8 @@ interface Place {
 }
 
 /**
- * Holds the Mesos task ID, except for task groups. Keeping the ID out of the spec gives similar tasks
- * identical specs, which saves the API server work.
+ * The annotation that holds the Mesos task ID. It is not used for task groups. Storing the ID outside the
+ * spec gives similar tasks identical specs, which reduces the API server's work.
  */
 export const taskIdAnnotation = 'gantry.dev/mesos-task-id';
 

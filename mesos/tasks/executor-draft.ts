@@ -1,6 +1,7 @@
 /**
- * Builds Task drafts for custom executors and for the Mesos tasks that they run. No container is started for
- * such a task; its container spec only accounts for its resources.
+ * Builds the Task objects for Mesos custom executors and for the Mesos tasks that those executors run. A task
+ * that an executor runs gets no container of its own: its container spec exists only to account for its
+ * resources.
  */
 import type { Framework, Task } from '../../api/kinds/resources.ts';
 import type { Draft } from '../../client/client.ts';

@@ -7,8 +7,8 @@ import type { TaskState, TaskStatus } from '../../client/mesos/messages.ts';
 import type { Member, Origin } from './origin.ts';
 
 /**
- * Returns the executor's status for a task. Returns undefined if the task has no custom executor, its node is
- * unreachable, or it terminated before the executor reported on it.
+ * Returns the status that a custom executor reported for a task. Returns undefined if the task has no custom
+ * executor, the task's node is unreachable, or the task terminated before the executor reported on it.
  */
 export function executorStatusOf(
   { spec, status }: Task,

@@ -1,6 +1,7 @@
 /**
- * Converts the URIs of a CommandInfo to an init container that downloads them into the sandbox. It has the
- * task's security context and sees the same node files as any container without an image.
+ * Converts the URIs of a Mesos CommandInfo to an init container that downloads them into the sandbox. The
+ * init container has the task's security context. It has no image, so it sees the node's files like any other
+ * container without an image.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import { formatBytes, resourceAmounts } from '../../api/meta/quantity.ts';

@@ -22,9 +22,9 @@ interface Target {
 const loopback: Target = { host: { host: '127.0.0.1' }, portOf: (port) => port };
 
 /**
- * Returns the probe target for a task with its own network namespace. It uses the task's IP, because reaching
- * its loopback address would need a new process for each probe. Some schedulers specify the host port, which
- * is mapped to the container port.
+ * Returns the address and port to probe for a task with its own network namespace. Probes connect to the
+ * task's IP, because reaching its loopback address would need a new process for each probe. If a check
+ * specifies a host port, as some schedulers do, the probe uses the corresponding container port.
  */
 function ownAddress(ports: Container['ports'] = []): Target {
   const isOwn = (port: number): boolean => ports.some(({ containerPort }) => containerPort === port);

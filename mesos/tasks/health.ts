@@ -6,7 +6,7 @@ import type { Member } from './origin.ts';
 import { containerOf } from './task-state.ts';
 
 export interface Health {
-  /** The time of the last readiness change. It is not one of the health fields in `told`. */
+  /** The time at which the task's readiness last changed. */
   since: string | undefined;
   told: Pick<TaskStatus, 'healthy' | 'reason' | 'check_status'>;
 }
@@ -31,8 +31,8 @@ export function healthOf(task: Task, member: Member): Health {
 }
 
 /**
- * Returns whether the check is passing, or undefined if it has never passed. It has passed before if the
- * Ready condition changed after the container started.
+ * Returns whether the task's health check is passing, or undefined if it has never passed. A failing check is
+ * known to have passed earlier if the Ready condition changed after the container started.
  */
 function passesOf(task: Task, member: Member): boolean | undefined {
   const container = containerOf(task, member);

@@ -45,7 +45,8 @@ export function portsFor({ resources = [], container }: TaskInfo, isIsolated: bo
 
 function nodePorts(resources: readonly Resource[]): Port[] {
   return portsOf(resources).flatMap(({ begin, end }) =>
-    // Expand a large range only far enough to exceed the port limit.
+    // Cap the expansion of a port range at `maxPorts` + 1 entries. That is enough to trigger the
+    // too-many-ports error without building a huge array.
     Array.from({ length: Math.min(end - begin, maxPorts) + 1 }, (_, at) => ({
       containerPort: begin + at,
       protocol: 'TCP' as const,

@@ -21,7 +21,10 @@ export interface Member {
 }
 
 export interface Origin {
-  /** The Mesos framework ID. This and the following IDs may differ from the object names. */
+  /**
+   * The Mesos framework ID. The framework, agent and executor IDs may differ from the names of the
+   * corresponding API objects.
+   */
   framework: string;
   agent: string;
   executor?: string;

@@ -1,6 +1,6 @@
 /**
- * Converts Mesos tasks to unbound Gantry Task drafts, which the caller creates and binds. A task group
- * becomes one Task with a container for each member.
+ * Converts Mesos tasks to Gantry Task objects, which the caller then creates and binds to a node. A task
+ * group becomes one Task with a container for each member.
  */
 import { frameworkLabel } from '../../api/kinds/jobs/job-labels.ts';
 import { frameworkScheduler } from '../../api/kinds/names.ts';

@@ -88,7 +88,10 @@ function endOf(task: Task, end: Terminated, origin: Origin): TaskStateInfo | und
   return goneWithNode.has(end.reason ?? '') ? gone(end.message, origin) : byTask(task, origin);
 }
 
-/** Returns the state implied by the Task's own failure reason, if there is one. */
+/**
+ * Returns the Mesos state that corresponds to the `status.reason` of a failed Task, or undefined if there is
+ * none.
+ */
 function byTask({ status }: Task, origin: Origin): TaskStateInfo | undefined {
   const { phase, reason = '', message } = status;
   if (phase !== 'Failed') return undefined;

@@ -156,7 +156,8 @@ function statusIdentity(
     timestamp,
   }: TaskStateInfo & { healthy?: boolean; timestamp: number | undefined },
 ): string[] {
-  // A terminal state counts as one update, even if its reason or time changes.
+  // Leave the reason, health and timestamp out for a terminal state, so that a later change to them does not
+  // produce a second status update.
   const news = isFinal(state) ? [] : [reason, `${healthy}`, `${timestamp}`];
   return [metadata.uid ?? '', id, state, ...news];
 }

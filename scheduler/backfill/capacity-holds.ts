@@ -63,8 +63,9 @@ export class CapacityHolds {
   }
 
   /**
-   * Reports whether the task can use its held capacity now. A hold counts as allocated, so it is ready when
-   * no free amount on the node is negative, ignoring holds for lower-priority tasks.
+   * Reports whether the pending task can now use the capacity that is held for it. Held capacity already
+   * counts as allocated, so this is true once the node is not overallocated for any resource. Holds for
+   * lower-priority tasks are ignored.
    */
   isReady(uid: string): boolean {
     const room = this.#holds.get(uid);

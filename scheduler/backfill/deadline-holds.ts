@@ -21,7 +21,10 @@ const maxTries = 16;
  * cannot block the whole cluster.
  */
 const maxHolds = 16;
-/** The assumed delay between a scheduling decision and the task's start, from which its deadline counts. */
+/**
+ * The assumed delay between a scheduling decision and the task's start. The task's `activeDeadlineSeconds`
+ * counts from that start.
+ */
 const startMs = 30_000;
 
 export interface Candidate {

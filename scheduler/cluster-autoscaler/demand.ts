@@ -47,8 +47,9 @@ export function classesOf({ state }: PlacementSimulation, tasks: readonly Schedu
 }
 
 /**
- * Estimates the cheapest number of machines from each supply, using resource totals only. `limits` gives the
- * maximum number of tasks per machine for each class.
+ * Estimates how many machines to provision from each node pool (`supplies`) to run the tasks at the lowest
+ * cost, using resource totals only. `limits` gives the maximum number of tasks per machine for each class of
+ * equivalent tasks.
  */
 export function machinesFor(
   trial: PlacementSimulation,
@@ -68,8 +69,8 @@ export function machinesFor(
 }
 
 /**
- * Returns, for each task class, the supplies whose machines pass the scheduler's filters. Topology spread
- * constraints are ignored here and checked in the later simulation.
+ * Returns, for each class of equivalent tasks, the indexes of the node pools (`supplies`) whose machines pass
+ * the scheduler's filters. Topology spread constraints are ignored here and checked in the later simulation.
  */
 function feasibleSupplies(
   { state, profile }: PlacementSimulation,
@@ -102,8 +103,8 @@ interface Choice {
 }
 
 /**
- * Splits a class into one demand per topology domain that it must spread over. A gang that must stay in one
- * domain gets the cheapest domain.
+ * Splits a class of equivalent tasks into one capacity demand for each topology domain that the tasks must
+ * spread over. A gang that must stay in one domain gets a single demand, in the cheapest domain.
  */
 function demandsOf(
   { tasks }: TaskClass,

@@ -36,7 +36,7 @@ interface Sized extends Demand {
 
 interface Fill {
   kind: number;
-  /** The number of tasks of each demand that are packed onto one machine. */
+  /** The number of tasks from each group of equivalent tasks (`Demand`) that are packed onto one machine. */
   counts: readonly (readonly [demand: number, count: number])[];
   /** The total `worth` of the tasks on the machine, divided by the machine's cost. */
   yield: number;
@@ -73,8 +73,8 @@ export function coverOf(kinds: readonly MachineKind[], demands: readonly Demand[
 }
 
 /**
- * The number of machine types that are also tried on their own, because the greedy mix can end up with one
- * machine too many.
+ * The maximum number of machine types for which a solution that uses only that type is also tried. The greedy
+ * algorithm, which mixes types, can end up with one machine too many.
  */
 const maxSingleTypeTries = 8;
 
@@ -106,7 +106,8 @@ function cover(kinds: readonly MachineKind[], demands: readonly Sized[], choice:
   const fills = new Map<number, Fill>();
   const fillWith = (kind: number): Fill => {
     const known = fills.get(kind);
-    // Reuse the cached packing: it stays the same as long as enough tasks of each demand remain.
+    // Reuse the cached assignment of tasks to one machine of this type. It stays valid as long as enough of
+    // those tasks remain unplaced.
     if (known?.counts.every(([at, count]) => left[at]! >= count)) return known;
     const fill = fillOf(kinds[kind]!, { kind, demands, left });
     fills.set(kind, fill);

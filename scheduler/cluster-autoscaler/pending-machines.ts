@@ -38,8 +38,9 @@ export class PendingMachines {
     }
     while (sinceMs.length < missing) sinceMs.push(nowMs);
     const isLate = nowMs - (sinceMs[0] ?? nowMs) > arrivesWithinMs;
-    // During backoff, an outage is not a new failure: the pool only gets tasks that no other pool can run,
-    // and its controller already pauses between attempts.
+    // A provider outage does not count as a new failure while the pool is already in backoff. The pool then
+    // only gets tasks that no other pool can run, and the node pool controller already pauses between
+    // attempts.
     const hasFailed = outage !== undefined && sinceMs.length > 0 && nowMs >= expected.restsUntilMs;
     if (!isLate && !hasFailed) return;
     expected.late = `${sinceMs.length} ${sinceMs.length === 1 ? 'machine' : 'machines'} did not join (${outage ?? 'timed out'}); backing off, and using this pool only for tasks that no other pool can run`;

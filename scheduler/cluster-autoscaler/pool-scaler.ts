@@ -128,8 +128,8 @@ export class PoolScaler {
   }
 
   /**
-   * Returns a new machine's allocatable resources. The template does not know how much a machine reserves for
-   * the system, so it is capped by what an existing node reports.
+   * Returns a new machine's allocatable resources. The pool's machine template does not account for resources
+   * reserved for the system, so each amount is capped at what an existing node of the pool reports.
    */
   #allocatableOf({ machine, nodes }: Pool): Pool['machine']['allocatable'] {
     const facts = nodes

@@ -81,7 +81,10 @@ class PlannedMachines {
     this.#supplies = supplies;
   }
 
-  /** Returns the supplies, reduced by the machines that are already planned. */
+  /**
+   * Returns how many more machines each node pool can provision, after subtracting the machines that are
+   * already planned.
+   */
   left(): Supply[] {
     const planned = new Map<string, number>();
     for (const pool of this.machines.values()) planned.set(pool, (planned.get(pool) ?? 0) + 1);
@@ -91,7 +94,7 @@ class PlannedMachines {
     }));
   }
 
-  /** Adds `counts[i]` simulated machines of supply `i` and returns their names. */
+  /** Adds `counts[i]` simulated machines from the node pool at index `i`, and returns their node names. */
   add(counts: readonly number[]): Set<string> {
     const added = new Set<string>();
     for (const [at, count] of counts.entries()) {

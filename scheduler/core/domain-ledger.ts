@@ -25,18 +25,22 @@ export interface Dimension {
 }
 
 /**
- * Nodes in domains up to this size are grouped by their domain's task count. Nodes in larger domains are
- * grouped by the domain itself.
+ * The maximum number of nodes in a small topology domain. For score caching, nodes in small domains share a
+ * group if their domains have equal task counts. Each larger domain forms its own group.
  */
 const smallDomain = 8;
 /**
- * Bounds the cache of amounts per identity, which would grow without limit when labels contain task names.
+ * The maximum number of cached per-task counts. The cache is keyed by task identity (namespace, labels and
+ * affinity terms), so it would grow without limit when labels contain task names.
  */
 const maxRemembered = 100_000;
 
 export class DomainLedger {
   readonly counts: readonly DomainCounts[];
-  /** The node slots whose `partOf` key may have changed since the caller last cleared this list. */
+  /**
+   * The slots of nodes whose grouping key (see `partOf`) may have changed since the caller last cleared this
+   * list.
+   */
   readonly moved: number[] = [];
   readonly #snapshot: Snapshot;
   readonly #dimensions: readonly Dimension[];

@@ -1,10 +1,10 @@
 /**
- * Caches the ranking of nodes for all tasks with one signature. `place` first applies the changes made to the
- * node table since the last call.
+ * Caches the ranking of nodes for all tasks with identical scheduling requirements (the same signature).
+ * `place` first applies the changes made to the node table since the last call.
  *
- * Invariant: as of change `#cursor`, the cached values equal what scheduleTask would compute, with two
- * exclusions. Scorers with `exceptions` depend on more than the signature and run for each task. Plugins that
- * read other nodes are evaluated per group of nodes in each decision.
+ * Invariant: as of change number `#cursor`, the cached values equal what scheduleTask would compute. Two
+ * kinds of plugin are not cached: scorers that depend on the task's job (those with `exceptions`) run for
+ * each task, and plugins that read other nodes run once per group of nodes in each decision.
  */
 
 import type { DomainLedger } from './domain-ledger.ts';
@@ -40,14 +40,18 @@ interface ScoreRule {
 
 export interface ClassRules extends SlotForms {
   tieBreakers: readonly string[];
-  /** The topologies whose domains matter to the scorers that spread the task's own job. */
+  /** The topologies, such as zone and rack, over which score plugins spread the tasks of a job. */
   domains: readonly Topology[];
 }
 
-/** The score of every node that a scorer does not list in its `exceptions`. */
+/**
+ * The default score from a job-dependent score plugin. Every node gets it unless the plugin lists the node in
+ * `exceptions`.
+ */
 const usualScore = 100;
 /**
- * An empty placeholder: plugins that score one node at a time do not need the filter results of all nodes.
+ * An empty array to pass as the filter results. Plugins that score one node at a time do not read the filter
+ * results.
  */
 const noVerdicts = new Uint8Array(0);
 
@@ -62,8 +66,8 @@ export class EquivalenceClass {
   readonly #scorers: readonly ScoreRule[];
   readonly #ranking: Ranking;
   /**
-   * The same object as `#ranking` if any plugin reads other nodes, and otherwise undefined. `#ledgers` holds
-   * the counts that determine its groups.
+   * The ranking of node groups. It is the same object as `#ranking` if any plugin's result depends on other
+   * nodes, and otherwise undefined. `#ledgers` holds the per-domain task counts that determine the groups.
    */
   readonly #parts: GroupRanking | undefined;
   readonly #ledgers: readonly DomainLedger[];
@@ -295,8 +299,8 @@ function isPerTask({ plugin }: { plugin: SlotScorer }): boolean {
 }
 
 /**
- * Returns a function that gives the same key to nodes that have equivalent domain counts and are in the same
- * domains.
+ * Returns a function that computes a node's grouping key. Two nodes get the same key if they have equivalent
+ * task counts in every one of `ledgers` and are in the same domain of every topology in `domains`.
  */
 function partKeys(ledgers: readonly DomainLedger[], domains: readonly Topology[]): GroupRules['keyOf'] {
   const numberOf = (slot: number): number =>

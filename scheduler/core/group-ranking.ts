@@ -10,7 +10,10 @@
 import { infeasible, type Ranking, type ScorePenalty } from './score-tree.ts';
 
 export interface GroupRules {
-  /** Returns the node's grouping key. `judge` must treat nodes with the same key identically. */
+  /**
+   * Returns the node's grouping key. The `judge` callback, which filters and scores groups, must treat nodes
+   * with the same key identically.
+   */
   keyOf(slot: number): string | number;
   /**
    * Adds each group's score adjustment to `raises`, given one representative node per group, or sets it to
@@ -58,8 +61,8 @@ export class GroupRanking implements Ranking {
   }
 
   set(slot: number, value: number, rank: Int32Array): void {
-    // Skip only infeasible slots. Even if the value is unchanged, the slot may now hold a different node with
-    // a different rank.
+    // Return early only if the slot was and remains infeasible. An unchanged score is not enough, because the
+    // slot may now hold a different node with a different tie-breaking rank.
     if (value === infeasible && this.values[slot] === infeasible) return;
     this.values[slot] = value;
     const group = this.#groupOf[slot]!;

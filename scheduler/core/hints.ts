@@ -43,7 +43,8 @@ export function mayEnablePreemption(
   if (event.type === 'ClaimChanged' || event.type === 'TaskPlaced' || event.type === 'NodeRemoved')
     return false;
   const limit = victimLimit(priority);
-  // The removal of a task that could have been preempted anyway opens no new option.
+  // Ignore the removal of a task that the pending task could already have preempted, because its resources
+  // were already counted as obtainable.
   if (event.type === 'TaskReleased' && event.priority !== undefined && event.priority < limit) return false;
   if (!filters.some(({ name, cleared }) => cleared && refusedBy.has(name))) return false;
   const { slot } = event;

@@ -163,21 +163,23 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
    */
   normalize?(raw: number, bounds: ScoreBounds): number;
   /**
-   * For plugins that read other nodes: returns their per-domain counts, which the scheduler keeps current
-   * while it caches the state. Nodes with the same `partOf` key must get the same results from `admits` and
+   * Returns the plugin's task counts per topology domain, which the scheduler keeps up to date while it
+   * caches the plugin's state. Only plugins whose result for a node depends on other nodes implement this.
+   * Nodes with the same grouping key (`DomainLedger.partOf`) must get the same results from `admits` and
    * `scoreSlot`.
    */
   ledgerOf?(state: FilterState | ScoreState): DomainLedger;
   /**
-   * For scorers whose state differs between tasks with the same signature, because it depends on the task's
-   * job: returns a map whose keys are the node slots that may score below 100. All other nodes score exactly
-   * 100.
+   * Returns a map whose keys are the slots of the nodes that may score below 100. All other nodes score
+   * exactly 100. Score plugins implement this if their state depends on the task's job, and so cannot be
+   * cached for all equivalent tasks.
    */
   exceptions?(state: ScoreState): ReadonlyMap<number, unknown>;
   /**
-   * An alternative to `exceptions` for job-dependent scorers: returns topologies such that nodes in the same
-   * domain of each get the same score. Tasks with the same signature must always get the same topologies, or
-   * none if their job is irrelevant.
+   * Returns the topologies, such as zone and rack, that determine this plugin's score: nodes that share a
+   * domain in all of them get the same score. Score plugins that depend on the task's job implement either
+   * this or `exceptions`. Equivalent tasks (same signature) must always get the same topologies, or none if
+   * their job does not affect the score.
    */
   domainsFor?(task: SchedulingTask, snapshot: Snapshot): readonly Topology[];
 }

@@ -44,8 +44,8 @@ export interface PreemptionCandidate {
   lost: number;
   count: number;
   /**
-   * The negated earliest start time among the highest-priority victims, so that the longest-running tasks are
-   * spared.
+   * The earliest start time among the highest-priority victims, negated. Lower values are cheaper, so
+   * preemption prefers victims that started recently.
    */
   start: number;
 }
@@ -55,7 +55,10 @@ const lowestPriority = -(2 ** 31);
 
 /** The parts of the cluster state that victim selection reads. */
 export interface PreemptionState {
-  /** Writes pending gang and disruption budget changes to the change log. */
+  /**
+   * Logs a change for the nodes of every job whose gang or disruption budget has changed, so that cached
+   * victims are recomputed.
+   */
   settleJobs?(): void;
   snapshot: Snapshot;
   residents: Residents;
@@ -312,8 +315,8 @@ export function hourOf(created: string): number {
 }
 
 /**
- * Rounds lost work down to hours, so that hours of lost work outweigh the number of victims but a few minutes
- * do not.
+ * Rounds the victims' lost runtime down to whole hours. Differences of a few minutes then count as a tie,
+ * which the number of victims decides.
  */
 function wholeHours(seconds: number): number {
   return Math.floor(seconds / 3600);

@@ -39,13 +39,13 @@ export const firstFit = {
 } satisfies Plugin<never, ScoredResource[]>;
 
 /**
- * A job's weight doubles for each such interval that it has been running, because long-running jobs tend to
- * keep running.
+ * The interval at which a running job's weight in the node score doubles. Older jobs weigh more because
+ * long-running jobs tend to keep running.
  */
 const doublingMs = 30 * 60_000;
 /**
- * The number of extra jobs that a service task counts as, because services never finish and so keep a machine
- * in use.
+ * The number of extra jobs that a service task counts as when a machine is scored. Services never finish, so
+ * they keep a machine in use.
  */
 const jobsPerService = 4;
 
@@ -72,14 +72,15 @@ function machineScore(snapshot: Snapshot, slot: number, joinedMs: number): numbe
   const firstMs = Math.min(...starts);
   let jobs = jobsPerService * snapshot.longLived[slot]!;
   for (const startMs of starts) jobs += 2 ** ((firstMs - startMs) / doublingMs);
-  // Convert the total weight into the start time of one equivalent job. All weights double at the same rate,
-  // so the order does not depend on the current time.
+  // Express the combined weight of the machine's jobs as the start time of a single job with that weight. All
+  // weights double at the same rate, so the resulting order of machines does not depend on the current time.
   return 98 - lateness(firstMs - doublingMs * Math.log2(jobs));
 }
 
 /**
- * Converts a time into a penalty of one millionth, the tie-breaking resolution, per minute since 1970. Within
- * the same minute, node names decide.
+ * Converts a timestamp into a score penalty, so that later times score lower. Each minute since 1970 adds one
+ * millionth, the smallest score difference that breaks a tie. Ties within the same minute are broken by node
+ * name.
  */
 function lateness(ms: number): number {
   return Math.min(49, Math.floor(ms / 60_000) / 1e6);
@@ -95,7 +96,7 @@ function jobStarts({ residents }: Snapshot, slot: number, joinedMs: number): num
     if (isReservation || startedMs === notStarted) continue;
     starts.set(job, Math.min(starts.get(job) ?? startedMs, startedMs));
   }
-  // A task that has not started has only its creation time, which predates the machine if the task waited for
-  // it.
+  // Count no job as starting before the machine joined. A task that has not started yet uses its creation
+  // time, which is earlier if the task was waiting for this machine.
   return Array.from(starts.values(), (startMs) => Math.max(startMs, joinedMs));
 }

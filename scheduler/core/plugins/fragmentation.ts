@@ -29,8 +29,9 @@ interface ScoreState {
   fit: ScoredResource[];
   typicals: readonly Typical[];
   /**
-   * Cached fragmentation calculators: `kinds` by the set of typical tasks that a node accepts, and `bySlot`
-   * by node, valid for the node generation in `asOf`.
+   * Two caches of fragmentation calculators. `kinds` is keyed by the set of common GPU task shapes that a
+   * node accepts. `bySlot` is indexed by node slot, and each entry is valid for the node generation stored in
+   * `asOf`.
    */
   kinds: Map<string, ExpectedFragmentation>;
   bySlot: (ExpectedFragmentation | undefined)[];

@@ -145,8 +145,8 @@ function dimension(topologyKey: string, amountOf: Dimension['amountOf']): Dimens
 }
 
 /**
- * Returns one counting rule per topology key, which sums the amounts of the given terms that placed tasks
- * declare.
+ * Returns one counting rule for each topology key in `terms`. For each placed task, the rule adds up `amount`
+ * over those of the task's own affinity terms that are listed in `terms`.
  */
 function heldDimensions(
   terms: readonly PlacedTaskTerm[],

@@ -1,7 +1,7 @@
 /**
- * Schedules tasks that may use a reservation. Unused capacity in the reservation's units counts as free for
- * them and is preferred over other capacity. For these tasks the plugin replaces NodeResourcesFit, and it
- * ignores all other tasks.
+ * Schedules tasks that may use a Reservation. Capacity that the Reservation's placeholder tasks hold and no
+ * task uses counts as free for these tasks, and is preferred over other capacity. For these tasks the plugin
+ * replaces NodeResourcesFit. It ignores all other tasks.
  */
 
 import { feasible, type Plugin } from '../plugin.ts';
@@ -12,9 +12,12 @@ import { isFree, type Need, needsOf, shortageOf } from './node-resources-fit.ts'
 interface Reserved {
   reservation: string;
   requests: SchedulingTask['requests'];
-  /** The resources that the task needs from the node if it fits in no reservation unit. */
+  /**
+   * The resources that the task needs from the node if it does not fit in the capacity of any of the
+   * Reservation's placeholder tasks.
+   */
   needs: readonly Need[];
-  /** The `pods` resource, which the task needs from the node even inside a reservation unit. */
+  /** The `pods` resource, which the task needs from the node even if it runs on a Reservation's capacity. */
   places: readonly Need[];
 }
 
