@@ -205,8 +205,8 @@ export class NodeAgent {
   }
 
   /**
-   * Queues a status update for each task whose resource usage has changed significantly. Called after each
-   * usage sample.
+   * Queues a status update for each task whose resource usage has changed significantly. Called each time the
+   * agent has measured the tasks' usage.
    */
   usageChanged(): void {
     for (const { uid, task } of this.records) {
@@ -234,8 +234,8 @@ export class NodeAgent {
   async #removeOrphans(): Promise<void> {
     const { node, runtime, logger } = this.#options;
     const found = await runtime.list();
-    // Read the records after listing the containers. A container is recorded before it is created, so a new
-    // one is never taken for an orphan.
+    // Read the task records after listing the containers. The agent records a container before creating it,
+    // so in this order a new container is never mistaken for an orphan.
     const named = new Set(this.records.flatMap(({ containers }) => containers.map(liveCid)));
     const strays = found.filter((cid) => !named.has(cid));
     for (const cid of strays) logger.info({ cid }, 'removing an orphaned container that belongs to no task');

@@ -52,8 +52,8 @@ export class CpuPool {
   }
 
   /**
-   * Returns the CPUs that the container must run on, in cpuset.cpus format, and stores any exclusive CPUs in
-   * its record. Returns undefined if too few CPUs are free.
+   * Returns the CPUs that the container must run on, in cpuset.cpus format. Any exclusive CPUs are also
+   * stored in the task's on-disk record. Returns undefined if too few CPUs are free.
    */
   async assign(task: TaskRecord, container: Container, own: ContainerRecord): Promise<string | undefined> {
     const count = exclusiveCpuCount(task.task.spec, container);

@@ -47,8 +47,8 @@ export class DevicePool {
   }
 
   /**
-   * Assigns devices to the container, stores them in its record and returns their CDI edits. Returns
-   * undefined if too few are available.
+   * Assigns devices to the container and stores the assignment in the task's record. Returns the Container
+   * Device Interface (CDI) edits to apply to the container, or undefined if too few devices are available.
    */
   assign(
     container: Container,

@@ -90,7 +90,9 @@ interface ZoneQuery extends Question {
   zone: string;
 }
 
-/** One address that a name resolves to, with its host name and ports. */
+/**
+ * One IP address that a DNS name resolves to, with the host name and ports of the endpoint at that address.
+ */
 interface Target {
   host: string;
   address: string;

@@ -169,7 +169,9 @@ const disk: [Measure, Measure] = [
   ({ diskBytes }) => diskBytes,
   ({ requestedDiskBytes }) => requestedDiskBytes,
 ];
-/** For each signal, the functions that return a task's usage and its request. */
+/**
+ * For each eviction signal, the functions that return a task's usage of that resource and its request for it.
+ */
 const measures: Record<Signal, [Measure, Measure]> = {
   'memory.available': [({ memoryBytes }) => memoryBytes, ({ requestedMemoryBytes }) => requestedMemoryBytes],
   'nodefs.available': disk,
@@ -185,7 +187,9 @@ function reasonFor(pressure: Pressure, due: readonly Threshold[], view: Eviction
     : 'an eviction threshold was met recently; the condition clears after the transition period';
 }
 
-/** Describes a met threshold, with its signal, the available amount and the limit. */
+/**
+ * Describes a crossed eviction threshold, with its signal, the available amount and the threshold's value.
+ */
 function shortageMessage({ signal, less }: Threshold, { observations }: EvictionView): string {
   const available = observations[signal]?.available ?? 0;
   const limit = 'units' in less ? inUnits(signal, less.units) : amountText(less);

@@ -86,8 +86,8 @@ function groupOf(handed: HandedTask, all: readonly HandedTask[]): HandedTask[] {
 }
 
 /**
- * Returns the record of the task's executor. After launch the executor is found by uid, because another one
- * may have reused its name.
+ * Returns the agent's record of the executor that runs this task. Once the task is launched, the executor is
+ * looked up by uid, because a different executor may since have reused the name.
  */
 export function executorOf(
   { handedTo, task }: Pick<HandedTask, 'handedTo' | 'task'>,

@@ -59,8 +59,8 @@ export class Executors {
   readonly #tasks: HandedTasks;
   readonly #running = new Map<string, RunningExecutor>();
   /**
-   * Caches each executor's Task with its tasks' resources added, so that unchanged input yields the same
-   * object.
+   * Caches, for each executor, a copy of its Task whose resources include those of the tasks it runs. With
+   * the cache, unchanged input yields the same object.
    */
   readonly #grown = new Map<string, { from: Task; tasks: string; to: Task }>();
   readonly #loop: Loop;
@@ -122,8 +122,8 @@ export class Executors {
   }
 
   /**
-   * Opens the endpoint at which the executor reaches the agent, and stores it in the record. Throws if no
-   * address is free.
+   * Opens the endpoint at which a Mesos executor reaches the agent, and stores the endpoint in the executor's
+   * task record. Throws if no address is free.
    */
   async open(record: TaskRecord): Promise<void> {
     if (record.executor) return this.#open(record, record.executor);
@@ -136,8 +136,8 @@ export class Executors {
   }
 
   /**
-   * Sends SHUTDOWN, which asks the executor to terminate its tasks and exit. Returns false if it is not
-   * subscribed.
+   * Sends SHUTDOWN, which asks the executor to terminate its tasks and exit. Returns false if the executor is
+   * not connected to the agent.
    */
   shutDown(uid: string): boolean {
     const executor = this.#running.get(uid);

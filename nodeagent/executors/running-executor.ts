@@ -69,7 +69,10 @@ export class RunningExecutor {
     return this.#server.isListening;
   }
 
-  /** How long the executor has been running without a subscription. 0 if it is subscribed or not running. */
+  /**
+   * How long the executor has been running without being connected (subscribed) to the agent. 0 if it is
+   * connected or not running.
+   */
   get silentMs(): number {
     const { record, clock } = this.#options;
     const starts = record.containers.flatMap(({ life }) =>

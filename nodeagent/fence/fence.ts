@@ -69,15 +69,16 @@ export class Fence {
     return hasPassed(this.#deadline, { seconds: this.now(), bootId: this.#bootId });
   }
 
-  /** The human-readable reason why tasks were fenced. */
+  /** The human-readable reason why AtMostOnce tasks were killed when the node's lease expired. */
   get message(): string {
     const since = this.#deadline.heardAt || 'this node started';
     return `the node has had no contact with the control plane since ${since}, so it stopped this task (runPolicy AtMostOnce)`;
   }
 
   /**
-   * Extends the deadline after a lease renewal that was sent at `sentAtSeconds`. Calls `fenceAll` first if
-   * the deadline has already passed.
+   * Extends the deadline until which AtMostOnce tasks may run, after a lease renewal that was sent at
+   * `sentAtSeconds`. If the deadline has already passed, first calls `fenceAll` to stop those tasks
+   * permanently.
    */
   async renew(sentAtSeconds: number, fenceAll: () => Promise<void>): Promise<void> {
     if (this.hasPassed()) {

@@ -1,6 +1,7 @@
 /**
- * Claims an AtMostOnce task before its first start, and registers it with the fencing guard process before
- * every start.
+ * For a task with runPolicy AtMostOnce, confirms with the API server before the first start that the task may
+ * run here. Before every start, also registers the task with the guard process, which kills it if the node's
+ * lease expires.
  */
 import { isAtMostOnce } from '../fence/fence.ts';
 import { taskCgroup } from './cgroup.ts';

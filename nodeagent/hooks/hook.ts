@@ -36,8 +36,8 @@ export interface Start {
 }
 
 /**
- * Returns whether the container runs as an unconfined process. Such a process sees the node's file system, so
- * nothing can be mounted for it.
+ * Returns whether the container runs as a plain host process (the `unconfined` driver). Such a process sees
+ * the node's file system, so nothing can be mounted for it.
  */
 export function isPlainProcess({ node, root }: Pick<Start, 'node' | 'root'>): boolean {
   return node.cgroups === undefined && root.from === 'host';

@@ -1,7 +1,7 @@
 /**
  * Finds stored blobs that belong only to other tenants' private images. A manifest can reference any digest,
- * even if its registry does not have the blob. So a pull may reuse a private image's blob only if it has
- * access to that image.
+ * even one that its registry does not have, so a crafted manifest could otherwise expose another tenant's
+ * layers. A pull may reuse a private image's blob only if it has access to that image.
  */
 import { isAllowed, readAccess } from './image-access.ts';
 import { blobsOf, listImages } from './image-store.ts';

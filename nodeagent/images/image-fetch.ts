@@ -61,7 +61,8 @@ export async function fetchImage(
   const find = () => missing([config, ...layers], options);
   const bytes = sizeOf(await find()) * diskPerDownload;
   await requireSpace(directory, bytes, options.makeRoom);
-  // Check again: freeing disk space may have deleted blobs that this image shares with an older image.
+  // Recheck which blobs are present: freeing disk space may have deleted blobs that this image shares with an
+  // older image.
   const wanted = await find();
   await makeBlobDirectory(directory);
   await inScratch(directory, async (scratch) => {
@@ -174,8 +175,8 @@ function savedPartPath({ directory, user }: FetchOptions, { digest }: Descriptor
 }
 
 /**
- * Claims a partial download, if there is one. The rename is atomic, so only one concurrent pull gets the
- * file.
+ * Takes over a partially downloaded blob, if there is one, by renaming its file. The rename is atomic, so
+ * only one of several concurrent pulls gets the file.
  */
 async function takePart(options: ScratchOptions, blob: Descriptor): Promise<boolean> {
   return rename(savedPartPath(options, blob), partPath(options, blob)).then(

@@ -152,7 +152,8 @@ export class ImagePulls {
     { signal, print, report }: FetchParams,
   ): Promise<void> {
     const { directory, makeRoom, peers } = this.#options;
-    // Nodes share only public images with each other.
+    // Download from peer nodes only if the image is public, because nodes do not serve private images to each
+    // other.
     const fromPeers = print === undefined ? await peers?.having(manifest.digest, signal) : undefined;
     await fetchImage(image, manifest, {
       directory,

@@ -15,7 +15,10 @@ export function rotatedPaths(path: string): string[] {
 
 export interface LogPaths {
   current(start: number): string;
-  /** Lists all files of container runs before `start`, including their copy checkpoints. */
+  /**
+   * Lists all log files of the container's runs before run number `start`, including the checkpoint files
+   * that track how much was shipped.
+   */
   olderThan(start: number): Promise<string[]>;
   /** Lists the log files of one container run, oldest first. */
   of(start: number): Promise<string[]>;

@@ -183,7 +183,8 @@ export async function openNewestLog(
 }
 
 async function* rest(file: OpenLog, lines: LogLines): AsyncGenerator<LogEntry[]> {
-  // The unconfined driver's logs are truncated in place, so restart from the beginning if the file shrank.
+  // The log of a task that runs as a plain process is truncated in place, so restart from the beginning if
+  // the file shrank.
   if ((await file.handle.stat()).size < file.atBytes) file.atBytes = 0;
   for (;;) {
     const { bytesRead, buffer } = await file.handle.read(

@@ -14,7 +14,10 @@ export interface LogStorage {
 export interface ContainerStart {
   record: TaskRecord;
   container: ContainerRecord;
-  /** The zero-based number of the container run. The latest is `container.starts - 1`. */
+  /**
+   * The zero-based number of the container run, which increases with each restart. The latest is
+   * `container.starts - 1`.
+   */
   start: number;
 }
 

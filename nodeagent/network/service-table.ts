@@ -108,8 +108,8 @@ export function serviceTable(
 }
 
 /**
- * Returns the session affinity set IDs in the output of `nft list table`, or undefined if the table does not
- * exist.
+ * Parses the output of `nft list table` and returns the IDs of the nftables sets that track session affinity.
+ * Returns undefined if the table does not exist.
  */
 export function affinitySetIds(listed: string): string[] | undefined {
   if (!/^table ip6? /m.test(listed)) return undefined;
@@ -154,7 +154,10 @@ function block(head: string, lines: readonly string[]): string[] {
   return [`${head} {`, ...lines, '}'];
 }
 
-/** Returns the session affinity set and chain of each endpoint, keyed by ID. */
+/**
+ * Returns, for each endpoint of a Service with session affinity, the nftables text of its chain and of the
+ * set that holds its clients. The map is keyed by the ID in their names.
+ */
 function affinityChains(rules: readonly ServicePortRule[]): Map<string, string[]> {
   const found = new Map<string, string[]>();
   for (const { address, clients, protocol, targets } of rules) {
@@ -197,7 +200,7 @@ function translation({ targets, clients, fromNode, ...rule }: ServicePortRule): 
   return [`${marked} dnat ${nft} addr . port to ${any} map { ${map} }`];
 }
 
-/** Converts `10.0.0.1 . 8080` to `10.0.0.1:8080`. */
+/** Converts an address and port from nftables syntax (`10.0.0.1 . 8080`) to `10.0.0.1:8080`. */
 function placeOf(target: string): string {
   const [address = '', port = ''] = target.split(' . ');
   return hostAndPort(address, port);

@@ -101,7 +101,7 @@ export function networkDirectory(runDirectory: string): string {
   return join(runDirectory, 'netns');
 }
 
-/** The attachment of a task that has only a loopback interface. */
+/** The stored network state for a task that has only a loopback interface. */
 const loopbackOnly = { address: '127.0.0.1', result: {}, mappings: [], offline: true };
 
 export class TaskNetworks {

@@ -92,6 +92,9 @@ export interface NodeFacts {
    * limits.
    */
   disk?: string;
-  /** Enforces self-fencing for AtMostOnce tasks. If unset, such tasks cannot run on this node. */
+  /**
+   * Kills tasks with runPolicy AtMostOnce if the node's lease expires. If unset, such tasks cannot run on
+   * this node.
+   */
   fence?: Fence;
 }

@@ -45,7 +45,7 @@ export interface NodeResourcesOptions {
   evict: (uid: string, eviction: Eviction, graceSeconds?: number) => void;
   /** Frees disk space by removing images that no task uses. */
   freeImageSpace: () => Promise<unknown>;
-  /** Called when the node's conditions or reclaimable resources change. */
+  /** Called when the node's conditions, or the resources that it offers for overcommit, change. */
   onChange: () => void;
   logger: Logger;
 }

@@ -1,6 +1,7 @@
 /**
  * Sets up what a node needs before it can run tasks: a working container driver, cgroups, devices,
- * networking, and fencing for AtMostOnce tasks. Runs once at agent startup.
+ * networking, and the guard that kills AtMostOnce tasks if the node's lease expires. Runs once at agent
+ * startup.
  */
 import { mkdir } from 'node:fs/promises';
 import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
@@ -195,8 +196,8 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
 }
 
 /**
- * Returns the task CIDR. Undefined with the unconfined driver, which has no network namespaces, or an
- * external containerd, which manages its own.
+ * Returns the CIDR from which tasks get addresses. Undefined if tasks run as plain processes, which have no
+ * network namespaces, or in an external containerd, which manages its own networks.
  */
 function taskCidrOf({ taskCidr, criEndpoint }: AgentFlags, driver: DriverName): string | undefined {
   return driver !== 'unconfined' && criEndpoint === undefined ? taskCidr : undefined;

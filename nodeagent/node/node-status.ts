@@ -147,7 +147,10 @@ function capacityOf(
 
 const nothing: ResourceList = { cpu: '0', memory: '0' };
 
-/** Returns the `reclaimable` status field. It is omitted until it first becomes non-zero. */
+/**
+ * Returns the node's `reclaimable` status field: the resources offered for overcommit. The field is omitted
+ * until it first becomes non-zero.
+ */
 function reclaimableOf(
   { reclaimable = nothing }: NodeState,
   known: NodeStatus,

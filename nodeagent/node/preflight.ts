@@ -16,7 +16,10 @@ export type DriverChoice = 'auto' | DriverName;
 
 export interface Preflight {
   driver: DriverName;
-  /** The explanation of the choice, for the node's Unconfined condition. */
+  /**
+   * The explanation of why this driver was chosen. It is shown in the node's Unconfined condition, which
+   * reports whether tasks run without isolation.
+   */
   reason: string;
   cgroups?: Cgroups;
   /** The reason why user namespaces are unavailable. Unset if they work. */

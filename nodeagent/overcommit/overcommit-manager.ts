@@ -71,7 +71,7 @@ export interface OvercommitOptions {
    */
   bound?: () => readonly Task[];
   evict: (uid: string, eviction: Eviction, graceSeconds?: number) => void;
-  /** Called when the amount of reclaimable resources changes. */
+  /** Called when the amount of resources offered for overcommit changes. */
   onChange: () => void;
   /** The directory in which the usage forecasts are saved. */
   directory: string;
@@ -82,7 +82,7 @@ export interface OvercommitOptions {
 interface OvercommitState {
   forecasts: Forecasts;
   margin: Margin;
-  /** The reclaimable amounts currently reported in the node's status. */
+  /** The CPU and memory that the node's status currently offers for overcommit. */
   told: Amounts;
 }
 
@@ -135,12 +135,15 @@ export class OvercommitManager {
     await this.#save().catch(() => {});
   }
 
-  /** The reclaimable resources to report in the node's status. */
+  /** The resources to offer for overcommit in the node's status. */
   get reclaimable(): ResourceList {
     return quantities(this.#state.told);
   }
 
-  /** Updates the forecasts and the reclaimable resources. Called after each usage sample. */
+  /**
+   * Updates the tasks' usage forecasts and the resources offered for overcommit. Called after each usage
+   * sample.
+   */
   follow(): void {
     const {
       usage,
@@ -222,8 +225,9 @@ export class OvercommitManager {
   }
 
   /**
-   * Offers no reclaimable memory until the next usage sample. The forecasts do not reflect the spike yet, so
-   * the evicted task's replacement would otherwise be scheduled here again.
+   * After a memory eviction, stops offering memory for overcommit until the next usage sample. The forecasts
+   * do not reflect the usage spike yet, so the evicted task's replacement would otherwise be scheduled here
+   * again.
    */
   #lendNoMemory(): void {
     const { told: before } = this.#state;

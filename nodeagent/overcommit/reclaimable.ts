@@ -12,7 +12,9 @@ import {
 } from '../../api/kinds/autoscaling/usage-forecast.ts';
 import type { Amounts } from '../stats/usage-window.ts';
 
-/** A task whose requests stay reserved for it, however little it uses. */
+/**
+ * A regular (not overcommitted) task. Its requested resources stay reserved for it, however little it uses.
+ */
 export interface Owner {
   uid: string;
   requests: Amounts;
@@ -47,8 +49,8 @@ export function updatedForecasts(
 }
 
 /**
- * Returns the reclaimable amounts. `surging` is the fraction of tasks assumed to spike to their full request
- * at once; their unused resources are excluded.
+ * Returns the CPU and memory that tasks request but are not expected to use. `surging` is the fraction of
+ * tasks assumed to spike to their full request at once; their unused resources are not counted.
  */
 export function reclaimable(
   forecasts: Forecasts,
@@ -75,7 +77,10 @@ export function reclaimable(
 const stepShare = 0.05;
 const grains: Amounts = { cpuMilli: 100, memoryBytes: 32 * 1024 ** 2 };
 
-/** Returns the reclaimable amounts to report. Small changes are ignored. */
+/**
+ * Returns the CPU and memory to offer for overcommit in the node's status. Small changes from the previous
+ * report are ignored.
+ */
 export function told(before: Amounts, now: Amounts, allocatable: Amounts): Amounts {
   const next = { ...before };
   for (const part of parts) {

@@ -1,6 +1,6 @@
 /**
- * Computes the capacity that reservations hold on the node but no task uses yet. It can be overcommitted
- * until a task claims it. Pure functions.
+ * Computes the capacity that Reservation objects hold on the node for future tasks and that no task uses yet.
+ * This capacity can be overcommitted until a task claims it. Pure functions.
  */
 import { freeInUnit, unitCapacities } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Task } from '../../api/kinds/resources.ts';

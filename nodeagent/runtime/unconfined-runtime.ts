@@ -251,7 +251,8 @@ export class UnconfinedRuntime implements Runtime {
 type WrittenSpec = ContainerSpec & { command: string[] };
 
 /**
- * Returns the host process's working directory and environment. For an image, runc sets the container's own.
+ * Returns the working directory and environment of the host process. For a container with an image, that
+ * process is runc, which then applies the container's own settings.
  */
 function placeOf({ root, env, workingDir }: ContainerSpec): { cwd: string; env: Record<string, string> } {
   return root.from === 'image'

@@ -20,7 +20,10 @@ import { type Amounts, quantities } from '../stats/usage-window.ts';
 
 const usedShare = 1 / 3;
 
-/** Returns a simulated node's reclaimable resources. `tasks` must be all tasks bound to the node. */
+/**
+ * Returns the resources that a simulated node offers for overcommit. `tasks` must be all tasks bound to the
+ * node.
+ */
 export function simulatedReclaimable({ status }: Pick<Node, 'status'>, tasks: readonly Task[]): ResourceList {
   const live = tasks.filter((task) => !isTerminal(task.status.phase));
   const owners = live

@@ -21,8 +21,8 @@ export class ClockChanges {
   }
 
   /**
-   * Applies any clock change to the record. Call before comparing its times with the clock, and before
-   * storing new times.
+   * If the system clock has been changed, shifts the timestamps in the task's record to match. Call before
+   * comparing those timestamps with the clock, and before storing new ones.
    */
   follow(): void {
     const nowMs = this.#clock.now();

@@ -1,9 +1,9 @@
 /**
- * Starts a container: runs the preparation hooks, updates the task's record and calls the runtime. It runs
- * within the task runner's sync, and changes the record only during its own method calls.
+ * Starts a container: runs the preparation hooks, updates the task's on-disk record and calls the runtime.
+ * The task runner calls this code from its sync loop; it never changes the record in the background.
  *
  * Invariant: a container's ID is saved to disk before the container is created, so a restarted agent always
- * finds it.
+ * finds the container.
  */
 import { stopSignal } from '../../api/kinds/tasks/capabilities-and-signals.ts';
 import type { Happening } from '../../client/event-recorder.ts';

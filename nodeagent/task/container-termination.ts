@@ -1,6 +1,6 @@
 /**
- * Stops containers and handles their exit. It runs within the task runner's sync, and changes the record only
- * during its own method calls.
+ * Stops containers and handles their exit. The task runner calls this code from its sync loop; it never
+ * changes the task's record in the background.
  */
 
 import type { Happening } from '../../client/event-recorder.ts';

@@ -1,6 +1,6 @@
 /**
- * Decides the next steps for a task from its record and the current time. Has no side effects; the task
- * runner executes the steps.
+ * Decides the next steps for a task from the agent's stored state of the task (its record) and the current
+ * time. Has no side effects; the task runner executes the steps.
  */
 
 import { mayStart, mayStop, stopOf } from './task-order.ts';

@@ -1,7 +1,7 @@
 /**
  * Handles an image change on an existing task (`kubectl set image pod/…`). A running container is restarted
  * with the new image regardless of its restart policy, and a waiting one is retried immediately. These
- * functions modify the record.
+ * functions modify the agent's task record in place.
  */
 import type { TaskSpec } from '../../api/kinds/tasks/task.ts';
 import { type ContainerRecord, containerSpec, type TaskRecord } from './task-record.ts';

@@ -23,7 +23,8 @@ export class RecordWriter {
 
   /** Writes the record. Throws if that fails, for example on a full disk. */
   async write(): Promise<void> {
-    // Reset the flag before writing, because changes made during the write are not included in it.
+    // Clear `isBehind` before writing, not after, because changes made to the task's record during the write
+    // are not included in the file.
     this.isBehind = false;
     try {
       await this.#options.records.save(this.#record);

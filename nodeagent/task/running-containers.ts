@@ -1,7 +1,7 @@
 /**
  * Manages running containers: postStart and preStop hooks, probes, in-place resizes and the check of the
- * task's network. It runs within the task runner's sync, and changes the record only during `attend` and
- * `prepareEnd`.
+ * task's network. The task runner calls this code from its sync loop. Only `attend` and `prepareEnd` change
+ * the task's record; background work never does.
  */
 
 import type { Happening } from '../../client/event-recorder.ts';
@@ -131,7 +131,7 @@ export class RunningContainers {
     if (ended.length > 0) await this.#options.save();
   }
 
-  /** Copies probe results into the record. A failed liveness or startup probe stops the container. */
+  /** Copies probe results into the task's record. A failed liveness or startup probe stops the container. */
   async #applyHealth(container: ContainerRecord): Promise<void> {
     const { life } = container;
     if (life.state !== 'running' || life.stop) return;

@@ -69,8 +69,8 @@ export class SandboxCheck {
         life.stop ??= { sinceMs: clock.now(), graceSeconds, message, isInterruption: true };
     this.#record.lost = { reason: 'SandboxChanged', message };
     await save();
-    // Release the network only after saving the record, so that an agent killed before this detects the
-    // problem again.
+    // Release the broken network only after saving the task's record. If the agent is killed before the save,
+    // it then detects the problem again on restart.
     await node.networks?.giveUp(uid);
   }
 }

@@ -194,7 +194,7 @@ export class TaskRunner {
     await allDone(this.record.containers.map((container) => this.#observe(container)));
     await this.#care.attend();
     if (this.record.containers.some((container) => liveCid(container))) this.#volumes.refresh();
-    // Check the clock again, because the steps above may have taken a while.
+    // Check again for a system clock change, because the steps above may have taken a while.
     this.#clockChanges.follow();
     const { steps, nextAtMs } = decideTask(this.record, this.#clock.now());
     // Save the stop time before sending signals, so that a restarted agent neither resets the grace period

@@ -188,7 +188,8 @@ export class TaskVolumes {
       if ((await currentVersion(directory)) === undefined) throw error;
     });
     if (files) await this.#write(directory, volume, files);
-    // Only concurrent callers share a write. The next call refreshes the files again.
+    // Forget the finished setup, so that the next call rewrites the volume's files. Only concurrent callers
+    // share one setup.
     this.#made.delete(name);
     return directory;
   }

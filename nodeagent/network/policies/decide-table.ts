@@ -45,7 +45,10 @@ export interface LocalTask {
 export interface PolicyFacts {
   tasks: readonly LocalTask[];
   policiesIn: (namespace: string) => readonly NetworkPolicy[];
-  /** Returns the members of a peer group as nftables set elements, for both IP families. */
+  /**
+   * Returns the addresses of the pods that a network policy rule selects (a peer group), as nftables set
+   * elements for both IP families.
+   */
   elementsOf: (group: PeerGroup) => ReadonlySet<string>;
 }
 

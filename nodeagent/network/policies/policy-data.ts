@@ -95,7 +95,8 @@ export class PolicyData {
   }
 
   /**
-   * Returns a peer group's nftables set elements: `10.64.0.5`, or `10.64.0.5 . 8080` if the group has a port.
+   * Returns the nftables set elements for the pods that a network policy rule selects (a peer group):
+   * `10.64.0.5`, or `10.64.0.5 . 8080` if the group has a port.
    */
   elementsOf({ id, port }: PeerGroup): Set<string> {
     const all = this.#services.slicesOfPeers(id).flatMap(({ endpoints, ports }) => {

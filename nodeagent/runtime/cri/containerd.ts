@@ -24,7 +24,8 @@ import { CriClient } from './cri-client.ts';
 import { writeEngineNetwork } from './engine-network.ts';
 
 /**
- * The minimal image that containerd uses as its sandbox (pause) image, and as the root of `host` containers.
+ * The minimal image that containerd uses as its sandbox (pause) image. It is also the root file system of
+ * containers that specify no image.
  */
 export const skeletonImage = 'gantry.local/skeleton:2';
 

@@ -65,8 +65,8 @@ export class EngineImages {
   }
 
   /**
-   * Builds and imports the skeleton image if needed. It has mount points for host directories, and a pause
-   * process for sandboxes.
+   * Builds and imports a minimal "skeleton" image if needed. The image has mount points for host directories,
+   * used by containers that specify no image, and a pause process for pod sandboxes.
    */
   async ensureSkeleton(): Promise<string> {
     await this.#once(skeletonImage, async () => {

@@ -25,7 +25,10 @@ const nobody = 65_534;
 
 export class ProcessHolders {
   readonly #options: ProcessHoldersOptions;
-  /** A lock that prevents creating a holder while another call decides whether to delete one. */
+  /**
+   * A lock that prevents creating a holder (pause) container while another call decides whether to delete
+   * one.
+   */
   readonly #lock = new InFlightLimit(1);
 
   constructor(options: ProcessHoldersOptions) {
@@ -45,7 +48,10 @@ export class ProcessHolders {
     });
   }
 
-  /** Returns the ID of a container's holder. Must be called before the container's bundle is deleted. */
+  /**
+   * Returns the ID of the holder (pause) container whose PID namespace this container shares. Must be called
+   * before the container's bundle is deleted.
+   */
   of(cid: string): string | undefined {
     return existsSync(this.#mark(cid)) ? readFileSync(this.#mark(cid), 'utf8') : undefined;
   }
