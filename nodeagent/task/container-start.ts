@@ -1,6 +1,6 @@
 /**
  * Starts a container: runs the preparation hooks, updates the task's on-disk record and calls the runtime.
- * The task runner calls this code from its sync loop; it never changes the record in the background.
+ * The task runner calls this code from its sync loop. This code never changes the record in the background.
  *
  * Invariant: a container's ID is saved to disk before the container is created, so a restarted agent always
  * finds the container.

@@ -1,5 +1,5 @@
 /**
- * Stops containers and handles their exit. The task runner calls this code from its sync loop; it never
+ * Stops containers and handles their exit. The task runner calls this code from its sync loop. This code never
  * changes the task's record in the background.
  */
 
