@@ -27,7 +27,9 @@ export function taskName(framework: string, taskId: string): string {
   return [framework, ...(start === '' ? [] : [start]), digest].join('-');
 }
 
-/** Converts arbitrary text to lowercase letters, digits and hyphens. */
+/**
+ * Converts arbitrary text to a string of lowercase letters, digits and hyphens, for use in an object name.
+ */
 export function sanitizeName(text: string): string {
   return text
     .toLowerCase()

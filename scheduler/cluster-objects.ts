@@ -70,12 +70,14 @@ export interface StorageObjects {
 
 export interface ClusterObjects {
   nodes: readonly Node[];
-  /** Needed because affinity terms can select tasks by the labels of their namespace. */
+  /**
+   * The scheduler tracks Namespaces because affinity terms can select tasks by the labels of their namespace.
+   */
   namespaces?: readonly Namespace[];
-  /** Needed for the jobs' disruption budgets. */
+  /** The scheduler tracks Jobs because they specify disruption budgets. */
   jobs?: readonly Job[];
   podBudgets?: readonly PodDisruptionBudget[];
-  /** Needed to identify the priority classes that never preempt. */
+  /** The scheduler tracks PriorityClasses to know which of them never preempt. */
   priorityClasses?: readonly PriorityClass[];
   claims?: StorageObjects;
 }

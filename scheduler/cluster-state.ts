@@ -126,7 +126,8 @@ export class ClusterState {
     }
     const changes = helpfulChanges(before, facts);
     if (changes.size > 0) this.#onEvent({ type: 'NodeChanged', slot, changes });
-    // The node may no longer suit the tasks that hold capacity on it, so have them rescheduled.
+    // The changed node may no longer suit the pending tasks that hold capacity on it, so schedule those tasks
+    // again.
     for (const { key } of this.rooms.keepersOn(slot)) this.#onRoom(key);
   }
 
@@ -231,8 +232,8 @@ export class ClusterState {
       this.#update(placed, task);
       return;
     }
-    // The task is new, another client bound it to a different node than assumed, or its requests, devices or
-    // labels changed.
+    // Place the task again if it is new, if another client bound it to a different node than this scheduler
+    // assumed, or if its requests, devices or labels changed.
     this.#release(uid);
     const own = boundTo(nodeName, task);
     own.ending ||= placed?.node === nodeName && placed.ending;

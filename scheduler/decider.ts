@@ -41,11 +41,17 @@ interface ParkRequest {
   rooms: readonly CapacityHold[];
   /** The job of the gang, if the tasks are a gang. */
   gang?: string;
-  /** An extra key, in addition to the equivalence class, that tasks must share to be parked together. */
+  /**
+   * An extra grouping key. Unschedulable tasks are grouped in the queue, and retried together, only if both
+   * this key and their equivalence class match.
+   */
   need?: string | number;
   /** Whether the rejection was reused from an equivalent task. */
   alike?: boolean;
-  /** Why the task does not fit on reclaimed resources either. */
+  /**
+   * The reason why the task also does not fit on reclaimed resources (capacity that other tasks request but
+   * do not use).
+   */
   alsoBy?: Explanation;
 }
 
@@ -201,7 +207,8 @@ export class Decider {
     for (const queued of together) {
       const node = places.get(queued.task.uid);
       if (node !== undefined) batch.placed.push({ queued, node, gang: job });
-      // This member exceeds the gang's minimum size, and is scheduled alone once the others are bound.
+      // This member was not placed, but enough others were to reach the gang's minimum size. It is retried on
+      // its own once they are bound.
       else this.#queue.retry(queued);
     }
   }
@@ -239,8 +246,8 @@ export class Decider {
       batch.refused.push({ queued, explanation: told });
     }
     if (!made) return;
-    // If only other tasks' capacity holds were displaced, no termination event will follow, so requeue the
-    // tasks now.
+    // If the preemption only displaced capacity held for other pending tasks, no task will terminate and
+    // trigger a retry. Requeue the preemptors now.
     const isReady = together.every(({ task }) => !made.has(task.uid) || this.#state.rooms.isReady(task.uid));
     if (isReady) for (const { task } of together) this.#queue.activate(task.key);
   }
@@ -289,8 +296,8 @@ export class Decider {
   }
 
   /**
-   * Picks a node with free capacity or, failing that, backfills held capacity that is not needed until after
-   * the task finishes.
+   * Picks a node with free capacity. If there is none, picks capacity that is held for another pending task,
+   * provided that this task will finish before the other needs it (backfill).
    */
   #choose(task: SchedulingTask, known: Explanation | undefined): Decision {
     const decision: Decision = known ? { node: undefined, explanation: known } : this.#index.schedule(task);
@@ -315,8 +322,8 @@ export class Decider {
   }
 
   /**
-   * Releases the task's own capacity hold so that the task can be placed there. Also releases lower-priority
-   * holds if only they still block it.
+   * Releases the capacity that is held for this task, so that the task can be placed on it. If the task is
+   * then blocked only by capacity held for lower-priority tasks, releases that too.
    */
   #takeHold({ uid }: SchedulingTask): CapacityHold | undefined {
     const inTheWay = this.#state.rooms.isReady(uid) ? this.#state.rooms.lesserThan(uid) : [];

@@ -16,7 +16,7 @@ export interface SimulationContext {
 interface Trial {
   slot: number;
   leaving: readonly PlacedTask[];
-  /** The subset of `leaving` that must fit on another node. */
+  /** The tasks in `leaving` that must be rescheduled, and so must fit on another node. */
   moving?: readonly PlacedTask[];
 }
 

@@ -42,13 +42,13 @@ interface Report {
 const workers = 8;
 const refreshMs = 30_000;
 /**
- * The delay before reporting a preemption. If the task is bound sooner, no report is needed, and its status
- * already names the nominated node.
+ * The delay before writing a pending status for a task that is preempting others. If the task is bound within
+ * this time, the write is skipped. The task's status names the nominated node in the meantime.
  */
 const preemptionReportDelayMs = 1_000;
 /**
- * How long to wait for a newer version of a task. After that, the store may have been restored from a backup
- * that predates it.
+ * How long to wait for the cache to receive a newer version of a task. The wait is limited because that
+ * version may never arrive, for example after the store was restored from a backup.
  */
 const longestLagMs = 10_000;
 

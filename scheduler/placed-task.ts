@@ -109,8 +109,8 @@ export function holdEntryFor({
 }
 
 /**
- * Returns the resources freed by terminating a reservation unit or a task inside a unit. `left` is the unit's
- * unused capacity, or undefined if the unit does not exist.
+ * Returns the resources freed by terminating a Reservation's placeholder task, or a task that uses its
+ * capacity. `left` is the placeholder's unused capacity, or undefined if the placeholder does not exist.
  */
 export function freedBy({ requests, unitUse }: Footprint, left: Footprint['requests'] | undefined) {
   if (!left) return requests;
@@ -122,16 +122,17 @@ export function startedMsOf({ metadata, status }: Task): number {
 }
 
 /**
- * Returns a version string that changes whenever the task's footprint may change. A resize takes effect once
- * it is admitted.
+ * Returns a version string that changes whenever the resources that the task occupies may have changed. For
+ * an in-place resize, it changes again when the resize is admitted, because the new requests count only from
+ * then on.
  */
 export function specVersionOf(task: Task): string {
   return `${task.metadata.generation ?? 0}${isAdmitted(task) ? '' : ' resizing'}`;
 }
 
 /**
- * Reports whether a reported footprint matches the footprint already charged to the node. If it names no
- * GPUs, as in a plan, the charged GPUs are assumed.
+ * Reports whether the resources, ports and claims that a task reports (`reported`) equal those already
+ * charged to its node (`counted`). If `reported` lists no GPU devices, the devices are not compared.
  */
 export function areAlike(counted: Footprint, reported: Footprint): boolean {
   const compared = ({ requests, ports, claims, identity, devices, unitUse }: Footprint): unknown[] => [

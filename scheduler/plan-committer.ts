@@ -1,7 +1,7 @@
 /**
- * Submits a batch's decisions to the API server as plans, several concurrently, and reports the outcome. A
- * decision takes effect only if the API server accepts it. It is discarded if another scheduler won a race,
- * the task was deleted or the request failed.
+ * Submits the scheduler's decisions to the API server as plans (batches of binds and evictions), several
+ * concurrently, and reports the outcome. A decision takes effect only if the API server accepts it. It is
+ * discarded if another scheduler won a race, the task was deleted or the request failed.
  */
 import { victimLimit } from '../api/kinds/scheduling/priority-bands.ts';
 import { hasReason } from '../api/meta/api-error.ts';

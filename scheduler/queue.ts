@@ -26,14 +26,14 @@ export interface QueuedTask {
   /** The number of failed scheduling attempts. */
   attempts: number;
   /**
-   * When the task entered the queue and, in `longTurnMs`, when it was last retried for having waited long.
-   * Both are monotonic times.
+   * `sinceMs` is when the task entered the queue. `longTurnMs` is when it last got the periodic retry for
+   * long-pending tasks. Both are monotonic times.
    */
   sinceMs: number;
   longTurnMs: number;
   /**
-   * When the task was last found unschedulable and, in `dueMs`, when its backoff expires. Both are monotonic
-   * times.
+   * `refusedMs` is when the task was last found unschedulable. `dueMs` is when its backoff expires. Both are
+   * monotonic times.
    */
   refusedMs: number;
   dueMs: number;
@@ -70,8 +70,8 @@ export interface QueueOptions {
 const maxBackoffMs = 10_000;
 const parkedForMs = 5 * 60_000;
 /**
- * The number of tasks of a class to wake when an event may help it. `wokenByOne` more are woken for each task
- * that is placed.
+ * `wokenAtFirst` is the number of equivalent unschedulable tasks to retry when an event may help them. For
+ * each task that is then placed, `wokenByOne` more are retried.
  */
 const wokenAtFirst = 32;
 const wokenByOne = 2;
@@ -241,8 +241,8 @@ export class SchedulingQueue {
   }
 
   /**
-   * Wakes more tasks of this task's class, after it was placed, started a preemption, or was removed before
-   * being retried.
+   * Retries more unschedulable tasks from this task's equivalence class. Called after this task was placed,
+   * started a preemption, or was removed before its own retry.
    */
   wakeAlike({ parkedAs }: QueuedTask): void {
     if (parkedAs !== undefined) this.#wakeClass(parkedAs, wokenByOne);

@@ -131,7 +131,8 @@ export class SchedulerCore {
     } else if (!isWaiting) this.#dequeue(task);
     else if (this.#name !== undefined && task.spec.schedulerName !== this.#name) this.#setForeign(task);
     else if (!this.state.isAssumed(task.metadata.uid ?? '')) {
-      // The task may have been bound before the store was restored from a backup.
+      // Remove any earlier placement of this pending task. A bound task can become pending again when the
+      // store is restored from a backup.
       this.state.removeTask(task.metadata.uid ?? '');
       this.queue.add(this.#profile.sign(schedulingTask(task)));
       this.#onWork();

@@ -24,7 +24,7 @@ export interface Launch {
 export interface RejectedOperation {
   /** The rejected tasks. Empty for resource operations such as RESERVE. */
   infos: readonly TaskInfo[];
-  /** The rejected operation, if it is a resource operation. */
+  /** The rejected operation, if it is a resource operation such as RESERVE rather than a task launch. */
   operation?: Operation | undefined;
   error: LaunchError | OperationError;
 }

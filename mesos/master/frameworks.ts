@@ -25,8 +25,9 @@ export interface FrameworksOptions {
 }
 
 /**
- * How long a new master waits before it deletes any framework, regardless of failover timeouts. A scheduler
- * can take five heartbeats to notice that the previous master has stopped.
+ * How long a new master waits before it deletes any disconnected framework, even if the framework's failover
+ * timeout is shorter. A scheduler can take five heartbeat intervals to notice that the previous master has
+ * stopped.
  */
 const graceMs = 75_000;
 

@@ -16,7 +16,10 @@ export interface OperationUpdatesOptions {
 
 interface Waiting {
   status: OperationStatus;
-  /** The monotonic time of the next retry. `pauseMs` is the backoff that follows it. */
+  /**
+   * The monotonic time at which the update is next resent. `pauseMs` is the backoff before the attempt after
+   * that.
+   */
   dueMs: number;
   pauseMs: number;
 }

@@ -1,7 +1,7 @@
 /**
- * Garbage-collects framework tasks. Deletes tasks that were already reported to their scheduler as
- * terminated, and all but the most recent of the terminated and acknowledged tasks. Those are retained so
- * that their logs stay readable.
+ * Garbage-collects the tasks of Mesos frameworks. It deletes tasks that were reported to their scheduler as
+ * terminated but have not stopped on their node. It also deletes old terminated tasks whose final update was
+ * acknowledged, retaining the most recent ones so that their logs stay readable.
  */
 import { Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

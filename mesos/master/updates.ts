@@ -32,7 +32,8 @@ interface UpdateStream {
   /** The UUID of the last acknowledged update. */
   told?: string | undefined;
   /**
-   * The monotonic time at which the first pending update is resent. `pauseMs` is the backoff that follows it.
+   * The monotonic time at which the oldest unacknowledged update is next resent. `pauseMs` is the backoff
+   * before the attempt after that.
    */
   dueMs: number;
   pauseMs: number;

@@ -57,7 +57,7 @@ export async function partOfFile(
 ): Promise<Buffer> {
   const file = fileAt(master, path);
   const limitBytes = Math.min(Math.max(0, length), maxLength);
-  // The log API treats a limit of 0 as unlimited.
+  // The log API treats a byte limit of 0 as unlimited, so a read of length 0 needs separate handling.
   if (limitBytes === 0) return Buffer.alloc(0);
   return readAll(textOf(master, file, { offsetBytes: Math.max(0, offset), limitBytes }));
 }

@@ -34,7 +34,10 @@ export function executorName(framework: Framework, executorId: string, agent: st
   return taskName(framework.metadata.name, `${executorId}@${agent}`);
 }
 
-/** Returns the Task draft for a custom executor. Throws LaunchError if it uses unsupported features. */
+/**
+ * Returns the Task object to create for a custom executor. Throws LaunchError if the executor uses
+ * unsupported features.
+ */
 export function executorDraft(executor: ExecutorInfo, launch: Launch): Draft<Task> {
   const { executor_id: id, command, container, resources = [], shutdown_grace_period: grace } = executor;
   const { framework, node } = launch;
@@ -72,15 +75,15 @@ export function executorDraft(executor: ExecutorInfo, launch: Launch): Draft<Tas
 }
 
 /**
- * Returns the draft for a task that a custom executor runs. `group` identifies the task group that it is
- * launched with.
+ * Returns the Task object to create for a Mesos task that a custom executor runs. `group` identifies the task
+ * group that the task is launched with.
  */
 export function executorTaskDraft(
   info: TaskInfo,
   { executor, group }: { executor: ExecutorInfo; group?: { name: string; size: number } },
   launch: Launch,
 ): Draft<Task> {
-  // Only these fields matter to Gantry. The executor interprets the rest.
+  // Gantry uses only these fields of the Mesos TaskInfo. The custom executor interprets the rest.
   const { name, task_id, agent_id, resources = [], kill_policy, labels, discovery } = info;
   const draft = taskDraft(
     {

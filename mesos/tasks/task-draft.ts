@@ -20,7 +20,10 @@ import { memberSandbox, sandboxVolume } from './sandbox.ts';
 /** The grace period for a task without a kill policy, as in Mesos. */
 const defaultGraceSeconds = 3;
 
-/** Returns the draft for a single Mesos task. Throws LaunchError if it uses unsupported features. */
+/**
+ * Returns the Task object to create for a single Mesos task. Throws LaunchError if the task uses unsupported
+ * features.
+ */
 export function taskDraft(written: TaskInfo, launch: Launch): Draft<Task> {
   const info = applyTaskParameters(written);
   const executor = info.task_id.value;
@@ -31,8 +34,8 @@ export function taskDraft(written: TaskInfo, launch: Launch): Draft<Task> {
 }
 
 /**
- * Returns the draft for a task group. Throws LaunchError with REASON_TASK_GROUP_INVALID if a member uses
- * unsupported features.
+ * Returns the Task object to create for a Mesos task group. Throws LaunchError with REASON_TASK_GROUP_INVALID
+ * if a member uses unsupported features.
  */
 export function groupDraft(executor: ExecutorInfo, tasks: readonly TaskInfo[], launch: Launch): Draft<Task> {
   const id = executor.executor_id.value;

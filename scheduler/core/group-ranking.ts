@@ -16,9 +16,9 @@ export interface GroupRules {
    */
   keyOf(slot: number): string | number;
   /**
-   * Adds each group's score adjustment to `raises`, given one representative node per group, or sets it to
-   * `closed` if the group is infeasible. Groups that are already `closed` have no representative and must be
-   * skipped.
+   * Filters and scores the node groups, given one representative node per group. It adds each group's score
+   * to that group's entry in `raises`, or sets the entry to `closed` if the group is infeasible. Groups that
+   * are already `closed` have no representative and must be skipped.
    */
   judge(slots: readonly number[], raises: number[]): void;
 }

@@ -34,7 +34,10 @@ export interface FilterResults {
    * node.
    */
   readonly column: Uint8Array;
-  /** The mark of the filter being called. The filter may only overwrite `feasible` entries. */
+  /**
+   * The number that the current filter writes for each node that it rejects. The filter may only overwrite
+   * `feasible` entries.
+   */
   readonly mark: number;
 }
 

@@ -128,7 +128,10 @@ export const pluginSets: ReadonlyMap<string, readonly PluginEntry[]> = new Map([
   ['best-fit', bestFitPlugins],
 ]);
 
-/** The maximum number of filters. Each filter's one-byte mark must be less than `absent` (255). */
+/**
+ * The maximum number of filter plugins. The filter that rejected a node is recorded as a number in one byte,
+ * and 255 is reserved for unused node slots (`absent`).
+ */
 const maxFilters = 254;
 
 /**
@@ -149,8 +152,8 @@ export class Profile {
    */
   readonly tieBreakers: readonly string[];
   /**
-   * The filters and scorers in their single-node form, or undefined unless all of them can evaluate a single
-   * node.
+   * The filter and score plugins, typed as able to evaluate one node at a time. Undefined if any plugin
+   * cannot do so.
    */
   readonly slotForms: SlotForms | undefined;
   /**
@@ -212,8 +215,8 @@ export class Profile {
 }
 
 /**
- * Removes the scorers that another applicable scorer replaces through `insteadOf`, keeping the profile's
- * order.
+ * Drops each score plugin that another applicable plugin lists in its `insteadOf` setting. The remaining
+ * plugins keep their order.
  */
 export function withoutReplacedScorers<T extends Pick<WeightedScorer, 'insteadOf'> & { plugin: Plugin }>(
   applicable: readonly T[],
@@ -246,8 +249,9 @@ function isScorer(plugin: Plugin): plugin is Scorer {
 }
 
 /**
- * Returns the plugins in their single-node form, which enables score caching. All weights must be
- * non-negative integers, because only integer sums are independent of the order of addition.
+ * Returns the plugins typed as able to evaluate one node at a time, which score caching requires. Caching
+ * also requires all weights to be non-negative integers, because only integer sums are independent of the
+ * order of addition.
  */
 function slotFormsOf({ filters, scorers }: Pick<Profile, 'filters' | 'scorers'>): SlotForms | undefined {
   const ownFilters = filters.filter((plugin): plugin is SlotFilter => plugin.admits !== undefined);

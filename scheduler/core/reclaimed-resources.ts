@@ -1,7 +1,7 @@
 /**
  * Converts a task to request reclaimed resources: CPU and memory that other tasks request but do not use. The
- * scheduler treats these as ordinary resources with different names, so all filters, scores and caches work
- * for both forms.
+ * scheduler treats reclaimed CPU and memory as ordinary resources with their own names, so all filters,
+ * scores and caches work unchanged for the converted task.
  */
 import {
   asReclaimedRequests,

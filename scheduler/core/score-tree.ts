@@ -32,8 +32,8 @@ export interface Ranking {
 export class ScoreTree implements Ranking {
   readonly values: Float64Array;
   /**
-   * The winning slot of each tree node. Node n has children 2n and 2n+1, and the leaves start at index
-   * `#groups`.
+   * The best node slot under each vertex of the tournament tree. Vertex n has children 2n and 2n+1, and the
+   * leaves start at index `#groups`.
    */
   readonly #winners: Int32Array;
   readonly #groups: number;
@@ -95,8 +95,8 @@ export class ScoreTree implements Ranking {
       if (handicap(winner) === 0) {
         consider(winner);
       } else if (at < groups) {
-        // Search the subtree without the penalized winner first, because its result helps to prune the other
-        // subtree.
+        // This subtree's best slot has a penalty, so another slot may beat it. First search the child that
+        // does not contain that slot, because the result helps to prune the other child.
         const side = winners[2 * at] === winner ? 1 : 0;
         search(2 * at + side);
         search(2 * at + 1 - side);

@@ -32,8 +32,8 @@ function* portsOf(offers: readonly Offer[]): Generator<number, void> {
 }
 
 /**
- * Takes the next `count` free ports. Enough are always available, because the port count was scheduled as a
- * resource.
+ * Assigns the next `count` free ports. There are always enough, because the scheduler already checked the
+ * number of ports like any other resource.
  */
 function taken(free: Iterator<number, void>, count: number): number[] {
   return Array.from({ length: count }, () => free.next().value ?? 0);

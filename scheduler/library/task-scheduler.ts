@@ -137,8 +137,8 @@ class OfferScheduler implements TaskScheduler {
   }
 
   /**
-   * Converts the requests for scheduling. Invalid and already running tasks are returned as unplaced, with
-   * the reason.
+   * Converts the caller's tasks to the scheduler's internal form. Invalid and already running tasks are
+   * returned as unplaced, with the reason.
    */
   #prepare<Task extends TaskRequest>(tasks: readonly Task[]) {
     const waiting = new Map<string, { task: Task; asked: SchedulingTask }>();
@@ -186,7 +186,8 @@ class OfferScheduler implements TaskScheduler {
 
   withdraw(offerId: string): void {
     const offer = this.#nodes.withdraw(offerId);
-    // Another framework may now be using the resources, so do not count the node as idle.
+    // After an offer is rescinded, another framework may be using its resources. Clear the last offer time,
+    // so that autoscaling does not count the node as idle.
     if (offer) this.#nodes.get(offer.node).offeredMs = undefined;
   }
 }

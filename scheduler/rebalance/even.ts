@@ -38,7 +38,7 @@ function bestFrom(cell: MoveSimulation, from: string): ReturnType<Objective['nex
     const { to } = relocation;
     const after = [cell.fullness(from), cell.fullness(to)] as const;
     cell.takeBack(relocation);
-    // The gain is how much the higher of the two nodes' utilizations drops.
+    // A move's gain is the drop in the higher utilization of its source and destination nodes.
     const gain = before - Math.max(...after);
     const text =
       `${from} is ${percent(before)} full, ${to} ${percent(cell.fullness(to))}; ` +

@@ -68,8 +68,8 @@ function byNode(cell: MoveSimulation): Movable[][] {
 }
 
 /**
- * Returns the sets of tasks to try moving: the first `most` tasks of each node or, if `most` is 1, every task
- * individually.
+ * Returns the sets of tasks to try moving: one set per node, limited to the number of tasks given by the
+ * `most` parameter. If that limit is 1, each task forms its own set.
  */
 function groupsOf(nodes: readonly Movable[][], most: number): Movable[][] {
   return most === 1

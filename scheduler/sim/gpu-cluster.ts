@@ -38,9 +38,12 @@ export class GpuCluster {
   readonly gpuCount: Int32Array;
   readonly cpuFree: Float64Array;
   readonly memoryFree: Float64Array;
-  /** The free thousandths of each node, summed over its GPUs. */
+  /** The free GPU capacity of each node in thousandths of a GPU, summed over the node's GPUs. */
   readonly gpuFree: Int32Array;
-  /** The free thousandths of each GPU. GPU `d` of a node is at index `node * maxGpus + d`. */
+  /**
+   * The free capacity of each GPU, in thousandths of a GPU. The array has `maxGpus` consecutive entries per
+   * node, in node order.
+   */
   readonly deviceFree: Int16Array;
   /** The cluster's total GPU capacity in thousandths. `allocated` is the amount that tasks use. */
   readonly capacity: number;
@@ -50,7 +53,8 @@ export class GpuCluster {
    */
   readonly changes: number[] = [];
   /**
-   * The kinds of tasks on each node: the number of GPUs that they use, or `share` for a fraction of a GPU.
+   * The kinds of GPU request among each node's tasks. A kind is either a number of whole GPUs, or `share` for
+   * a fraction of a GPU.
    */
   readonly kinds: Set<string>[];
 

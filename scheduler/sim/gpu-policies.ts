@@ -56,8 +56,8 @@ function randomPolicy(random: Random): GpuPolicy {
 }
 
 /**
- * Scores by the inverse of Tetris's alignment: a smaller dot product of the task's requests and the node's
- * free resources scores higher.
+ * Scores a node higher the smaller the dot product of the task's requests and the node's free resources. This
+ * inverts the alignment score of the Tetris scheduler.
  */
 function dotProduct(cell: GpuCluster, node: number, { cpuMilli, gpus, gpuMilli }: GpuShape): number {
   const cpu = (cell.cpuFree[node]! / largest.cpuMilli) * (cpuMilli / largest.cpuMilli);
@@ -65,7 +65,10 @@ function dotProduct(cell: GpuCluster, node: number, { cpuMilli, gpus, gpuMilli }
   return Math.trunc(100 * (1 - (cpu + gpu) / 2));
 }
 
-/** Scores like Gandiva's packing: prefers nodes that run tasks with the same GPU count, then fuller nodes. */
+/**
+ * Prefers nodes that run tasks with the same GPU count, then fuller nodes. This follows the packing policy of
+ * the Gandiva scheduler.
+ */
 function clustering(cell: GpuCluster, node: number, shape: GpuShape): number {
   if (shape.gpus === 0) return 0;
   const fullness = Math.trunc((25 * (largest.gpuMilli - cell.gpuFree[node]!)) / largest.gpuMilli);

@@ -24,7 +24,10 @@ export interface GpuStudyResult {
 
 const unfit = -1;
 
-/** The cached score of one task shape on every node, as of the first `seen` placements. */
+/**
+ * The cached score on every node for tasks with one set of resource requests. `seen` is the number of
+ * placements that the scores already reflect.
+ */
 interface ShapeScores {
   scores: Int16Array;
   seen: number;

@@ -28,8 +28,8 @@ export function whyGangPending(cell: PlanInput, task: Task, members: readonly Ta
   ].slice(0, maxTries);
   const counterfactuals: Counterfactual[] = [];
   /**
-   * The kinds of change already suggested. Only the smallest change of each kind is reported, except that
-   * each finishing job is reported separately.
+   * The kinds of change already suggested. Only the smallest change of each kind is reported. The exception
+   * is waiting for a job to finish, which is suggested once per job.
    */
   const suggestedKinds = new Set<string>();
   for (const { kind, text, assumption } of ideas) {

@@ -1,6 +1,6 @@
 /**
- * Suggests overcommit changes for a pending task: that a node reclaims more of what its production tasks
- * request, or that the task accepts reclaimed resources.
+ * Suggests overcommit changes that could help a pending task: let a node reclaim more of the resources that
+ * its production tasks request but do not use, or let the task run on such reclaimed resources.
  */
 
 import type { Node, Task } from '../../api/kinds/resources.ts';

@@ -31,8 +31,8 @@ export function reservationIdeas({ tasks }: WhatIfCluster, task: Task): Idea[] {
 }
 
 /**
- * Suggests labeling the task to use the reservation. This requires the same namespace, and the task must not
- * itself be a reservation unit.
+ * Suggests labeling the task so that it uses the Reservation. The task must be in the Reservation's
+ * namespace, and must not itself be a Reservation's placeholder task.
  */
 function usesOf(reservation: string, { metadata, spec }: Task): Idea[] {
   const [namespace, name = ''] = reservation.split('/');
@@ -46,8 +46,8 @@ function usesOf(reservation: string, { metadata, spec }: Task): Idea[] {
 }
 
 /**
- * Explains why the task does not fit in its reservation. Returns undefined if it names no reservation or fits
- * in one of its units.
+ * Explains why the task does not fit in its Reservation. Returns undefined if the task names no Reservation,
+ * or fits in the capacity that one of the Reservation's placeholder tasks holds.
  */
 export function whyNoUnit({ tasks }: WhatIfCluster, task: Task): string | undefined {
   const reservation = reservationFor(task);

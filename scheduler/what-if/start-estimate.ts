@@ -30,8 +30,9 @@ export interface StartEstimateTimes {
   /** How long a task must be pending before other tasks may be moved for it. */
   movesAfterMs: number;
   /**
-   * The longest deadline of any task that could be placed before capacity is held (see longestCompetingDeadlineMs).
-   * Unset if no such task is expected.
+   * The longest run-time limit (`activeDeadlineSeconds`, in milliseconds) of any task that could be placed
+   * ahead of the pending task before capacity is held for it. Unset if no such task is expected. See
+   * longestCompetingDeadlineMs.
    */
   toComeLastsMs?: number | undefined;
 }
@@ -203,8 +204,9 @@ function byEnds(cell: WhatIfCluster, task: SchedulingTask, times: StartEstimateT
 }
 
 /**
- * Returns how long other tasks can delay this task. Capacity is only held from its first retry after a long
- * wait, and tasks placed before that may run until their deadlines.
+ * Returns how long other tasks can delay this task by being placed ahead of it. The scheduler holds capacity
+ * for a task only after it has been pending for a long time, and tasks that are placed before then may run
+ * until their deadlines.
  */
 function overtakenForMs(
   { created }: SchedulingTask,

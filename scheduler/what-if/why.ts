@@ -12,7 +12,10 @@ import { demandIdeas, requestIdeas } from './task-ideas.ts';
 import type { WhatIfCluster } from './what-if-cluster.ts';
 
 export type PendingAnalysis =
-  /** The task fits on this node now, so its scheduler has not processed it yet or is not running. */
+  /**
+   * The task fits on `node` now. It is pending only because its scheduler has not processed it yet or is not
+   * running.
+   */
   { fits: true; node: string } | { fits: false; explanation: Explanation; counterfactuals: Counterfactual[] };
 
 /** The maximum number of working suggestions to report for each kind of change. */
@@ -40,7 +43,10 @@ export function whyPending(cell: WhatIfCluster, task: Task): PendingAnalysis {
   return { fits: false, explanation, counterfactuals };
 }
 
-/** Yields combinations of two changes: first each change with a lower request, then each pair of changes. */
+/**
+ * Yields combinations of two suggested changes: first each change combined with lowering the task's resource
+ * requests, then each pair of changes.
+ */
 function* pairs(cell: WhatIfCluster, task: Task, ideas: readonly Idea[]): Iterable<Idea[]> {
   const few = ideas.slice(0, maxTries / 4);
   for (const idea of few) {

@@ -96,7 +96,10 @@ function scoreAt(state: ScoreState, snapshot: Snapshot, slot: number): number {
 
 interface Placing {
   slot: number;
-  /** The free thousandths of each GPU before placement. `left` holds the values after placement. */
+  /**
+   * The free capacity of each GPU before the task is placed, in thousandths of a GPU. `left` holds the values
+   * after placement.
+   */
   free: readonly number[];
   left: readonly number[];
 }
@@ -109,7 +112,10 @@ function grownAt(state: ScoreState, snapshot: Snapshot, { slot, free, left }: Pl
   return expected.of(cpuFree - state.cpuMilli, left) - expected.of(cpuFree, free);
 }
 
-/** Returns the free thousandths of each GPU after placing the request, or undefined if it does not fit. */
+/**
+ * Returns the free capacity of each GPU, in thousandths of a GPU, after placing the request. Returns
+ * undefined if the request does not fit.
+ */
 function leftOf(free: readonly number[], milli: number): readonly number[] | undefined {
   if (milli === 0) return free;
   const chosen = chooseDevices(free, milli);

@@ -17,7 +17,10 @@ export class DeviceTable {
     return (this.#bySlot[slot] ?? none).names;
   }
 
-  /** Returns the free thousandths of each GPU on the node, treating the `returned` shares as released. */
+  /**
+   * Returns the free capacity of each GPU on the node, in thousandths of a GPU. The GPU shares in `returned`
+   * count as free.
+   */
   free(slot: number, returned?: ReadonlySet<DeviceShares>): readonly number[] {
     const { names, shares, free } = this.#bySlot[slot] ?? none;
     if (!returned || returned.size === 0) return free;

@@ -13,21 +13,21 @@ export interface TypicalTask {
   gpus: number;
   gpuMilli: number;
   /**
-   * The fraction of the workload's tasks that have this shape. The fractions for a node sum to at most 1; the
-   * remaining tasks cannot use its GPUs.
+   * The fraction of the workload's tasks that have these resource requests. For one node, the fractions sum
+   * to at most 1, because tasks that cannot use the node's GPUs are left out.
    */
   share: number;
 }
 
 /**
- * The most common task shapes that together make up this fraction of the workload are taken to represent all
- * of it.
+ * The fraction of tasks that the workload model must cover. The most common combinations of resource requests
+ * are included until they reach this fraction, and rarer ones are ignored.
  */
 const popularity = 0.95;
 
 /**
- * Returns the most common task shapes that represent the workload, with their frequencies normalized to sum
- * to 1.
+ * Returns the most common task shapes (combinations of resource requests), with their frequencies normalized
+ * to sum to 1.
  */
 export function typicalShares<T extends { count: number }>(shapes: Iterable<T>): [T, number][] {
   const frequent = [...shapes].sort((left, right) => right.count - left.count);
@@ -49,8 +49,8 @@ export class ExpectedFragmentation {
   /** The distinct per-GPU requests of the typical tasks, in thousandths. */
   readonly #sizes: readonly number[];
   /**
-   * Scratch buffers, indexed by request size: the number of GPUs with at least that much free, and the free
-   * capacity of the other GPUs.
+   * Scratch buffers, indexed by GPU request size. `#devices` holds the number of GPUs that have enough free
+   * capacity for the request, and `#scraps` holds the total free capacity of the GPUs that do not.
    */
   readonly #devices: Int32Array;
   readonly #scraps: Int32Array;
@@ -77,7 +77,10 @@ export class ExpectedFragmentation {
     return amount;
   }
 
-  /** Fills in `#devices` and `#scraps`, and returns the total free capacity of all GPUs. */
+  /**
+   * Computes, for each request size, the number of GPUs that fit the request (`#devices`) and the free
+   * capacity of those that do not (`#scraps`). Returns the total free capacity of all GPUs.
+   */
   #countDevices(free: ArrayLike<number>): number {
     let all = 0;
     for (let device = 0; device < free.length; device++) all += free[device]!;

@@ -1,14 +1,17 @@
 /**
  * Tracks the requests of the cluster's GPU tasks as a forecast of future GPU demand. Part of the node table.
  *
- * Invariant: `typicals` remains the same object until `change` returns true. It is recomputed once the number
- * of added and removed tasks reaches half of the task count that it was computed from, so that a busy cluster
- * does not rescore all nodes for every task.
+ * Invariant: the forecast (`typicals`) remains the same object until `change` returns true. The forecast is
+ * recomputed only when the number of tasks added or removed reaches half the number that it was computed
+ * from, so that a busy cluster does not rescore all nodes for every task.
  */
 import type { Affinity } from '../../../api/kinds/tasks/task-spec.ts';
 import { typicalShares } from './expected-fragmentation.ts';
 
-/** The shape of a GPU task. Tasks with the same key are equivalent for GPU scoring. */
+/**
+ * The shape of a GPU task: its CPU and GPU requests and its node constraints. Tasks with the same key are
+ * equivalent for GPU scoring.
+ */
 export interface GpuDemand {
   readonly key: string;
   readonly cpuMilli: number;
@@ -30,7 +33,10 @@ export class GpuDemandMix {
   #total = 0;
   #changesLeft = 1;
 
-  /** Adds (1) or removes (-1) a task of this shape. Returns whether `typicals` was recomputed. */
+  /**
+   * Adds (1) or removes (-1) a task with these requests and constraints. Returns whether the demand forecast
+   * (`typicals`) was recomputed.
+   */
   change(demand: GpuDemand, count: 1 | -1): boolean {
     const known = this.#counts.get(demand.key) ?? { demand, count: 0 };
     known.count += count;

@@ -10,13 +10,19 @@ import { RunningTally, type Tally } from './tally.ts';
 import type { Topology } from './topology.ts';
 
 interface Counted {
-  /** The value of `topologyChanges` when the counts were computed. */
+  /**
+   * The node table's topology change counter (`topologyChanges`) when the counts were computed. If the
+   * counter has moved since, the counts are stale.
+   */
   asOf: number;
   byDomain: RunningTally;
 }
 
 export class JobTable {
-  /** The jobs whose tasks' preemption cost has changed in a way that the change log does not show yet. */
+  /**
+   * The jobs whose tasks have become cheaper or more expensive to preempt, and whose nodes have not been
+   * added to the node table's change log yet.
+   */
   readonly changed = new Set<string>();
   readonly #holders = new HolderTable();
   readonly #domains = new Map<string, Map<Topology, Counted>>();

@@ -277,8 +277,9 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Marks a task on the node as terminating, or clears the mark. This does not increment `reliefs`: it frees
-   * no capacity, and topology spreading, which ignores terminating tasks, follows the change log instead.
+   * Marks a task on the node as terminating, or clears the mark. The counter of capacity-freeing changes
+   * (`reliefs`) is not incremented, because a terminating task still holds its resources. Topology spreading
+   * ignores terminating tasks, and learns of the change from the change log.
    */
   markEnding(name: string, { identity }: Footprint, ending: boolean): void {
     this.#touch(this.#slotFor(name), { identity, count: 0, ending: ending ? 1 : -1 });
@@ -298,8 +299,8 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Logs a change to the node's tasks that no column reflects, so that readers of the change log reevaluate
-   * the node.
+   * Adds the node to the change log, so that cached results for it are recomputed. Used for changes to the
+   * node's tasks that modify no column of the table.
    */
   noteChange(name: string): void {
     const slot = this.#slots.get(name);
@@ -312,7 +313,8 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Logs a change for each node that runs a job passed to `noteJob`, once per job however often it was noted.
+   * Adds to the change log every node that runs a job whose preemption cost has changed (see `noteJob`). Each
+   * job is processed once, however often it changed.
    */
   settleJobs(): void {
     for (const job of this.#jobs.changed)

@@ -6,7 +6,10 @@ import { withoutAddress } from '../../../api/kinds/tasks/task-request.ts';
 import { HolderTable } from './holder-table.ts';
 
 export class PortTable {
-  /** `#exact` is keyed by port and address, if there is an address. `#anywhere` is keyed by port alone. */
+  /**
+   * Two indexes of the host ports in use. `#exact` is keyed by the port together with its host IP, if it has
+   * one. `#anywhere` is keyed by the port alone.
+   */
   readonly #exact = new HolderTable();
   readonly #anywhere = new HolderTable();
 

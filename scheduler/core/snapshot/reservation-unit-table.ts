@@ -1,9 +1,10 @@
 /**
- * Tracks reservation units (blocks of reserved capacity on a node) and the resources used by the tasks inside
- * them. Part of the node table.
+ * Tracks the placeholder tasks of Reservations (called units in the code), each of which holds capacity on a
+ * node, and the resources used by the tasks that run on that capacity. Part of the node table.
  *
- * Invariant: a node is charged the larger of the unit's size and its tasks' requests. A task can be seen
- * before its unit or outlive it, and is then charged its own requests.
+ * Invariant: a node is charged either the placeholder's size or the total requests of the tasks that use it,
+ * whichever is larger. If a task is seen before its placeholder or outlives it, the node is charged the
+ * task's own requests.
  */
 import {
   chooseUnit,
@@ -13,16 +14,25 @@ import {
 } from '../../../api/kinds/reservations/reservation-units.ts';
 import { addAmounts, type ResourceAmounts } from '../../../api/meta/quantity.ts';
 
-/** Identifies the reservation unit that a task represents or runs in. */
+/**
+ * Identifies a placeholder task of a Reservation. It is set both on the placeholder itself and on the tasks
+ * that use its capacity.
+ */
 export interface UnitUse {
-  /** The `namespace/name` of the reservation unit. */
+  /** The `namespace/name` of the Reservation's placeholder task. */
   unit: string;
-  /** The `namespace/name` of the reservation. Set only for the unit itself, not for tasks inside it. */
+  /**
+   * The `namespace/name` of the Reservation. Set only on the placeholder task itself, not on the tasks that
+   * use its capacity.
+   */
   reservation?: string;
 }
 
 interface Unit extends UnitCapacity {
-  /** The unit's reservation, or undefined if tasks refer to a unit that does not exist. */
+  /**
+   * The Reservation that owns this placeholder task, or undefined if tasks refer to a placeholder that does
+   * not exist.
+   */
   reservation: string | undefined;
 }
 
@@ -30,8 +40,8 @@ export class UnitTable {
   readonly #bySlot = new Map<number, Map<string, Unit>>();
 
   /**
-   * Adds (1) or removes (-1) a unit or a task inside a unit. Returns the resulting change in the resources
-   * charged to the node.
+   * Adds (1) or removes (-1) a Reservation's placeholder task, or a task that uses its capacity. Returns the
+   * resulting change in the resources charged to the node.
    */
   change(
     slot: number,
@@ -57,8 +67,8 @@ export class UnitTable {
   }
 
   /**
-   * Returns the reservation unit on the node that a task with these requests would use. The API server makes
-   * the same choice.
+   * Returns the Reservation's placeholder task on this node whose capacity a task with these requests would
+   * use. The API server makes the same choice.
    */
   choose(slot: number, reservation: string, requests: ResourceAmounts): string | undefined {
     const units = this.#bySlot.get(slot);
@@ -69,7 +79,10 @@ export class UnitTable {
     )?.key;
   }
 
-  /** Returns the unit's unused capacity, or undefined if the unit does not exist. */
+  /**
+   * Returns the unused capacity of a Reservation's placeholder task, or undefined if the placeholder does not
+   * exist.
+   */
   left(slot: number, key: string): ResourceAmounts | undefined {
     const unit = this.#bySlot.get(slot)?.get(key);
     if (unit?.reservation === undefined) return undefined;

@@ -36,13 +36,16 @@ export interface Footprint {
   job?: string;
   /** Set if the task is gang-scheduled, which means that it cannot run without the job's other tasks. */
   gang?: Gang;
-  /** The thousandths of each GPU that are assigned to the task, by device name. */
+  /** The share of each GPU that is assigned to the task, in thousandths of a GPU, keyed by device name. */
   devices?: DeviceShares;
   /** The `namespace/name` of each PersistentVolumeClaim that the task mounts. */
   claims?: readonly string[];
-  /** The reservation unit that this task represents or runs in. */
+  /**
+   * The Reservation placeholder task whose capacity this task uses, or the task itself if it is a
+   * placeholder.
+   */
   unitUse?: UnitUse;
-  /** The shape under which a GPU task is counted in the forecast of GPU demand. */
+  /** The GPU task's requests and node constraints, which are used to forecast GPU demand. */
   gpuDemand?: GpuDemand;
   /**
    * Whether the task is a service, which restarts whenever it exits, as opposed to a batch task, which runs
@@ -114,8 +117,8 @@ const commonParts = new JsonMemo<CommonPart>(1000);
 function commonPart(task: Task): CommonPart {
   const { metadata, spec } = task;
   if (!isAdmitted(task)) return commonPartOf(task);
-  // Each task of a job has a unique label, so include labels in the cache key only if affinity or spread
-  // rules can refer to them.
+  // Include the labels in the cache key only if the task has affinity or spread rules. Each task of a job has
+  // a unique label, so including labels prevents the job's tasks from sharing a cache entry.
   const labels = hasInterTaskRules(spec) ? metadata.labels : undefined;
   const key = [metadata.namespace, labels, commonSpec(spec), reservationFor(task)];
   return commonParts.get(key, () => commonPartOf(task));

@@ -78,8 +78,8 @@ export interface Snapshot {
   /** Returns the node slot that a change affected. Requires `forgottenChanges` < number ≤ `changes`. */
   changedSlot(number: number): number;
   /**
-   * Returns how a change affected the task counts on its node, or undefined if it affected only the node or
-   * uncounted task details.
+   * Returns the change in a node's task counts for this entry of the change log. Returns undefined if the
+   * entry changed no count, for example because only the Node object changed.
    */
   taskChange(number: number): TaskChange | undefined;
   /** The columns of every resource that any node offers or any task uses, by resource name. */
@@ -88,7 +88,8 @@ export interface Snapshot {
   resource(name: string): ResourceColumns | undefined;
   readonly units: Pick<UnitTable, 'choose'>;
   /**
-   * The autoscaled machines. `layout` is incremented when the first is added and when the last is removed.
+   * The autoscaled machines and their join times. Adding the first or removing the last increments `layout`,
+   * which invalidates cached plugin state.
    */
   readonly machines: Pick<MachineTimes, 'count' | 'joinedMs'>;
   /** The tasks on each node slot, with their start times. */
@@ -100,13 +101,16 @@ export interface Snapshot {
    * without failures.
    */
   crashesOf(work: string): ReadonlyMap<number, number>;
-  /** Returns the free thousandths of each of the node's GPUs, treating the `returned` shares as released. */
+  /**
+   * Returns the free capacity of each of the node's GPUs, in thousandths of a GPU. The GPU shares in
+   * `returned` count as free.
+   */
   deviceFree(slot: number, returned?: ReadonlySet<DeviceShares>): readonly number[];
   /** Returns the state of the PersistentVolumeClaim with this `namespace/name`. */
   claim(key: string): ClaimState;
   /**
-   * The forecast mix of GPU tasks, which is empty if the cluster runs none. `layout` is incremented when it
-   * changes.
+   * The forecast mix of GPU tasks, which is empty if the cluster runs none. A change to it increments
+   * `layout`, which invalidates cached plugin state.
    */
   readonly gpuDemand: readonly TypicalDemand[];
   /**

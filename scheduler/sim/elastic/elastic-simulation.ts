@@ -67,7 +67,10 @@ export interface Move {
   seconds: number;
 }
 
-/** The interval between policy runs, as in the real autoscaler. It grows while nothing happens. */
+/**
+ * The interval between runs of the autoscaling policy, as in the real autoscaler. While nothing changes, the
+ * simulation lengthens it up to `longestPauseSeconds`.
+ */
 const policyIntervalSeconds = 10;
 const longestPauseSeconds = 300;
 

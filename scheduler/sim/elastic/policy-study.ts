@@ -119,8 +119,8 @@ export function studyPolicies(all: readonly SimTask[], options: StudyOptions): L
 }
 
 /**
- * Removes a batch task's job, because the schedulers used with other autoscalers do not spread the tasks of a
- * batch job.
+ * Returns a batch task without its `spec.job`, which turns off job spreading for it. This models the
+ * schedulers used with other autoscalers, which do not spread the tasks of a batch job.
  */
 function withoutBatchJob({ task, ...one }: SimTask): SimTask {
   if (isService(task)) return { ...one, task };
