@@ -2,8 +2,8 @@
 import type { CommandContext } from './command.ts';
 
 /**
- * Resolves when `running` does, or on Ctrl-C. The work is not cancelled; it stops when the process exits
- * after the command.
+ * Resolves when `running` resolves, or on Ctrl-C after printing `hint`. Ctrl-C does not cancel `running`;
+ * that work ends when the process exits.
  */
 export function untilInterrupted(
   running: Promise<number>,

@@ -1,4 +1,6 @@
-/** What a user can configure of the API server through `gantry up`, `gantry server` and `gantry join --server`. */
+/**
+ * The API server settings that a user can pass to `gantry up`, `gantry server` and `gantry join --server`.
+ */
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { ApiError } from '../api/meta/api-error.ts';

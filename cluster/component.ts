@@ -13,8 +13,8 @@ export interface Component {
   /** The component's log file. If unset, the component inherits the supervisor's output. */
   logFile?: string;
   /**
-   * The API server's port, for components that read it from their kubeconfig. A change makes the supervisor
-   * restart the component.
+   * The API server's port. It is set for components that read the port from their kubeconfig, so that the
+   * supervisor restarts them when the port changes.
    */
   apiPort?: number;
 }

@@ -68,7 +68,8 @@ async function serverRows(client: Client): Promise<Row[]> {
   try {
     return reportRows((await client.raw(controlPlanePath)) as ControlPlaneReport);
   } catch (error) {
-    // Only administrators get the report, and API servers of earlier versions have none.
+    // Omit the API server and etcd rows if the control plane report is unavailable: only administrators may
+    // read it, and older API servers do not serve it.
     if (hasReason(error, 'Unauthorized', 'Forbidden', 'NotFound')) return [];
     const words = `status is unavailable: run 'gantry server' on each server; ${recoveryAdvice}`;
     return [{ part: 'etcd', isWell: false, words }];
@@ -105,7 +106,7 @@ function quorumRow(members: readonly MemberReport[]): Row {
     return { part, isWell: false, words: `lost, ${count}: start the other etcd members; ${recoveryAdvice}` };
   const tolerance =
     spare === 0 ? 'cannot tolerate a failure' : `tolerates ${spare} failure${spare > 1 ? 's' : ''}`;
-  // A single server never tolerates a failure, so it gets no warning.
+  // Warn if etcd cannot tolerate a member failure, except in a single-member cluster, where that is expected.
   return { part, isWell: true, isAtRisk: spare === 0 && members.length > 1, words: `${count}; ${tolerance}` };
 }
 

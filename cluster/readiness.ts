@@ -60,7 +60,10 @@ export async function waitForApiServer(
 /** The expected state of the node agent that `gantry server` or `gantry join` waits for. */
 export interface ExpectedAgent {
   address: string;
-  /** The process that the supervisor is about to replace. */
+  /**
+   * The old node agent process, if the supervisor is about to restart the agent. The node does not count as
+   * ready while this process is the agent.
+   */
   replaces: RunningComponent | undefined;
 }
 
@@ -75,7 +78,8 @@ export function isReadyNow(
 ): boolean {
   const ready = conditionOf(status.conditions, 'Ready');
   if (ready?.status !== 'True') return false;
-  // Simulated nodes have no process of their own.
+  // A simulated node has no agent process, so its Ready condition is enough, unless the caller expects an
+  // agent.
   if (!agent) return expected === undefined;
   if (!isAlive(agent) || agent.pid === expected?.replaces?.pid) return false;
   if (expected && !status.addresses?.some(({ address }) => address === expected.address)) return false;
@@ -162,8 +166,8 @@ function isSettled({ metadata, status }: Job): boolean {
 }
 
 /**
- * Polls `check`, which returns the name of a component that is not ready, until it returns undefined. If
- * `check` throws, `part` counts as not ready.
+ * Calls `check` repeatedly until it returns undefined. `check` returns the name of a component that is not
+ * ready yet. If `check` throws, the component named by `part` counts as not ready.
  */
 export async function waitFor(
   part: string,

@@ -12,7 +12,8 @@ const graceMs = 5000;
  */
 export async function stopComponents(home: Pick<SupervisedHome, 'partsFile'>, clock: Clock): Promise<string> {
   const { supervisor, parts } = await readComponents(home);
-  // If this process is the supervisor, it has already stopped monitoring the components.
+  // Terminate the supervisor, unless this process is the supervisor; in that case it has already stopped
+  // restarting components.
   if (supervisor && supervisor.pid !== process.pid) await terminate(supervisor, graceMs, clock);
   const running = Object.entries((await readComponents(home)).parts);
   const isAgent = ([name]: [string, unknown]): boolean => name.startsWith('node-');

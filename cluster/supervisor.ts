@@ -108,8 +108,9 @@ export class Supervisor {
   }
 
   /**
-   * Starts the components, adopting those that already run, and keeps them running until `stop`. The
-   * supervisor appears in parts.json only together with its components.
+   * Starts the components, adopting any that already run, and keeps them running until `stop` is called. The
+   * supervisor's PID and its components are written to the state file (parts.json) together, so readers never
+   * see a supervisor without components.
    */
   async start(parts: readonly Component[]): Promise<void> {
     const known = await readComponents(this.#home);

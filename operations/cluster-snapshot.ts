@@ -61,8 +61,8 @@ export async function readClusterSnapshot(client: Client): Promise<ClusterSnapsh
 }
 
 /**
- * Reads the snapshot for a user who has permissions only in these namespaces. It has no nodes, volumes,
- * disruption budgets or priority classes.
+ * Reads a partial cluster snapshot for a user who has permissions only in the given namespaces. The snapshot
+ * has no nodes, volumes, disruption budgets or priority classes.
  */
 export async function readNamespaces(
   client: Client,
@@ -91,8 +91,9 @@ export function ifReadable<T>(answer: Promise<T>, onWarning: WarningHandler): Pr
 }
 
 /**
- * The named profile, or else the one that the scheduler has published in its lease. Warns about plugins that are
- * unavailable here, and later about plugins that fail.
+ * Returns the scheduler profile given with --profile, or else the profile that the running scheduler
+ * published in its Lease. Warns if the published profile has custom plugins, which this process cannot load.
+ * Also warns whenever a plugin fails later.
  */
 export async function profileOfScheduler(
   client: Client,

@@ -118,7 +118,10 @@ interface PendingDeletion {
   doomed: Located;
   uid: string;
   options: DeleteOptions;
-  /** The names of the objects that still exist. This object's name is removed once it is deleted. */
+  /**
+   * The names of the objects whose deletion is still awaited. The wait removes this object's name from the
+   * set once the object is deleted.
+   */
   left: Set<string>;
 }
 

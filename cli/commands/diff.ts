@@ -112,8 +112,8 @@ async function diffPast(
 }
 
 /**
- * Returns the objects of any kind that the journal records as changed in the time range, except objects
- * created by system components.
+ * Returns the objects of any kind that changed in the time range, according to the journal (the API server's
+ * change log). Omits objects created by system components.
  */
 async function changedObjects(
   { clock, signal }: CommandContext,

@@ -174,8 +174,8 @@ async function printNoResourcesFound({ context, session, targets, options }: Get
 }
 
 /**
- * Both gantry.dev and batch have jobs and cronjobs. Returns the qualified name of the batch resource if it
- * has objects, so that the user can be pointed to it.
+ * Jobs and CronJobs exist in two API groups, gantry.dev and batch. If the user asked for the gantry.dev kind
+ * and objects of the batch kind exist, returns the batch resource's qualified name, to suggest to the user.
  */
 async function batchResourceWithObjects(
   { kind, group }: Target['resource'],

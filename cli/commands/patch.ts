@@ -54,8 +54,8 @@ export const patch: CommandFunction<PatchOptions> = async (context, args, option
 };
 
 /**
- * Dry-runs the patch with --type=merge and returns the result. Returns undefined if the patch did not default
- * to strategic, or if the server rejects the dry run.
+ * Returns the object as a JSON merge patch (--type=merge) would leave it, using a dry run. Returns undefined
+ * if the user set --type, the patch is not a strategic merge patch, or the dry run fails.
  */
 async function withListsReplaced(
   client: Client,

@@ -66,8 +66,8 @@ function changeRow(
 }
 
 /**
- * Derives the author and time of a change from the object's own metadata, for changes that have no recorded
- * edit.
+ * Derives the author and time of a change from the object's managedFields. Used for changes whose author is
+ * not in the API server's version history.
  */
 function editorOf(object: AnyObject | undefined, before: AnyObject | undefined): Editor {
   if (!object || object.metadata.deletionTimestamp) return { by: '' };
@@ -104,8 +104,8 @@ function outcomeNotes(object: AnyObject): string[] {
 
 /**
  * Returns the managedFields entry of the write that changed `before` into `after`: the newly added entry, or
- * else the latest. Gantry's own components record no entries, so their writes are detected by other managers
- * losing fields.
+ * else the latest entry. Gantry's own components add no managedFields entries, so a write by a component is
+ * recognized by fields disappearing from the existing entries.
  */
 function editOf(
   after: AnyObject,

@@ -13,9 +13,9 @@ import { parsePastTime } from './parse-time.ts';
 const longestMs = 3_600_000;
 
 /**
- * Resolves a flag value to a revision. A plain number is already a revision; anything else is parsed as a
- * time. If the store has compacted that time, returns `@<Unix milliseconds>`, which makes the server read
- * from its recorded object history. Throws UsageError for an invalid or future time.
+ * Converts a flag value to a store revision. A plain number is already a revision; anything else is parsed as
+ * a time. If the revisions of that time have been compacted, returns `@<Unix milliseconds>`, which makes the
+ * API server read from its long-term object history. Throws UsageError for an invalid or future time.
  */
 export async function pastRevision(
   text: string,

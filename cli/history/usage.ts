@@ -1,6 +1,7 @@
 /**
  * `gantry usage`: reports the core-hours and GiB-hours that queues, jobs or namespaces reserved and used. It
- * counts running tasks, and finished tasks that are still in the cluster's journal.
+ * counts running tasks, and finished tasks that are still listed in the journal (the API server's log of
+ * changes and task events).
  */
 
 import type { JournalEntry } from '../../api/kinds/history/journal-entry.ts';

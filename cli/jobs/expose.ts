@@ -83,7 +83,8 @@ async function certificateIssuerHint(ingress: string, client: Client): Promise<s
     const { data = {} } = await client.get(ConfigMap, acmeRecord);
     return `${progress}, which is issued by ${data['directory']}`;
   } catch (error) {
-    // A user who may not read the ACME ConfigMap can still get the details from the Ingress.
+    // If the user may not read the ACME ConfigMap, return the progress message without naming the
+    // certificate's issuer.
     if (hasReason(error, 'Forbidden')) return progress;
     if (!hasReason(error, 'NotFound')) throw error;
     return `${progress}; it is issued by the cluster's ingress CA, so clients must trust the output of "gantry certificate root"`;

@@ -23,7 +23,10 @@ export interface ResizeGain {
    * little.
    */
   frees: ResourceAmounts;
-  /** `frees` as a fraction of cluster capacity, summed over CPU and memory. */
+  /**
+   * The freed CPU as a fraction of the cluster's CPU, plus the freed memory as a fraction of the cluster's
+   * memory.
+   */
   share: number;
 }
 
@@ -48,8 +51,8 @@ export function resizeGains(jobs: readonly Job[], cell: ResourceAmounts): Resize
 export const isMeasured = ({ status }: Job): boolean => status.recommendation !== undefined;
 
 /**
- * Returns the resources that the job autoscales on. Lowering their requests would only add tasks and free
- * nothing.
+ * Returns the resources whose utilization drives the job's horizontal autoscaling. Lowering the requests for
+ * these resources frees no capacity, because the autoscaler would add tasks.
  */
 export const scaledBy = ({ status }: Job): readonly string[] => status.recommendation?.scaledBy ?? [];
 

@@ -6,8 +6,8 @@ import { exitCodes, type PrintResult, severalReported } from '../output/failure.
 export const maxConcurrentWrites = 16;
 
 /**
- * Splits the items into waves that must be written in order, runs each wave concurrently, and returns the
- * worst exit code.
+ * Splits the items into batches (waves) so that dependencies are written first. Runs the batches in order and
+ * the items of a batch concurrently. Returns the highest exit code.
  */
 export async function reportedInWaves<T>(
   context: Parameters<typeof severalReported>[0],

@@ -21,7 +21,8 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
     const wasServer = await removeDeadServer(client, name);
     if (wasServer === 'removed') context.io.out(`etcd member ${name} removed\n`);
     const node = await client.get(Node, { name }).catch((error: unknown) => {
-      // A server started with --no-agent has no Node.
+      // A missing Node is not an error if the machine was a server, because a server started with --no-agent
+      // has no Node.
       if (wasServer === undefined || !hasReason(error, 'NotFound')) throw error;
       if (wasServer instanceof ApiError) throw wasServer;
     });
@@ -60,7 +61,8 @@ async function removeDeadServer(client: Client, name: string): Promise<'removed'
     return 'removed';
   } catch (error) {
     if (error instanceof ApiError && error.reason === 'Conflict') return error;
-    // A user who is not an administrator may still be allowed to remove nodes.
+    // Treat Forbidden as "not a server": only administrators may remove etcd members, but other users may be
+    // allowed to remove nodes.
     if (hasReason(error, 'NotFound', 'Forbidden', 'MethodNotAllowed')) return undefined;
     throw error;
   }

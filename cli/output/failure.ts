@@ -65,7 +65,10 @@ interface ReportContext {
   signal: AbortSignal;
 }
 
-/** Prints the result of a completed action. It is called later, so that output appears in item order. */
+/**
+ * A callback that prints the result of a completed action. Printing is deferred so that concurrent actions
+ * are reported in the order of their items.
+ */
 export type PrintResult = () => void;
 
 /**

@@ -41,8 +41,8 @@ export function rebalanceResultText({ moved, failed, held }: RebalanceResult, go
 }
 
 /**
- * Returns the summary line. `someStay` is whether beneficial moves were held back or failed, and so are not
- * in `count`.
+ * Returns the summary line for `count` moves. `someStay` is true if further beneficial moves were skipped or
+ * failed.
  */
 function summary(count: number, { objectives, atMost }: Goals, someStay: boolean): string {
   const aims = objectives.join(', ');

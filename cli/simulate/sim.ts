@@ -62,7 +62,8 @@ async function simTrace(
     client: async () => (await session()).client,
     profile: options.profile,
     ends: options.ends ?? true,
-    // Compaction is slow, and charts do not show it.
+    // Skip the compaction measurement (the fewest nodes that fit the workload) for CSV and SVG output: it is
+    // slow, and those formats omit it.
     compactionTrials: form === 'csv' || form === 'svg' ? 0 : trials,
     onWarning: printWarnings(io),
   });

@@ -1,6 +1,6 @@
 /**
- * Reconstructs deleted tasks from the cluster's journal, with enough detail to request their logs from their
- * nodes.
+ * Reconstructs deleted tasks from the journal (the API server's log of changes and task events), with enough
+ * detail to request the tasks' logs from the nodes that ran them.
  */
 import { names } from '../../api/kinds/names.ts';
 import type { Task } from '../../api/kinds/resources.ts';

@@ -21,7 +21,10 @@ export interface LogView {
   session: Session;
   query: LogQuery;
   printer: LinePrinter;
-  /** Whether this log is one of several. If so, a container that has not started is not reported. */
+  /**
+   * Whether this log is shown together with other logs. If so, a container that has not started produces no
+   * message or error.
+   */
   oneOfMany: boolean;
 }
 

@@ -134,8 +134,8 @@ async function guessScope(name: string, session: Session, isPast: boolean): Prom
 }
 
 /**
- * Returns the scope for a job's tasks. With `isPast`, the job need not exist, because the logs of its deleted
- * tasks may remain.
+ * Returns the label selector for a job's tasks. If `isPast` is true, does not check that the job exists,
+ * because the logs of a deleted job's tasks may remain.
  */
 async function jobScope(name: string, { client, namespace }: Session, isPast = false): Promise<LogScope> {
   if (!isPast) await client.get(Job, { namespace, name });

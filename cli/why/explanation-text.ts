@@ -34,8 +34,8 @@ export function explanationText(explanation: Explanation | Note, nowMs: number):
 }
 
 /**
- * Formats a note as its own paragraph. A JobScale note has no blank line after it, because the job's pending
- * task follows directly.
+ * Formats a note (a partial finding about a workload), followed by a blank line. A note about autoscaling
+ * (JobScale) gets no blank line, because the explanation of the job's pending task continues it.
  */
 export function noteText(note: Note, nowMs: number): string {
   return `${explanationText(note, nowMs)}${note.type === 'JobScale' ? '' : '\n'}`;

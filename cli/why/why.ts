@@ -26,7 +26,7 @@ export const why: CommandFunction<WhyOptions> = async (context, args, { output, 
     return 0;
   }
   const { client, namespace, discovery } = session;
-  // `task NAME` means `task/NAME`.
+  // Join the arguments with a slash, so that `task NAME` is parsed like `task/NAME`.
   const explanation = await explain(await parseReference(args.join('/'), discovery), {
     client,
     clock,

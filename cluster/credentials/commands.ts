@@ -9,8 +9,9 @@ export { finishCaRotation, rotateCa } from './rotate-ca.ts';
 export { rotateTokenKeys } from './rotate-token-keys.ts';
 
 /**
- * Renews the administrator certificate of this server. If this machine is not a server, or `--name` or
- * `--context` is set, renews that of a local cluster.
+ * Renews the administrator certificate of the server on this machine. If this machine is not a server, or
+ * `--name` or `--context` is set, renews the administrator certificate of a local (`gantry up`) cluster
+ * instead.
  */
 export function renewAdmin(flags: DirectoryFlags & ClusterChoice, caller: Caller): Promise<number> {
   const isLocal = flags.name !== undefined || flags.context !== undefined;

@@ -39,8 +39,8 @@ import { patchTokenSecrets } from './token-secrets.ts';
 const command = 'gantry certificate rotate-ca';
 const isServer = (machine: Machine): boolean => machine.isServer;
 /**
- * Selects every machine. A server needs no separate node report, because its supervisor also replaces the
- * node's certificate files.
+ * Waits for a completion report from every machine. A machine that is both a server and a node reports only
+ * as a server, because its supervisor also replaces the node's certificate files.
  */
 const everyMachine: Reporters = { server: isServer, node: (machine) => !machine.isServer };
 
@@ -145,8 +145,8 @@ async function enter(context: RotationContext, rotation: CaRotation): Promise<Ca
 }
 
 /**
- * Returns whether a server lacks a new intermediate CA, because it joined or came back after the new root key
- * was discarded.
+ * Returns whether any server has no intermediate CA signed by the new root. That happens if the server joined
+ * or came back online after the new root's private key was discarded.
  */
 async function serverLeftOut(context: RotationContext, { authorities = {} }: CaRotation): Promise<boolean> {
   return (await machinesOf(context)).some((machine) => machine.isServer && !authorities[machine.address]);

@@ -94,7 +94,10 @@ export async function machinesOf({ client, skip }: RotationContext): Promise<Mac
   );
 }
 
-/** Throws ApiError BadRequest for a `--skip` that names no machine, Conflict when no server would take part. */
+/**
+ * Validates `--skip`. Throws ApiError BadRequest if a value matches no machine, or Conflict if no running
+ * server would take part in the rotation.
+ */
 export async function checkMachines(context: RotationContext): Promise<void> {
   const all = await allMachines(context.client);
   const unknown = context.skip.find(

@@ -18,12 +18,15 @@ const pageSize = 1000;
 /** etcd's usual limits for one transaction are 128 operations and 1.5 MiB. */
 const maxOperations = 100;
 const maxBytes = 1024 * 1024;
-/** The TTL for copied keys that had a lease (events). It equals their maximum original lifetime. */
+/**
+ * The TTL for copied keys that had an etcd lease, which are the keys of Events. It equals the maximum
+ * lifetime of an Event.
+ */
 const leaseTtlSeconds = 3600;
 
 /**
- * Copies all keys and returns their number. Throws ApiError Conflict if `from` is empty or `to` already has
- * data. Reopen `to` afterwards.
+ * Copies all keys and returns how many were copied. Throws ApiError Conflict if `from` is empty or `to`
+ * already has data. The caller must reopen `to` before using it.
  */
 export async function moveStore(from: Store, to: Store): Promise<number> {
   if ((await from.list('', { limit: 1 })).items.length === 0)

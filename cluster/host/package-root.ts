@@ -2,7 +2,7 @@
 import { fileURLToPath } from 'node:url';
 
 /**
- * The checkout or the installed package, which contains dist/. The build puts this module into dist/chunks, because several
- * commands share it, so it is two levels below the root both as source and when bundled.
+ * The root of the source checkout or installed package, which contains dist/. The path `../..` is correct
+ * both for this source file and for the bundled module, which the build puts into dist/chunks.
  */
 export const packageRoot = fileURLToPath(new URL('../..', import.meta.url));

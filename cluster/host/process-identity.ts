@@ -2,7 +2,8 @@
  * Identifies a process by PID and start time, because PIDs are reused. This module never signals a process by
  * name, or without first checking its start time.
  */
-// Use node:child_process instead of execa: the call is synchronous, so execa could not be imported lazily.
+// This module uses node:child_process instead of execa. Its call is synchronous, so execa would need a static
+// import instead of a lazy one.
 import { execFileSync } from 'node:child_process';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { procStatSync } from '../../lib/proc-stat.ts';

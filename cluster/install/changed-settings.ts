@@ -14,8 +14,9 @@ const graceMs = 5000;
 
 /**
  * Terminates the controllers, scheduler and node agent after the API server's URL changed, so that the
- * supervisor restarts them. The supervisor only detects changed flags, and these components read the URL from
- * a kubeconfig. `parts` lists the components that were running when the command started.
+ * supervisor restarts them. The supervisor would not notice the change itself: it compares flags, and these
+ * components read the URL from a kubeconfig. `parts` lists the components that were running when the command
+ * started.
  */
 export async function restartClients({ parts }: ComponentsRecord, clock: Clock): Promise<void> {
   const clients = Object.entries(parts).filter(
@@ -25,7 +26,10 @@ export async function restartClients({ parts }: ComponentsRecord, clock: Clock):
 }
 
 export interface PreviousMachineState {
-  /** machine.json and parts.json when the command began. */
+  /**
+   * The contents of machine.json when the command started. `before` holds the components that were running
+   * then (parts.json).
+   */
   known: MachineRecord | undefined;
   before: ComponentsRecord;
   home: MachineHome;

@@ -71,7 +71,8 @@ export async function joinCredentialsFor(
 
 /**
  * Returns whether the join token belongs to this machine's cluster. A node that missed a CA rotation trusts
- * only the previous CA, so this also checks the server's current CA, which the previous CA cross-signed.
+ * only the previous CA, so the token is also checked against the server's current CA, provided that the
+ * previous CA cross-signed it.
  */
 async function isForOwnCluster(home: MachineHome, token: JoinToken, server?: string): Promise<boolean> {
   const ca = await readFile(join(home.pki, 'ca.crt'), 'utf8');
@@ -95,8 +96,8 @@ function explainConnectionError(error: unknown, clock: Clock): never {
 }
 
 /**
- * Reads the cluster name from the cluster-info ConfigMap. The request omits the join token, because anonymous
- * clients may read the ConfigMap but the token's user may not.
+ * Reads the cluster name from the cluster-info ConfigMap. The request is anonymous, because anonymous clients
+ * may read the ConfigMap, whereas a client that authenticates with the join token is not allowed to.
  */
 async function clusterNameAt({ token: _token, ...config }: ClusterConfig): Promise<string> {
   const client = connect(config);

@@ -42,7 +42,8 @@ export async function leaveStore(
   others: readonly StoreMember[],
   { home, clock }: Pick<MachineContext, 'home' | 'clock'>,
 ): Promise<void> {
-  // The member is already removed. Any member that now has this name belongs to a replacement server.
+  // If this server's etcd member is already removed, do nothing: a member with the same name would belong to
+  // a replacement server.
   if (server?.member?.isRemoved) return;
   // Update the server list first, because the local API server stops responding once its etcd member is
   // removed.

@@ -38,7 +38,10 @@ import { removeUnit, usesSystemd } from './start-supervisor.ts';
 
 const deadlineMs = 5000;
 const pollMs = 200;
-/** The termination grace period for containers that are still running, if their volumes are retained. */
+/**
+ * The termination grace period for containers that are still running. It applies only if the machine's volume
+ * data is kept.
+ */
 const containerGraceMs = 5000;
 const ownKubeconfig = /^(admin|controllers|scheduler|node)\.kubeconfig(\.\w+\.tmp)?$/;
 

@@ -39,7 +39,10 @@ export interface MachineRecord {
 }
 
 export interface ServerRecord extends ApiServerSettings {
-  /** The store's URL, without the certificates of the cluster's own etcd. */
+  /**
+   * The URL of the store (etcd or the embedded store). For an etcd that Gantry runs itself, the URL omits the
+   * certificate settings.
+   */
   store: string;
   port: number;
   /** Additional host names and IP addresses for the API server's certificate. */

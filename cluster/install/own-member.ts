@@ -42,8 +42,8 @@ export async function announceMember(
   if (!machine.server?.member) return;
   const endpoints = endpointsInUrl(machine.server.store);
   await publishMember(client, machine, await readFile(join(context.home.storePki, 'ca.crt'), 'utf8'));
-  // Read the server list before the etcd members. A joining server becomes a member before it is listed, so
-  // it cannot be removed by mistake.
+  // Read the published server list before querying etcd's members. A joining server becomes an etcd member
+  // before it is added to the list, so in this order it is never mistaken for a stale list entry.
   const listed = (await storeDirectory(client)).members;
   const members = await withEtcd(context, endpoints, async (etcd) => {
     await updatePeerUrl(etcd, machine, context.clock);

@@ -52,7 +52,10 @@ const pollMs = 100;
 const connectMs = 2000;
 /** The timeout for etcd to start. It is long because etcd replays its log before it serves requests. */
 const startMs = 300_000;
-/** The number of revisions to skip. It exceeds any lead that the lost members could have had. */
+/**
+ * The number of store revisions to skip after a recovery. It is larger than the number of writes by which the
+ * lost etcd members could have been ahead of this member.
+ */
 const revisionGap = 1_000_000_000;
 
 const fileIn = (home: MachineHome): string => join(home.store, 'recovery.json');
@@ -233,8 +236,9 @@ async function forceNewCluster(
 }
 
 /**
- * Clients may have seen revisions that only the lost members had. As after `gantry store move`, the API servers add an
- * offset to etcd's revisions from now on, so that every earlier watch expires and no resourceVersion is used twice.
+ * Makes the API servers add a large offset to etcd's revisions from now on, as after `gantry store move`.
+ * Clients may have seen revisions that only the lost members had; the offset expires all earlier watches and
+ * ensures that no resourceVersion is used twice.
  */
 async function skipRevisions(url: string, { clock }: OnMachine): Promise<void> {
   const store = await openStore(url, { clock, logger: silentLogger, isMoveTarget: true });

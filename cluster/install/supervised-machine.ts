@@ -27,8 +27,8 @@ const membershipIntervalMs = 5000;
 
 export interface SupervisedMachine {
   /**
-   * Starts the components and records the supervisor in parts.json. Install signal handlers first, because
-   * other processes may signal the supervisor from then on.
+   * Starts the components and records the supervisor's PID in parts.json. The caller must install its signal
+   * handlers first, because other processes may signal that PID once it is recorded.
    */
   start: () => Promise<void>;
   /** Reloads machine.json and applies any changes to the components. */
@@ -108,7 +108,8 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
   const caRotation = followCaRotation({ home, reload, clock, logger });
   const handOver = async (): Promise<void> => {
     await caRotation.stop();
-    // Do not wait: without a quorum, an iteration takes seconds, and it never starts a process.
+    // Do not wait for the etcd membership loop to stop. Without a quorum its current iteration takes seconds,
+    // and waiting is unnecessary because the loop starts no processes.
     void membership.stop();
     await renewals.stop();
     await supervisor.stop();

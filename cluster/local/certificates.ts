@@ -49,7 +49,10 @@ export async function ensureCertificates(home: ClusterHome, record: ClusterRecor
   }
 }
 
-/** One certificate serves all members and the API server, which run as one user on one address. */
+/**
+ * Issues one certificate that all etcd members and the API server share. In a local cluster, they all run as
+ * the same user on 127.0.0.1.
+ */
 async function ensureEtcdCertificate({ storePki }: ClusterHome): Promise<void> {
   await mkdir(storePki, { recursive: true, mode: 0o700 });
   const request = {

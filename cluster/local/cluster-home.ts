@@ -69,7 +69,10 @@ export interface EtcdMember {
 
 export interface ClusterRecord extends ApiServerSettings {
   name: string;
-  /** Store URL, without the certificates of the cluster's own etcd. */
+  /**
+   * The URL of the store (etcd or the embedded store). For an etcd that Gantry runs itself, the URL omits the
+   * certificate settings.
+   */
   store: string;
   etcd: EtcdMember[];
   apiPort: number;
@@ -113,7 +116,10 @@ export interface ClusterHome extends ClusterNames, SupervisedHome {
   runDirectory: string;
   kubeconfigFile: string;
   pki: string;
-  /** etcd has its own certificate authority, because it grants full access to every certificate that it trusts. */
+  /**
+   * The directory of etcd's certificates. etcd has a separate CA, because it grants full access to every
+   * certificate that it trusts.
+   */
   storePki: string;
   kubeconfigs: string;
   images: string;

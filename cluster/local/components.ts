@@ -94,8 +94,9 @@ function etcdDirectory(home: ClusterHome, { name }: EtcdMember): string {
 }
 
 function etcdPart(home: ClusterHome, members: EtcdMember[], member: EtcdMember): Component {
-  // Members dial each other at the URLs stored in their data, regardless of the flags, so older multi-member
-  // clusters keep using http. A single member has no peers to dial.
+  // etcd members dial each other at the peer URLs stored in their data directories, regardless of the flags.
+  // Multi-member clusters created before peer TLS must therefore keep using http. A single member has no
+  // peers, so it can always use https.
   const peerScheme = member.peerTls || members.length === 1 ? 'https' : 'http';
   const peerUrl = ({ peerPort }: EtcdMember): string => `${peerScheme}://127.0.0.1:${peerPort}`;
   const clientUrl = `https://127.0.0.1:${member.clientPort}`;
@@ -158,8 +159,8 @@ function schedulerArgs(
 }
 
 /**
- * The nominal bandwidth that each local node advertises. The nodes share one host, so the values only serve
- * to try out bandwidth requests.
+ * The nominal network and disk bandwidth that each local node advertises. The nodes share one host, so the
+ * values are not real capacity; they only let users experiment with tasks that request bandwidth.
  */
 const nominalBandwidth = { network: '10G', disk: '1G' };
 

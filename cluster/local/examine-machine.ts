@@ -11,7 +11,7 @@ import type { UpOptions } from './up-options.ts';
 
 export interface Machine {
   driver: Driver;
-  /** Whether each node has a network namespace. */
+  /** Whether each node can get its own network namespace on this host. */
   namespaces: boolean;
   /** Warnings for the user about features that are unavailable on this host. */
   remarks: string[];
@@ -19,7 +19,7 @@ export interface Machine {
 
 export interface HostRequirements {
   options: UpOptions;
-  /** Whether there will be any nodes. */
+  /** Whether the local cluster will run any node agents. */
   hasNodes: boolean;
   /** The path of cluster/system-packages.sh. */
   packagesScript: string;

@@ -43,7 +43,7 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
   if (volumes.length === 0) return '';
   const { mtime } = await stat(home.recordFile);
   const directory = join(`${home.directory}.volumes`, compactTimestamp(mtime.getTime()));
-  // Only the owner can list the names, as in the node's directory.
+  // Mode 0711 lets only the owner list the volume names, as in the node directory that the volumes come from.
   await mkdir(directory, { recursive: true, mode: 0o711 });
   const own = ownNodes(record).map(({ name }) => name);
   const kept: NodeVolume[] = [];
@@ -94,7 +94,8 @@ function manifestOf({ name, path, node, spec }: NodeVolume): object | undefined 
       apiVersion: 'v1',
       kind: 'PersistentVolumeClaim',
       metadata: claim,
-      // Omit the default storage class, so that applying the user's claim without a class causes no change.
+      // Omit storageClassName if it is the default class, so that the user's original claim, which may name
+      // no class, can be applied again without changing this claim.
       spec: {
         accessModes,
         resources: { requests: capacity },

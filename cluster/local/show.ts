@@ -16,7 +16,8 @@ export async function showApplied(
   });
   // Shorten `job.gantry.dev/web` to `job/web`.
   const first = applied[0]?.replace('.gantry.dev/', '/') ?? 'nodes';
-  // In a source checkout, the launcher is in the current directory and not on the PATH.
+  // In a source checkout, the `gantry` script is in the current directory and not on the PATH, so suggest
+  // `./gantry`.
   const gantry = existsSync('gantry') ? './gantry' : 'gantry';
   const next = [
     `${gantry} get tasks -w`,

@@ -16,8 +16,8 @@ type PackageLocations = Map<string, string>;
 export async function packRelease(directory: string, file: string): Promise<void> {
   const places: PackageLocations = new Map();
   await findPackages(directory, places);
-  // This file lists chunks from earlier builds. They are kept in the checkout only for processes that are
-  // still running those builds.
+  // The .npmignore file lists JavaScript chunks left by earlier builds. Exclude them from the archive: the
+  // checkout keeps them only for processes that still run those builds.
   const leftovers = join(directory, 'dist/chunks/.npmignore');
   const packages = [...places].flatMap(([name, at]) => ['-C', at, join('node_modules', name)]);
   const { exitCode, stderr } = await execa(

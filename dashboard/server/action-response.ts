@@ -8,7 +8,10 @@ import { PassThrough, type Readable } from 'node:stream';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import type { ActionObserver } from './actions.ts';
 
-/** Rejects if the action fails before it reports progress. The action continues if the returned stream is destroyed. */
+/**
+ * Runs the action and returns its output as a stream of lines. Rejects if the action fails before it reports
+ * progress. Destroying the returned stream does not stop the action.
+ */
 export async function actionResponse(run: (observer: ActionObserver) => Promise<string>): Promise<Readable> {
   const body = new PassThrough();
   const write = (line: string): void => {
@@ -29,7 +32,8 @@ export async function actionResponse(run: (observer: ActionObserver) => Promise<
     void run(observer)
       .then(observer.onProgress, (error: unknown) => {
         const { reason, message, details } = asApiError(error);
-        // The viewer gets the line if the response has begun, and the rejection otherwise.
+        // Report the error in both ways. If the HTTP response has already begun, the browser gets the
+        // `error:` line; otherwise the rejection becomes an HTTP error.
         write(`error: ${message}`);
         reject(new ApiError(reason, [message, ...warnings].join('\n'), details, error));
       })

@@ -14,7 +14,7 @@ import { deleteObject } from '../../operations/objects/delete.ts';
 import { type Located, namedObjects } from '../../operations/objects/object-source.ts';
 import { type ActionRequest, invalid } from './read-action.ts';
 
-/** Receives lines for the page while an action runs. */
+/** Callbacks that receive an action's progress and warning lines, for display in the browser. */
 export interface ActionObserver {
   onProgress: (line: string) => void;
   onWarning: (line: string) => void;
@@ -22,7 +22,7 @@ export interface ActionObserver {
 
 export interface ActionContext extends ClusterAccess, ActionObserver {
   clock: Clock;
-  /** Aborts when the server shuts down, not when the viewer disconnects. */
+  /** Aborts when the dashboard server shuts down, but not when the user's browser disconnects. */
   signal: AbortSignal;
 }
 
@@ -30,14 +30,23 @@ interface Action {
   kind: Pick<KindNames, 'group' | 'plural'>;
   verb: string;
   subresource?: string;
-  /** Returns the line that reports success. Absent for an action that has its own page. */
+  /**
+   * Performs the action and returns a success message. Unset for an action that opens a separate page
+   * instead.
+   */
   run?: (context: ActionContext, object: Located, request: ActionRequest) => Promise<string>;
 }
 
-/** A drain continues without its viewer, so one that a disruption budget blocks has to end by itself. */
+/**
+ * The timeout for a drain started from the dashboard. A drain continues after the browser disconnects, so
+ * without a timeout a disruption budget could block it forever.
+ */
 export const drainTimeoutMs = 3_600_000;
 
-/** By type and name. `web/action-texts.ts` has the label of each button. */
+/**
+ * The available actions, keyed by object type (`job`) and then by action name (`restart`). The button labels
+ * are in `web/action-texts.ts`.
+ */
 export const actions: Readonly<Record<string, Readonly<Record<string, Action>>>> = {
   job: {
     restart: { kind: names.Job, verb: 'patch', run: restart },
@@ -110,7 +119,7 @@ async function drain(context: ActionContext, { key }: Located, { force }: Action
   return drainedMessage(await drainNode({ ...context, onEvent }, request));
 }
 
-/** The actions that the API server authorizes the user to take on the target. */
+/** Returns the names of the actions that the user has permission to perform on the target object. */
 export async function allowedActions(
   client: Client,
   { target, namespace }: { target: string; namespace: string | undefined },
@@ -138,7 +147,10 @@ export async function allowedActions(
   return (await Promise.all(allowed)).flat();
 }
 
-/** Returns the line that reports success. Throws ApiError. */
+/**
+ * Performs the requested action and returns a success message. Throws ApiError if the action is unknown or
+ * fails.
+ */
 export async function runAction(context: ActionContext, request: ActionRequest): Promise<string> {
   const { action, target, namespace = context.namespace } = request;
   const [type = ''] = target.split('/');

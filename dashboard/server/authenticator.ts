@@ -1,6 +1,6 @@
 /**
- * Authenticates requests to the dashboard. `gantry dashboard` checks its own key; the dashboard at an API
- * server's `/ui` accepts cluster tokens.
+ * Authenticates requests to the dashboard by their key (bearer token). `gantry dashboard` accepts only the
+ * key that it generated; the dashboard at an API server's `/ui` accepts cluster tokens.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Viewer } from './viewer.ts';
@@ -11,17 +11,23 @@ export interface Authenticator {
    * another host.
    */
   originOf(request: IncomingMessage): string;
-  /** Throws ApiError Unauthorized if the key is malformed or known to be wrong. */
+  /**
+   * Checks the request's key (bearer token). Throws ApiError Unauthorized if the key is malformed or known to
+   * be wrong.
+   */
   requireKey(key: string): void;
   /**
-   * Returns the user of a key that has passed `requireKey`. Rejects with ApiError Unauthorized if the key
-   * belongs to no user.
+   * Returns the user that a key (bearer token) belongs to. Call `requireKey` first. Rejects with ApiError
+   * Unauthorized if the key belongs to no user.
    */
   viewerOf(key: string): Promise<AuthenticatedViewer>;
 }
 
 export interface AuthenticatedViewer extends Viewer {
-  /** Identifies the key: equal for all requests with the same key, and different for any other key. */
+  /**
+   * An identifier of the user's bearer token. It is the same for all requests with that token, and differs
+   * between tokens.
+   */
   id: string;
 }
 

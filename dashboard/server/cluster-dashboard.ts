@@ -52,7 +52,10 @@ export async function serveClusterDashboard(options: ClusterDashboardOptions): P
   return server;
 }
 
-/** Runs one request and closes the connection, because unauthenticated users can trigger these requests. */
+/**
+ * Sends one request to the API server and then closes the connection. Unauthenticated users can trigger these
+ * requests, so they must not leave connections open.
+ */
 async function requestOnce<T>(config: ClusterConfig, ask: (client: Client) => Promise<T>): Promise<T> {
   const client = connect(config);
   try {

@@ -2,13 +2,13 @@
 import { ApiError } from '../../api/meta/api-error.ts';
 
 export interface ActionRequest {
-  /** For example `restart`. */
+  /** The name of the action, such as `restart`. */
   action: string;
-  /** For example `job/web`. */
+  /** The object to act on, such as `job/web`. */
   target: string;
   namespace?: string;
   replicas?: number;
-  /** Also evict tasks that no controller would recreate. */
+  /** Whether a drain also evicts tasks that no controller would recreate. */
   force?: boolean;
 }
 

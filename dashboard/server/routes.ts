@@ -77,8 +77,8 @@ const readable = [
   ...['jobs', 'frameworks', 'tasks'].map((kind) => `${own}/namespaces/:namespace/${kind}/:name`),
 ];
 /**
- * Query parameters that make the response depend on the user, because not every user may see an earlier
- * namespace of the same name.
+ * Query parameters that read past state. Responses to such requests are not shared between users, because
+ * they may include objects of a deleted namespace of the same name, which not every user may see.
  */
 const pastParameters = ['at', 'versions', 'resourceVersion', 'continue'];
 const logPath = `${own}/namespaces/:namespace/tasks/:name/log`;
@@ -144,7 +144,8 @@ function admit(request: IncomingMessage, { door, open = [] }: DashboardServerOpt
 function servePages(server: HttpServer, files: string, cache: ResponseCache): void {
   for (const [path, [file, type]] of pages)
     server.get(path, async (_request, reply) => {
-      // The terminal emulator needs inline styles. That page contains nothing else.
+      // Allow inline styles only on the shell page, because its terminal emulator needs them. That page
+      // contains nothing but the terminal.
       if (file === 'shell.html')
         reply.header('content-security-policy', `${policy}; style-src 'self' 'unsafe-inline'`);
       reply.type(type).header('cache-control', 'no-cache');
@@ -207,8 +208,8 @@ function servePerUserRoutes(
 }
 
 /**
- * Reads from the API server. If the query has `properties`, the response keeps only properties with those
- * names, at any depth.
+ * Reads a URL from the API server. If the URL has a `properties` query parameter (a comma-separated list),
+ * the returned JSON keeps only the properties with those names, at any depth.
  */
 async function read(client: Client, url: string, signal: AbortSignal): Promise<Buffer | string> {
   const { pathname, searchParams } = new URL(url, 'http://dashboard');

@@ -1,4 +1,4 @@
-/** Queries the timeline for the dashboard's history views. */
+/** Queries the timeline (changes and failures) for the dashboard's history pages. */
 
 import type { TimelineEntry } from '../../api/kinds/history/journal-entry.ts';
 import { queryTimeline } from '../../operations/history/timeline.ts';

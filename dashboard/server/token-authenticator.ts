@@ -20,12 +20,15 @@ export class TokenAuthenticator implements Authenticator {
   readonly #open: (token: string) => Promise<Viewer>;
   readonly #clock: Clock;
   /**
-   * Cached viewers by ID, least recently used first. Eviction closes no connection: log streams continue, and
-   * idle connections time out.
+   * The cached authenticated users by ID, least recently used first. Evicting a user does not close that
+   * user's API connections: log streams continue, and idle connections time out.
    */
   readonly #known = new Map<string, CachedViewer>();
 
-  /** `open` must reject with ApiError Unauthorized if the token is invalid. */
+  /**
+   * `open` connects to the cluster with a token. It must reject with ApiError Unauthorized if the token is
+   * invalid.
+   */
   constructor(open: (token: string) => Promise<Viewer>, clock: Clock) {
     this.#open = open;
     this.#clock = clock;

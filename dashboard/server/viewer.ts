@@ -13,7 +13,7 @@ export interface Viewer {
   /** Returns the timeline of an object, such as `job/web`, or of the cluster. */
   timeline: (about: About) => Promise<object>;
   allowedActions: (about: About & { target: string }) => Promise<readonly string[]>;
-  /** Returns the line that reports success. */
+  /** Performs an action, such as restarting a job, and returns a success message. */
   runAction: (action: ActionRequest, observer: ActionObserver) => Promise<string>;
   openShell: (place: ShellPlace) => Promise<ChannelSocket>;
 }
@@ -45,7 +45,10 @@ const shell = {
 };
 const dayMs = 86_400_000;
 
-/** `signal` aborts when the server shuts down. */
+/**
+ * Creates the Viewer (dashboard user) for a cluster connection. `signal` must abort when the dashboard server
+ * shuts down.
+ */
 export function createViewer(
   connection: ViewerConnection,
   { clock, signal }: { clock: Clock; signal: AbortSignal },

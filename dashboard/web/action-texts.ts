@@ -1,4 +1,7 @@
-/** The texts of the actions in `server/actions.ts`, by type and name: the button's label, the effect, and the equivalent command. */
+/**
+ * The texts for each action in `server/actions.ts`, keyed by object type and then by action name: the
+ * button's label, a description of the effect, and the equivalent CLI command.
+ */
 
 export const actionTexts: Readonly<
   Record<string, Readonly<Record<string, { button: string; text: string; command: string }>>>

@@ -18,7 +18,8 @@ export async function authenticatedRequest(path: string, request: RequestInit = 
     if (currentKey() === '') throw error;
   }
   return sendRequest(path, request, currentKey()).catch((error: unknown) => {
-    // The provider may keep issuing tokens that the cluster no longer accepts.
+    // Log out if the retry is also unauthorized, because the identity provider may keep issuing tokens that
+    // the cluster no longer accepts.
     if (endsLogin(error)) logOut();
     throw error;
   });

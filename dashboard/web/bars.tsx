@@ -3,7 +3,10 @@ import { desiredTaskCount } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
 import { segmentsOf, type Utilization } from './figures.ts';
 
-/** Shows the job's tasks by state. Tasks that are desired but do not exist leave the bar empty. */
+/**
+ * Shows a bar with one segment per task state. Tasks that are desired but do not exist yet appear as the
+ * unfilled part of the bar.
+ */
 export function JobBar({ job }: { job: Job }) {
   const segments = segmentsOf(job);
   const shown = segments.reduce((sum, { count }) => sum + count, 0);

@@ -93,8 +93,9 @@ export function queueUtilization({ spec, status }: Pick<Queue, 'spec' | 'status'
 }
 
 /**
- * Returns a bar for each resource of a node, including reclaimed resources: the requested amount, with a
- * marker at the forecast usage. `used` is the current usage of all tasks.
+ * Returns one utilization bar for each resource of a node, including reclaimed (overcommitted) resources. A
+ * bar shows the requested amount, with a marker at the forecast usage. `used` is the current usage of all
+ * tasks.
  */
 export function nodeUtilization(
   status: Node['status'],

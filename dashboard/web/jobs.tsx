@@ -12,8 +12,8 @@ import { type Polled, usePolledList } from './polled.ts';
 import { addressOf } from './routing.ts';
 
 /**
- * Poll intervals. Cluster-wide lists are polled less often than single objects, and the kinds that create
- * jobs less often than jobs.
+ * Poll intervals. These cluster-wide lists are polled less often than single objects are. CronJobs and
+ * Workflows use the longer interval.
  */
 const everyMs = 8000;
 const seldomMs = 20_000;

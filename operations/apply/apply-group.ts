@@ -14,8 +14,8 @@ export async function applyManifestObjects(
 ): Promise<Applied[]> {
   try {
     const [first] = group;
-    // The kind comes from a CustomResourceDefinition that this command has just applied, so wait until it is
-    // served.
+    // A resource without verbs comes from a CustomResourceDefinition that this command has just applied. Wait
+    // until the API server serves the new kind.
     if (first?.resource.verbs.length === 0 && !settings.pretend && !settings.parameters.dryRun)
       await untilServed(client, first.resource, clock);
     return await applyTogether(client, group, settings);

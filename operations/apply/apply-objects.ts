@@ -24,7 +24,10 @@ import {
   withLastApplied,
 } from './three-way-merge.ts';
 
-/** The same field manager name as kubectl, so that the API server treats both tools as one manager. */
+/**
+ * The field manager name for client-side apply. It is the name that kubectl uses, so that the API server
+ * treats both tools as one manager.
+ */
 export const applyManager = clientSideManager;
 const maxTries = 5;
 

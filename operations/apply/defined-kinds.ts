@@ -1,6 +1,6 @@
 /**
- * Resolves kinds that CustomResourceDefinitions in the same manifests define, so that one command can apply a
- * definition and its objects.
+ * Resolves kinds that are defined by CustomResourceDefinitions (CRDs) in the manifests being applied, so that
+ * one command can apply both a CRD and its custom resources.
  */
 import { apiVersionOf } from '../../api/kinds/names.ts';
 import type { CustomResourceDefinition } from '../../api/kinds/resources.ts';

@@ -98,7 +98,8 @@ function parsed({ text, file }: SourceText): Document.Parsed[] {
     // offsets unchanged.
     const documents = parseAllDocuments(text.replace(/^\uFEFF/gm, '\n'), {
       ...kubernetesYaml,
-      // The parser's duplicate key check is quadratic, so `requireUniqueKeys` does it instead.
+      // Disable the YAML parser's duplicate key check, which takes quadratic time. `requireUniqueKeys` checks
+      // for duplicates instead.
       uniqueKeys: false,
       prettyErrors: false,
       logLevel: 'silent',

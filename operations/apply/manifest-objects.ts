@@ -107,7 +107,8 @@ function nameOfWanted({ resource, object }: DesiredObject): string {
 export function withManifestPosition(error: unknown, wanted: DesiredObject): unknown {
   if (!(error instanceof ApiError)) return error;
   const { manifest } = wanted;
-  // For other reasons, such as a policy denial, the error's own message already names the fields.
+  // List per-field causes only for Invalid and BadRequest errors. For other errors, such as a policy denial,
+  // the message already names the fields.
   const isAboutFields = error.reason === 'Invalid' || error.reason === 'BadRequest';
   const causes = isAboutFields ? (error.details.causes ?? []).filter(({ field }) => field !== '') : [];
   const name = nameOfWanted(wanted);

@@ -9,7 +9,10 @@ import type { Json } from './canonical-json.ts';
 import type { DesiredObject } from './manifest-objects.ts';
 import { lastAppliedAnnotation, merged } from './three-way-merge.ts';
 
-/** The same field manager names as kubectl, so that the API server treats both tools as one manager. */
+/**
+ * The field manager names for apply. They are the names that kubectl uses, so that the API server treats both
+ * tools as one manager.
+ */
 export const serverSideManager = 'kubectl';
 export const clientSideManager = 'kubectl-client-side-apply';
 /** The maximum total size of an object's annotations. */
@@ -24,8 +27,8 @@ export interface ServerSide {
 }
 
 /**
- * The options for an automatic fallback to server-side apply. It forces conflicts, to behave like client-side
- * apply.
+ * The options used when `gantry apply` switches to server-side apply automatically. They take ownership of
+ * conflicting fields (like --force-conflicts), as client-side apply does.
  */
 export const serverSideFallback: ServerSide = { fieldManager: serverSideManager, force: true };
 

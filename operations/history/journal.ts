@@ -16,7 +16,7 @@ export interface JournalQuery {
   node?: string;
   /** Selects entries about one object and its tasks, such as `Job/web`. */
   about?: string;
-  /** Whether to omit routine entries. */
+  /** Whether to return only notable entries, omitting routine task events. */
   notable?: boolean;
 }
 

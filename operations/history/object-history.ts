@@ -9,9 +9,9 @@ import type { Located } from '../objects/object-source.ts';
 import { recordedVersions, type Version } from './recorded-versions.ts';
 
 /**
- * Yields the object's versions, newest first, as far back as the store retains them. Revisions that differ
- * only in status or metadata count as one version. The search may miss a version that was short-lived
- * relative to its age.
+ * Yields the object's versions, newest first, as far back as they are retained. Store revisions that differ
+ * only in status or metadata count as one version. The search samples older revisions more sparsely, so it
+ * may miss an old version that existed only briefly.
  */
 export async function* versionsOf(client: Client, located: Located): AsyncGenerator<Version> {
   const recorded = await recordedVersions(client, located);

@@ -1,4 +1,7 @@
-/** Queries the journal for what happened in a period, in the whole cluster or to some objects. */
+/**
+ * Queries the journal (the API server's log of changes and task events) for a time period, for the whole
+ * cluster or for specific objects.
+ */
 import { isAbout, isNotable, type JournalEntry } from '../../api/kinds/history/journal-entry.ts';
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { ClusterAccess } from '../objects/cluster-access.ts';
@@ -11,19 +14,22 @@ import type { Version } from './recorded-versions.ts';
 export interface TimelineQuery {
   /** Objects as users name them, such as `job/web`. Empty means all objects. */
   targets: readonly string[];
-  /** Undefined means all namespaces. Ignored if a target is cluster-scoped. */
+  /** The namespace to query, or undefined for all namespaces. Ignored if any target is cluster-scoped. */
   namespace: string | undefined;
   /** The start of the period, in milliseconds since the Unix epoch. */
   from: number;
   to?: number;
-  /** `notable` leaves out routine task events. */
+  /** Restricts the result to warnings, or to `notable` entries (everything except routine task events). */
   only?: 'warnings' | 'notable' | undefined;
   /** The maximum number of entries; the latest are kept. */
   limit: number;
 }
 
 export interface Timeline {
-  /** Oldest first. `details` says what changed and who changed it, or repeats the message of the entry. */
+  /**
+   * The matching journal entries, oldest first. An entry's `details` describes what changed and who changed
+   * it or, if that is unknown, repeats the entry's message.
+   */
   entries: (JournalEntry & { details: string })[];
   /** The number of matching entries before the limit was applied. */
   total: number;
@@ -116,7 +122,8 @@ async function changesOf(
     for await (const version of versionsOf(access.client, located)) {
       const edit = after?.edit;
       const entry =
-        // Versions arrive newest first, so among entries of the same second, match the newest unmatched one.
+        // Versions are read newest first. If several journal entries have the same timestamp and user, pair
+        // this version with the newest entry that is not paired yet.
         edit && group.findLast((one) => one.time === edit.time && one.user === edit.user && !texts.has(one));
       if (edit && entry)
         texts.set(entry, [changeBetween(version.object, after?.object), authorOf(edit).by].join('  by '));

@@ -99,8 +99,9 @@ function refuseReclaim(
 }
 
 /**
- * Returns the version of the job that actually ran. The controller pins ConfigMap and Secret revisions in a
- * separate write after the user's change, so that may be the next version.
+ * Returns the version of the job that actually ran. After a user changes a job, the job controller records
+ * the ConfigMap and Secret revisions in the template with a second write. If `job` lacks those revisions, the
+ * version that ran may be the following one.
  */
 async function asItRan(client: Client, located: Located, job: AnyObject): Promise<AnyObject> {
   if (!awaitsSettings(job)) return job;

@@ -1,6 +1,7 @@
 /**
- * Displays and restores the ConfigMap and Secret revisions that are pinned in a job with `update.follow:
- * settings`. Only `planSettingsRestore` makes API requests.
+ * Displays and restores the ConfigMap and Secret revisions that a job's template records (pins). A job with
+ * `update.follow: settings` records them so that a change to a ConfigMap or Secret triggers a rolling update.
+ * Only `planSettingsRestore` makes API requests.
  */
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { ConfigMap, Job, type Resource, Secret } from '../../api/kinds/resources.ts';
@@ -42,8 +43,9 @@ interface WithTemplate {
 }
 
 /**
- * For display and diffs, replaces a Job template's annotation of pinned revisions with a `settings` field
- * that shows when each ConfigMap and Secret changed. Other kinds are returned unchanged.
+ * Prepares a Job for display and diffs: replaces the template annotation that records ConfigMap and Secret
+ * revisions with a readable `settings` field, which shows when each of those objects changed. Objects of
+ * other kinds are returned unchanged.
  */
 export function withSettingsApart(content: Record<string, unknown>): Record<string, unknown> {
   if (content['kind'] !== Job.kind || content['apiVersion'] !== Job.apiVersion) return content;
@@ -63,7 +65,8 @@ export function withSettingsApart(content: Record<string, unknown>): Record<stri
 }
 
 /**
- * Returns whether the job follows ConfigMaps or Secrets whose revisions are not pinned in its template yet.
+ * Returns whether the job updates on ConfigMap and Secret changes (`update.follow: settings`), but its
+ * template does not yet record a revision for every ConfigMap and Secret that it follows.
  */
 export function awaitsSettings(job: AnyObject): boolean {
   const { update, template } = job['spec'] as Job['spec'];
@@ -78,8 +81,8 @@ export function differInSettingsAlone(one: AnyObject, other: AnyObject): boolean
 
 export interface SettingsRestore {
   /**
-   * Annotations for the job that mark the restored revisions as already followed, so that the restore does
-   * not trigger another update.
+   * Annotations to set on the job. They mark the restored ConfigMap and Secret revisions as already rolled
+   * out, so that restoring those objects does not trigger another rolling update.
    */
   annotations: Record<string, string>;
   writes: Write[];

@@ -25,7 +25,9 @@ export interface WorkloadRevision {
 
 export interface Rollback {
   revision: number;
-  /** False if the workload was already at that revision. */
+  /**
+   * Whether the rollback changed the workload. False if the workload was already at the requested revision.
+   */
   changed: boolean;
 }
 

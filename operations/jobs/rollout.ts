@@ -23,11 +23,14 @@ export async function restartWorkload(
 
 export interface Promotion {
   job: string;
-  /** False if no update was waiting for promotion. */
+  /** Whether a canary update was promoted. False if no update was waiting for promotion. */
   promoted: boolean;
 }
 
-/** Promotes the current template only. Throws ApiError Conflict if the job controller has not observed it yet. */
+/**
+ * Promotes the job's canary update. The promotion applies only to the current template, not to later changes.
+ * Throws ApiError Conflict if the job controller has not observed the latest change to the job yet.
+ */
 export async function promoteJob(client: Client, key: ObjectKey): Promise<Promotion> {
   const job = await client.get(Job, key);
   const { metadata, status } = job;

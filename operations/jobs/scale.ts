@@ -16,7 +16,10 @@ interface Scale {
   spec?: { replicas?: number };
 }
 
-/** Throws ApiError Conflict if `current` does not match, and MethodNotAllowed for a kind that cannot be scaled. */
+/**
+ * Sets the object's replica count. Throws ApiError Conflict if `current` is set and differs from the live
+ * count, or MethodNotAllowed if the kind cannot be scaled.
+ */
 export async function scaleObject(
   client: Client,
   { resource, key }: Located,

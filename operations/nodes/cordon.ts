@@ -5,7 +5,7 @@ import type { Client } from '../../client/client.ts';
 export interface CordonResult {
   node: string;
   unschedulable: boolean;
-  /** False if the node was already in that state. */
+  /** Whether the node was modified. False if it was already cordoned or uncordoned as requested. */
   changed: boolean;
 }
 

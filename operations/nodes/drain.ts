@@ -33,12 +33,12 @@ export interface DrainRequest {
 
 export type DrainEvent =
   | { type: 'cordoned'; result: CordonResult }
-  /** What the drain is expected to disrupt, before the first eviction. */
+  /** A prediction of the disruption that the drain will cause. Emitted before the first eviction. */
   | { type: 'forecast'; troubles: DrainForecast }
   | { type: 'warning'; message: string }
   /**
-   * `deleted`: the deadline left no time for an eviction. `replacing`: the task terminates when its
-   * replacement is ready.
+   * The drain acted on a task. `deleted` means that the task was deleted because the deadline left no time
+   * for an eviction. `replacing` means that the task will terminate once its replacement is ready.
    */
   | { type: 'evicted' | 'deleted' | 'replacing'; task: string; band: string }
   | { type: 'blocked'; task: string; reason: string };
@@ -189,7 +189,8 @@ class Drain {
   }
 
   /**
-   * Returns whether the task must be deleted now to get its full grace period, or half of its band's time if
+   * Returns whether the drain deadline requires deleting the task now. That is the case once the time left
+   * for the task's priority band is down to the task's grace period, or to half of the band's total time if
    * that is shorter.
    */
   #isUrgent({ spec }: Task): boolean {

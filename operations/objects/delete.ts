@@ -6,7 +6,10 @@ import type { Client, DeleteParameters } from '../../client/client.ts';
 import type { Located } from './object-source.ts';
 
 export interface DeleteRequest extends Pick<DeleteParameters, 'propagationPolicy' | 'gracePeriodSeconds'> {
-  /** `client` only checks that the object exists. `server` has the server validate the request, too. */
+  /**
+   * The dry-run mode. With `client`, the operation only checks that the object exists. With `server`, the API
+   * server also validates the delete request.
+   */
   dryRun?: 'none' | 'client' | 'server';
   /**
    * Whether the caller will wait for the deletion to finish. If so, objects that own tasks default to

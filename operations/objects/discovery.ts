@@ -17,7 +17,7 @@ export class Discovery {
   readonly #client: Client;
   readonly #clock: Clock;
   readonly #cacheFile: string | undefined;
-  /** These hold promises, so that concurrent callers share one request. */
+  /** The discovery results are cached as promises, so that concurrent callers share one request. */
   #known: Promise<readonly ApiResource[]> | undefined;
   #fresh: Promise<readonly ApiResource[]> | undefined;
 

@@ -1,6 +1,7 @@
 /**
- * Waits until a predicate holds for one object, or for its absence. This is the variant without RxJS, for commands that must
- * start fast, such as `gantry delete`. The live views use ../watch/object-states.ts, which shares the list and watch below.
+ * Waits until a predicate holds for one object, or for its absence. This module avoids RxJS, for commands
+ * that must start fast, such as `gantry delete`. The RxJS equivalent is ../watch/object-states.ts, which
+ * reuses this module's list and watch code.
  */
 import type { Resource } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -51,7 +52,8 @@ export async function waitForObject<T extends KubeObject>(
   try {
     do {
       try {
-        // The deadline does not abort the list, so that a timeout of 0 checks the object once.
+        // The deadline aborts only the watch and not the initial list request, so that a timeout of 0 still
+        // checks the object once.
         for await (const object of listAndWatchObject(client, target, { list: signal, watch: ended }))
           if (predicate(object)) return object;
       } catch (error) {

@@ -23,7 +23,8 @@ export interface ApiResource extends Resource<AnyObject> {
 export function resourcesNamed(word: string, resources: readonly ApiResource[]): ApiResource[] {
   const wanted = word.toLowerCase();
   const [first] = resources.filter((resource) => isCalled(resource, wanted)).sort(byPreference);
-  // Prefer Gantry's kind of the same name, even for a short name like `cj` that only the Kubernetes kind has.
+  // If Gantry has a kind with the same name as the match, prefer Gantry's kind. This also applies to short
+  // names that only the Kubernetes kind declares: `cj` resolves to Gantry's CronJob.
   const own = wanted.includes('.') ? undefined : resources.find((each) => isOwnKind(each, first));
   if (first) return [own ?? first];
   const members = resources.filter(
@@ -43,8 +44,8 @@ function isSameKind(left: ApiResource, right: ApiResource): boolean {
 }
 
 /**
- * Returns whether the resource is only a view of another (Pods are a view of Tasks). Categories omit views to
- * avoid duplicates.
+ * Returns whether the API server serves this resource by converting another kind, as it serves Pods from
+ * Tasks. Categories such as `all` omit these resources, so that no object is listed twice.
  */
 function isView({ group, plural }: ApiResource): boolean {
   return group === names.Pod.group && plural === names.Pod.plural;

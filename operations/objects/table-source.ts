@@ -67,7 +67,7 @@ function pagePath(query: Query, from: string | undefined): string {
     ...selectorsOf(query),
     includeObject,
     limit: pageSize > 0 ? pageSize : undefined,
-    // The continue token already fixes the revision of later pages.
+    // Send the past revision only for the first page. For later pages, the continue token already encodes it.
     ...(from === undefined ? historicalReadParameters(query) : { continue: from }),
   });
 }

@@ -29,7 +29,7 @@ export interface NamespaceScope {
 
 export interface ObjectReference {
   group?: string;
-  /** If unset, the name refers to a task or a job. */
+  /** The object's kind. If unset, the name refers to a task or a job. */
   kind?: string;
   name: string;
   /** The reference as the user wrote it, for error messages. */
@@ -39,8 +39,8 @@ export interface ObjectReference {
 const expectedForms = 'specify a task as NAME, task/NAME, job/NAME, deploy/NAME or svc/NAME';
 
 /**
- * Returns whether the kind is Task or Pod. A Pod is a view of a task, so kubectl users can write
- * `pod/web-0-0`.
+ * Returns whether the kind is Task or Pod. The API server also serves every Task as a Pod, so kubectl users
+ * can write `pod/web-0-0`.
  */
 export function isTaskKind(kind: string): boolean {
   return kind === Task.kind || kind === names.Pod.kind;
@@ -96,9 +96,9 @@ export async function taskNamed(
 }
 
 /**
- * Resolves a reference to a task name. For a workload or a Service, picks its first task in the earliest of
- * `phases` that has one, preferring ready tasks and skipping terminating ones. Throws UsageError for kinds
- * without tasks, and ApiError NotFound if no task matches.
+ * Resolves a reference to a task name. For a workload or a Service, tries each of `phases` in order and picks
+ * the first task in that phase, preferring ready tasks and skipping terminating tasks. Throws UsageError for
+ * kinds without tasks, and ApiError NotFound if no task matches.
  */
 export async function findTask(
   { kind, name, text }: ObjectReference,

@@ -37,7 +37,7 @@ export interface LossOptions extends ProfileFlags {
 export interface LossPlan {
   /** The nodes that would be removed. */
   nodes: string[];
-  /** The replacements of their tasks, with the scheduler's decision on each. */
+  /** The replacements for the tasks on the removed nodes, each with the scheduler's placement decision. */
   tasks: PlannedTask[];
   /** Tasks that no controller would recreate. */
   unowned: string[];
@@ -47,7 +47,10 @@ export interface LossPlan {
   gaps: string[];
 }
 
-/** Throws ApiError NotFound if a target matches no node. */
+/**
+ * Predicts the effects of draining or losing the target nodes. Throws ApiError NotFound if a target matches
+ * no node.
+ */
 export async function planLoss(options: LossOptions): Promise<LossPlan> {
   const { client, kind, targets, onWarning } = options;
   const cell = await readClusterSnapshot(client);

@@ -5,8 +5,9 @@ import { keyOf } from '../../api/meta/object-meta.ts';
 import type { DryRuns } from './dry-runs.ts';
 
 /**
- * Returns the missing claims. One claim per template is created with a dry run to get the defaults, and the
- * rest are copies with other names.
+ * Returns the PersistentVolumeClaims that the planned tasks need and that do not exist yet. For each claim
+ * template, one claim is created with a dry run to get the server's defaults, and the other claims are
+ * renamed copies of it.
  */
 export async function plannedClaims(
   dryRuns: DryRuns,

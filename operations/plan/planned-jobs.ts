@@ -73,8 +73,8 @@ export async function changesWithoutCluster(
 }
 
 /**
- * Applies queue limits to standalone tasks. Tasks that their queue would not release now count as queued
- * instead of created.
+ * Applies queue limits to tasks that belong to no job. A task that its queue would not admit now is counted
+ * as queued instead of created.
  */
 export async function afterQueues(client: Client, changes: readonly TaskChange[]): Promise<TaskChange[]> {
   const waiting = changes.flatMap(({ created }) => created.filter(waitsForQueue));
@@ -179,12 +179,13 @@ async function tasksOf(
   for (const task of mine)
     attempts.set(indexOf(task), Math.max(attempts.get(indexOf(task)) ?? 0, task.spec.attempt ?? 0));
   const attemptOf = (index: number): number => (attempts.get(index) ?? -1) + 1;
-  // Omit the queue, because only controllers may assign a task to a queue.
+  // Omit `spec.queue` from the dry run, because only controllers may create a task that is assigned to a
+  // queue.
   const { queue: _queue, ...spec } = job.spec;
   const action = { type: 'create', index: first, attempt: attemptOf(first), failures: 0 } as const;
   const draft = taskDraft({ ...job, spec }, action);
-  // In a job with `spec.identity`, the task being replaced still has this name, so the dry run uses a
-  // generated name.
+  // A job with `spec.identity` reuses task names, so the task being replaced still has the new task's name.
+  // Use a generated name for the dry run to avoid the conflict.
   const { name: _taken, ...nameless } = draft.metadata;
   const metadata = job.spec.identity ? { ...nameless, generateName: 'plan-' } : draft.metadata;
   const model = outsideQueue(await dryRuns.create(Task, { ...draft, metadata }));

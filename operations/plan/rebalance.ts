@@ -30,7 +30,8 @@ export interface RebalanceRequest extends ProfileFlags {
   objectives: readonly ObjectiveName[];
   atMost: number;
   /**
-   * Whether to also move tasks that terminate before their replacement is ready, within disruption budgets.
+   * Whether to allow moves that cause downtime, in which a task terminates before its replacement is ready.
+   * Disruption budgets still apply.
    */
   allowGaps: boolean;
   onWarning: WarningHandler;
@@ -78,14 +79,15 @@ async function movesNow(
 export interface SkippedJob {
   job: string;
   why: string;
-  /** The benefit that the job's first move would have. */
+  /** A description of how the first skipped move of this job would improve placement. */
   gain: string;
 }
 
 /** Lists the services whose moves would help, but are skipped because they would cause downtime. */
 async function heldBack(request: RebalanceRequest): Promise<SkippedJob[]> {
   if (request.allowGaps) return [];
-  // The caller has already received the same warnings.
+  // Plan again with downtime allowed. Discard the warnings, because the first planning run has already
+  // reported them.
   const moves = await movesNow(
     { ...request, allowGaps: true, onWarning: () => {} },
     { atMost: lookedAtMost },

@@ -16,7 +16,7 @@ export interface LiveSummary {
   /** How long the scheduled tasks waited for a node, in real time. */
   waitingSeconds: { p50: number; p95: number; max: number };
   nodes: { most: number; came: number; went: number };
-  /** The total node uptime, in trace time. */
+  /** The total uptime of all nodes, in hours of the trace's simulated time rather than real time. */
   machineHours: number;
 }
 

@@ -26,8 +26,8 @@ import {
 } from './select-load.ts';
 
 /**
- * Without a trace or a load, the comparison runs every synthetic load, and the mixed load again with machine
- * failures.
+ * The options of the policy comparison. If neither a trace nor a synthetic load is selected, the comparison
+ * runs every synthetic load, and then runs the `mixed` load again with machine failures.
  */
 export interface PolicyOptions extends ProfileFlags, LoadChoice {
   /**
@@ -37,7 +37,10 @@ export interface PolicyOptions extends ProfileFlags, LoadChoice {
   nodesFile?: string;
   /** Whether some machines never join and others fail. Applies only if a trace or a load is given. */
   fails?: boolean;
-  /** Called as each study finishes, because all of them together can take long. */
+  /**
+   * Called with the results for each workload as soon as they are ready, because the whole comparison can
+   * take a long time.
+   */
   onStudy?: (study: LoadStudy, index: number) => void;
 }
 

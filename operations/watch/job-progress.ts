@@ -12,8 +12,8 @@ export interface Progress {
 }
 
 /**
- * Returns the job's rollout progress. `since` is the generation being followed; an automatic rollback of an
- * earlier generation is ignored.
+ * Returns the job's rollout progress. `since` is the job generation whose rollout the caller is watching. An
+ * automatic rollback of an earlier generation is ignored.
  */
 export function progressOf(
   job: Job,

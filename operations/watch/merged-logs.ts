@@ -36,7 +36,10 @@ export interface LogSelection {
   containers: Parameters<typeof logSources>[1];
 }
 
-/** A failed log is a value rather than an error, so that the other logs continue. */
+/**
+ * A log line, or the failure of one container's log. A failure is emitted as an event instead of a stream
+ * error, so that the other logs continue.
+ */
 export type LogEvent =
   | { type: 'line'; source: LogSource; line: string }
   | { type: 'failed'; source: LogSource; error: unknown };

@@ -42,7 +42,8 @@ export function firstMatch<T extends KubeObject>(
         map(({ object }) => object),
         filter(predicate),
       );
-      // The deadline also waits for the first response, so that a timeout of 0 checks the object once.
+      // Time out only after the first state has been received, so that a timeout of 0 still checks the object
+      // once.
       const deadline = forkJoin([states.pipe(take(1)), after(clock, timeoutMs)]);
       const failure = merge(deadline, aborted(signal)).pipe(
         map(() => {

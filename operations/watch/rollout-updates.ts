@@ -52,7 +52,7 @@ export interface JobRollout {
 }
 
 export interface RolloutUpdate {
-  /** The name and its progress: `job/web: 1 of 2 tasks up to date, 1 ready`. */
+  /** The workload's name and rollout progress, such as `job/web: 1 of 2 tasks up to date, 1 ready`. */
   summary: string;
   /** Why tasks are not running. Only filled in while the rollout is stalled. */
   reasons: string[];
@@ -96,7 +96,8 @@ export function rolloutUpdates(context: WatchContext, rollout: Rollout): Observa
       );
       const stalls = steps.pipe(
         switchMap(() => stalled),
-        // Start from "no reasons", so that a stall without any is not reported.
+        // Seed the comparison below with an empty list of reasons, so that a stalled rollout is reported only
+        // when there is a reason to show.
         startWith<RolloutUpdate>({ summary: '', reasons: [] }),
         distinctUntilChanged((left, right) => left.reasons.join('\n') === right.reasons.join('\n')),
         skip(1),

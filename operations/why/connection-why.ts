@@ -33,7 +33,10 @@ export interface ConnectionQuery {
 export interface ConnectionExplanation {
   from: ConnectionEndpoint;
   to: ConnectionEndpoint;
-  /** Empty if the query names no port and `to` declares none. */
+  /**
+   * The network policy decision for each port. Empty if the query names no port and the destination declares
+   * no ports.
+   */
   ports: (Port & ConnectionVerdict)[];
 }
 
@@ -53,8 +56,8 @@ export async function explainConnection(
 }
 
 /**
- * Resolves one end of the connection: a task, a job's first task, either of those in another namespace
- * (`db.shop`), or an external IP address.
+ * Resolves one end of the connection from a task name, a job name (its first task is used) or an external IP
+ * address. A name may have a namespace suffix: `db.shop` means `db` in the namespace `shop`.
  */
 async function partyNamed(word: string, scope: Scope): Promise<ConnectionEndpoint> {
   if (familyOf(word)) return { address: canonicalAddress(word) };

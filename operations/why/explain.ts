@@ -37,7 +37,10 @@ interface TaskSizeExplanation {
   message: string;
 }
 
-/** A finding about a workload that does not fully explain its state. */
+/**
+ * A partial finding about a workload, such as its autoscaler's decision. Notes are reported in addition to
+ * the main explanation.
+ */
 export type Note =
   | AutoscalerExplanation
   | ReplicaFailureExplanation
@@ -59,11 +62,14 @@ export type Explanation = (
 
 export interface ExplainRequest extends ExplainOptions {
   namespace: string;
-  /** Receives notes as they are found, so they are available even if the workload turns out to have no task. */
+  /**
+   * Receives each note (partial finding) as soon as it is found, so that the caller gets the notes even if
+   * the explanation then fails because the workload has no task.
+   */
   onNote?: ((note: Note) => void) | undefined;
 }
 
-/** Among the tasks of a workload, the one in the earliest of these phases is explained. */
+/** The order of preference for choosing which of a workload's tasks to explain, by task phase. */
 const phases = ['Pending', 'Unknown', 'Failed', 'Running', 'Succeeded'] as const;
 
 /**

@@ -7,7 +7,8 @@ import type { Explanation } from './explain.ts';
  * it is omitted if empty.
  */
 export function explanationJson(explanation: Explanation, warnings: readonly string[] = []): string {
-  // Omit `assumptions`, which are functions. The accompanying text describes the same changes.
+  // Omit the `assumptions` fields, which hold functions and cannot be serialized. The text next to each field
+  // describes the same hypothetical changes.
   const withoutAssumptions = (key: string, value: unknown): unknown =>
     key === 'assumptions' ? undefined : value;
   const fields = { ...fieldsOf(explanation), ...(warnings.length > 0 ? { warnings } : {}) };

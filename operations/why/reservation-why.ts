@@ -1,4 +1,7 @@
-/** Explains whether a reservation has its capacity, and if not, why and when it could. */
+/**
+ * Explains whether a Reservation has obtained the capacity that it requests. If not, explains why, and when
+ * the capacity could become available.
+ */
 import { acceptedCondition } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Reservation } from '../../api/kinds/resources.ts';
 import { conditionOf } from '../../api/meta/conditions.ts';
@@ -11,11 +14,11 @@ export interface ReservationExplanation {
   reason: string;
   message: string;
   units: number;
-  /** The number of reserved units (task-sized slots) that are placed on nodes. */
+  /** The number of the Reservation's placeholder tasks, which hold its capacity, that are placed on nodes. */
   placed: number;
-  /** The number of tasks that run in the reservation's units. */
+  /** The number of tasks that run in the reserved capacity. */
   tasks: number;
-  /** The earliest time at which all units would have capacity. */
+  /** The earliest time at which all of the Reservation's placeholder tasks would fit on nodes. */
   earliest: string | undefined;
 }
 

@@ -37,7 +37,10 @@ export interface ExplainOptions extends ProfileFlags {
   onWarning: WarningHandler;
 }
 
-/** Only the status is known: the task has terminated, or the user lacks permission to read the whole cluster. */
+/**
+ * An explanation based only on the task's status. Used if the task has terminated, or if the user lacks
+ * permission to read the whole cluster.
+ */
 export interface TaskStatusExplanation {
   type: 'TaskStatus';
   task: Task;
@@ -58,7 +61,10 @@ export interface PendingTaskExplanation {
   task: Task;
   /** Whether the task fits, and if not, which changes would place it. */
   answer: PendingAnalysis;
-  /** What the task waits for, if that is something other than a node that fits. */
+  /**
+   * What the task is waiting for, such as its queue or a scheduling gate. Undefined if it is only waiting for
+   * a node that fits.
+   */
   message: string | undefined;
   /** The reason why the task cannot use a reservation. */
   reservation: string | undefined;
@@ -66,9 +72,9 @@ export interface PendingTaskExplanation {
   pools: string | undefined;
   /** The estimate of when the task will start. */
   outlook: StartEstimate | undefined;
-  /** `outlook`, formatted as a sentence. */
+  /** The estimated start time (`outlook`), formatted as a sentence. */
   expectedStart: string | undefined;
-  /** The decision on this task when all pending tasks are scheduled together. */
+  /** The scheduler's decision for this task in a simulation that schedules all pending tasks together. */
   together: PlannedTask | undefined;
 }
 

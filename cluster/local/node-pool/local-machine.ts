@@ -32,8 +32,8 @@ interface Place {
 }
 
 /**
- * The range of node indexes for node pools. `gantry up` uses indexes up to 100, and addresses above this
- * range are for load balancers (`balancerAddresses`).
+ * The range of node indexes, which determine node addresses, for nodes provisioned by node pools. `gantry up`
+ * uses indexes up to 100, and the addresses above this range are for load balancers (`balancerAddresses`).
  */
 const firstIndex = 101;
 const lastIndex = 189;

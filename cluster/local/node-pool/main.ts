@@ -24,7 +24,8 @@ async function main(): Promise<void> {
     await act(request, { home, clock: systemClock });
     return;
   }
-  // A simulated machine consists only of its Node object, which the caller deletes.
+  // Releasing a simulated machine needs no work: the machine is only a Node object, which the node pool
+  // controller deletes.
   if (request.do === 'release') return;
   const client = connect(await loadClusterConfig([home.kubeconfigFile]));
   await createSimulatedMachine(client, request);

@@ -14,7 +14,10 @@ export interface ChartProps {
   title: string;
   times: readonly number[];
   lines: readonly Line[];
-  /** The minimum and maximum of the first line within each step, if steps are longer than a minute. */
+  /**
+   * A shaded band around the chart's first line, showing the minimum and maximum within each sampling
+   * interval. Set only if the interval is longer than a minute.
+   */
   band?: { least: readonly (number | null)[]; most: readonly (number | null)[] };
   marks: readonly Mark[];
   /** Formats a value with its unit. */

@@ -69,8 +69,8 @@ export function HistoryView({ of, namespace, name, target, children }: HistoryPr
 }
 
 /**
- * Returns the selected and the full time range, both starting no earlier than the data. A number selects that
- * many hours before now.
+ * Returns the selected time range and the full time range, both starting no earlier than the first sample. If
+ * `chosen` is a number, the selected range is the last `chosen` hours.
  */
 function rangesOf(chosen: Range | number, times: readonly number[]): { range: Range; whole: Range } {
   const toMs = Math.max(systemClock.now(), times.at(-1) ?? 0);

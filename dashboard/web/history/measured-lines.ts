@@ -5,7 +5,7 @@ import type { Measure, MeasurementScope, Measurements } from '../../../api/kinds
 
 export interface Line {
   label: string;
-  /** The name of a custom property in main.css. */
+  /** The line's color, as the name of a CSS custom property in main.css. */
   colour: string;
   values: readonly (number | null)[];
   isDashed?: boolean;
@@ -26,7 +26,7 @@ export interface ChartData {
 
 type Column = (number | null)[];
 
-/** Returns the CPU, memory and task charts of the first series. */
+/** Returns the CPU, memory and task count charts for the first time series in a metrics history response. */
 export function chartsOf({ series: [first], times }: Measurements): ChartData[] {
   if (!first) return [];
   const { values } = first;
@@ -65,7 +65,8 @@ function resourceChart(
     lines: [
       ...line('used', '--running', used),
       ...line('requested', '--succeeded', scaled(`${resource}Requests`)),
-      // Hide the sum of limits where there is a capacity, because nothing enforces that sum.
+      // If the chart has a capacity line, omit the line for the sum of the tasks' limits, because nothing
+      // enforces that sum.
       ...(room ? [] : line('limit', '--pending', scaled(`${resource}Limits`), true)),
       ...line('capacity', '--quiet', room, true),
     ],
@@ -133,8 +134,8 @@ function isWrong({ isWarning, kind }: TimelineEntry, isOfOne: boolean): boolean 
 }
 
 /**
- * Returns a marker's label, such as `image web:1.8 → web:1.9` or `n2 not ready`. It names the object unless
- * the chart is about that kind of object.
+ * Returns the label of a chart marker, such as `image web:1.8 → web:1.9` or `n2 not ready`. The label starts
+ * with the object's name, unless the object is of the kind that the chart shows.
  */
 function markText({ kind, name, what, details, user }: TimelineEntry, of: MeasurementScope): string {
   const [, field, change] =

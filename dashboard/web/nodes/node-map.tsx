@@ -11,7 +11,7 @@ import { usePolled } from '../polled.ts';
 import { addressOf } from '../routing.ts';
 import { type Fill, fills, partOf, racksOf } from './node-places.ts';
 
-/** Requests only the latest sample of each node. */
+/** The metrics history URL that returns only the latest sample of each node. */
 const latestPath = '/measurements?of=node&last=3m&step=24h';
 
 export function NodeMap({ nodes }: { nodes: readonly Node[] }) {

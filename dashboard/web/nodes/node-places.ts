@@ -18,7 +18,8 @@ export function partOf(series: MeasuredSeries | undefined, fill: Fill): number |
   const room = series?.values[fill.startsWith('cpu') ? 'cpuRoom' : 'memoryRoom']?.at(-1);
   if (!series || !room) return undefined;
   const amount = series.values[fill]?.at(-1);
-  // A node without tasks has no sample for requests, which means zero.
+  // A node without tasks has no sample for its resource requests, so treat a missing sample as zero
+  // requested.
   if (typeof amount !== 'number') return fill.endsWith('Requests') ? 0 : undefined;
   return amount / room;
 }

@@ -37,7 +37,10 @@ export function Nodes() {
   );
 }
 
-/** Shows a tile per node with its current usage, which the API server requests from every agent. */
+/**
+ * Shows one tile per node, with the node's current resource usage. To serve that usage, the API server
+ * queries every node agent.
+ */
 function NodeTiles({ nodes }: { nodes: readonly Node[] }) {
   const metrics = usePolledList<NodeMetrics>('/apis/metrics.k8s.io/v1beta1/nodes');
   const usage = new Map(metrics.data?.items.map((one) => [one.metadata.name, resourceAmounts(one.usage)]));
@@ -50,7 +53,7 @@ function NodeTiles({ nodes }: { nodes: readonly Node[] }) {
   );
 }
 
-/** `usage` is undefined for simulated and unreachable nodes. */
+/** Shows one node's state and resource usage. `usage` is undefined for simulated and unreachable nodes. */
 function NodeTile({ node, usage }: { node: Node; usage: ResourceAmounts | undefined }) {
   const { name } = node.metadata;
   const state = nodeState(node);
