@@ -6,8 +6,9 @@ import type { Resource } from '../api/kinds/resources.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
 
 /**
- * `Model` if it is one of client-node's types, which declare `metadata.creationTimestamp` as a Date; otherwise `never`. The
- * condition keeps all other arguments subject to the type checks of their kind.
+ * Resolves to `Model` if it is a type from @kubernetes/client-node, and to `never` otherwise. Those types are
+ * recognized by declaring `metadata.creationTimestamp` as a Date. Any other argument must still pass the
+ * normal type checks for its kind.
  */
 export type ClientNodeObject<Model> = Model extends { metadata?: infer Metadata }
   ? 'creationTimestamp' extends keyof NonNullable<Metadata>

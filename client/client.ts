@@ -122,8 +122,8 @@ export interface Bind {
    */
   lent?: boolean;
   /**
-   * The tasks to preempt. If there are any, the task is only nominated for the node, since its resources
-   * become free when they terminate.
+   * The tasks to preempt to free resources for this task. If there are any, this task is only nominated for
+   * the node and not yet bound, because the resources become free only when the preempted tasks terminate.
    */
   evictions?: readonly Eviction[];
 }

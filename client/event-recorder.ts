@@ -107,7 +107,7 @@ export class EventRecorder {
   readonly #similar: SimilarEvents;
   /** The entries by deduplication key. The work queue uses the same keys. */
   readonly #entries = new RecentMap<string, Entry>(maxEntries);
-  /** The ids in the queue, by namespace. */
+  /** The deduplication keys of the queued events, grouped by namespace. */
   readonly #waiting = new Map<string, Set<string>>();
   readonly #ending = new AbortController();
   #worker: Promise<void> | undefined;

@@ -18,9 +18,9 @@ export interface EvictionOptions extends Pick<DeleteParameters, 'gracePeriodSeco
 }
 
 /**
- * Evicts a task. Returns `ending` if it is terminating, or `leaving` if it keeps running until its
- * replacement is ready or times out; the caller may then evict it again. Throws ApiError TooManyRequests if a
- * disruption budget forbids the eviction, NotFound or Conflict.
+ * Evicts a task. Returns `ending` if the task is terminating. Returns `leaving` if the task keeps running
+ * until its replacement is ready or the wait times out; the caller may then evict it again. Throws ApiError
+ * TooManyRequests if a disruption budget forbids the eviction. May also throw NotFound or Conflict.
  */
 export async function evictTask(
   client: Client,

@@ -334,7 +334,10 @@ function statusOf(body: Buffer): Partial<Status> {
 
 const warningText = /299 \S+ "((?:[^"\\]|\\.)*)"/g;
 
-/** RFC 7234: `299 - "text"`; several come joined by commas. */
+/**
+ * Returns the texts of a response's Warning headers. Each warning has the form `299 - "text"` (RFC 7234), and
+ * several may be joined by commas.
+ */
 function warningsOf({ headers }: TransportHead): string[] {
   const lines = [headers['warning'] ?? []].flat().join(', ');
   return [...lines.matchAll(warningText)].map(([, text = '']) => text.replace(/\\(.)/g, '$1'));

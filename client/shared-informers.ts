@@ -1,6 +1,7 @@
 /**
- * Informers that outlive their users. A controller that regains leadership, or restarts because the served
- * kinds changed, reuses the warm caches instead of waiting for a full relist.
+ * Shared informers that keep running after the controllers that use them stop. A controller that regains
+ * leadership, or restarts because the served kinds changed, reuses the warm caches instead of waiting for a
+ * full relist.
  */
 import type { Resource } from '../api/kinds/resources.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
@@ -19,7 +20,8 @@ export class SharedInformers {
   }
 
   /**
-   * Returns a view of the shared informer for one user. Stopping the view removes only that user's handlers.
+   * Returns a handle to the shared informer for one consumer. Stopping the handle removes only that
+   * consumer's handlers.
    */
   borrow<T extends KubeObject>(resource: Resource<T>): Informer<T> {
     const key = keyOf(resource);

@@ -14,7 +14,8 @@ const refusedRanges = [
   '240.0.0.0/4',
   'fe80::/10',
   'ff00::/8',
-  // These ranges embed an IPv4 address, which a router may extract. The first also contains `::1`.
+  // Addresses in these IPv6 ranges embed an IPv4 address, to which a router may forward the traffic. `::/96`
+  // also contains the loopback address `::1`.
   '::/96',
   '::ffff:0:0:0/96',
   '64:ff9b:1::/48',

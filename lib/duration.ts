@@ -52,7 +52,10 @@ const unitMs: Readonly<Record<string, number>> = {
 };
 const term = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h|d)/g;
 
-/** Adds up the terms of `1h30m`, in milliseconds. It skips other text: the caller checks the syntax of its dialect. */
+/**
+ * Returns the total milliseconds of a duration such as `1h30m`. Ignores any text that is not a number with a
+ * unit, so the caller must validate the syntax.
+ */
 export function sumDurationMs(text: string): number {
   return [...text.matchAll(term)].reduce(
     (sum, [, amount, unit = '']) => sum + Number(amount) * (unitMs[unit] ?? 0),
@@ -64,12 +67,18 @@ function isTerms(text: string): boolean {
   return text !== '' && text.replace(term, '') === '';
 }
 
-/** Parses Go's syntax without a sign: no days, and only 0 needs no unit. Undefined for anything else. */
+/**
+ * Parses an unsigned Go duration into milliseconds. Days are not allowed, and every value except 0 needs a
+ * unit. Returns undefined if the text is invalid.
+ */
 export function goDurationMs(text: string): number | undefined {
   return text === '0' || (isTerms(text) && !text.includes('d')) ? sumDurationMs(text) : undefined;
 }
 
-/** Parses Go's units and days; a bare number means seconds. Undefined for anything else. */
+/**
+ * Parses a duration into milliseconds. Accepts Go's units and `d` for days; a bare number means seconds.
+ * Returns undefined if the text is invalid.
+ */
 export function durationMs(text: string): number | undefined {
   if (/^\d+$/.test(text)) return Number(text) * 1000;
   return isTerms(text) ? sumDurationMs(text) : undefined;

@@ -8,7 +8,10 @@ export interface ProcStat {
   parent: number;
   group: number;
   session: number;
-  /** User and system time, including that of the children it has waited for. */
+  /**
+   * The process's user and system CPU time in clock ticks, including the time of the children that it has
+   * waited for.
+   */
   cpuTicks: number;
   /** Clock ticks from boot to the start of the process. */
   startTicks: string;

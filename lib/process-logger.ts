@@ -9,7 +9,8 @@ import { ignore } from './logger.ts';
 
 export function processLogger(name: string, fd = 1): Logger {
   if (!fstatSync(fd).isFile()) return pino({ name }, pino.destination(fd).on('error', ignore));
-  // Warnings of Node.js and of libraries go to standard error, which the supervisor points at the same file.
+  // Ignore write errors on stderr too. Node.js and libraries print warnings there, and the supervisor
+  // redirects it to the same log file.
   if (fd === 1) process.stderr.on('error', ignore);
   return pino({ name }, fileDestination(name, fd));
 }

@@ -9,7 +9,10 @@ export interface Random {
 
 export const systemRandom: Random = { next: () => Math.random() };
 
-/** mulberry32: small, fast, good enough for jitter and test schedules; not for secrets. */
+/**
+ * Returns a seeded generator (the mulberry32 algorithm). It is fast and good enough for jitter and tests, but
+ * must not be used for secrets.
+ */
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0;
   return {

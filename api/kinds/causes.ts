@@ -1,6 +1,6 @@
 /**
- * Builds field errors with the prefixes that Kubernetes uses. A message without such a prefix states the rule
- * that an invalid value breaks.
+ * Builds field validation errors with the message prefixes that Kubernetes uses, such as `Required value` and
+ * `Forbidden`. A message without a prefix is for an invalid value, and states the rule that the value breaks.
  */
 import { type Cause, causeIf } from '../meta/api-error.ts';
 

@@ -97,15 +97,15 @@ export interface Strategy<T> {
 }
 
 /**
- * Converts between a kind that is not stored (it has `viewOf` in its names) and the stored kind behind it,
- * like two versions of one object. The functions are pure and inverse: show(store(x)) is x, and
- * store(show(y), y) is y.
+ * Converts between a kind that is served but not stored, such as Pod, and the stored kind behind it, such as
+ * Task. The served kind has `viewOf` in its names. Both functions are pure, and each undoes the other:
+ * show(store(x)) is x, and store(show(y), y) is y.
  */
 export interface View {
   show: (stored: AnyObject) => AnyObject;
   /**
-   * Converts to the stored kind. Fields that the view lacks are copied from `before`, the stored object being
-   * replaced.
+   * Converts a written object to the stored kind. Fields that the served kind lacks are copied from `before`,
+   * the stored object being replaced.
    */
   store: (shown: AnyObject, before?: AnyObject) => AnyObject;
 }
@@ -121,7 +121,10 @@ export interface KindDefinition<T extends KubeObject = KubeObject> extends KindN
   selectableFields?: Readonly<Record<string, (object: T) => string | undefined>>;
   /** Rewrites field selector requirements before they are matched, for example to resolve aliases. */
   readSelector?: (requirements: readonly FieldRequirement[]) => readonly FieldRequirement[];
-  /** Set if this kind is a view of another. Its selectable fields are read from the stored objects. */
+  /**
+   * Set if this kind is served by converting another, such as Pod from Task. Its selectable fields are then
+   * read from the stored objects.
+   */
   view?: View;
   statusSubresource: boolean;
   /** The supported verbs, if not all. Computed kinds, for example, are read-only. */

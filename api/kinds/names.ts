@@ -15,8 +15,8 @@ export interface KindNames {
   categories: readonly string[];
   namespaced: boolean;
   /**
-   * Set if this kind is a view: it is not stored, but presents the objects of the named resource in another
-   * form.
+   * Set if this kind is not stored but served by converting another, such as Pod from Task. Names the stored
+   * resource.
    */
   viewOf?: { group: string; plural: string };
 }
@@ -323,7 +323,10 @@ export function apiVersionOf({ group, version }: Pick<KindNames, 'group' | 'vers
   return group === '' ? version : `${group}/${version}`;
 }
 
-/** Rewrites a reference to a Pod as a reference to its Task, because stored objects never refer to views. */
+/**
+ * Rewrites a reference to a Pod as a reference to its Task. Pods are served by converting Tasks, and stored
+ * objects refer only to stored kinds.
+ */
 export function storedReference<T extends { apiVersion?: string; kind?: string }>(reference: T): T {
   const { apiVersion = apiVersionOf(names.Pod), kind } = reference;
   if (kind !== names.Pod.kind || apiVersion !== apiVersionOf(names.Pod)) return reference;
@@ -341,7 +344,7 @@ export const frameworkScheduler = 'frameworks';
 export const systemNamespace = 'kube-system';
 /** The event source name of node agents, the equivalent of `kubelet` in Kubernetes. */
 export const nodeComponent = 'gantry-node';
-/** Where node agents renew their leases (kubectl describe node looks there). */
+/** The namespace of the Leases that node agents renew. `kubectl describe node` looks for them there. */
 export const nodeLeaseNamespace = 'kube-node-lease';
 
 /** The ConfigMap in every namespace with the CA certificates that tasks use to verify the API server. */
@@ -368,7 +371,10 @@ export const hostnameLabel = 'kubernetes.io/hostname';
 /** The node condition that reports whether the node can give each task its own network. */
 export const taskNetworksCondition = 'TaskNetworks';
 
-/** The task annotation that names the Kubernetes workload for which the task's Job was created. */
+/**
+ * The task annotation that names the Kubernetes workload, such as a Deployment, for which the task's Gantry
+ * Job was created.
+ */
 export const workloadAnnotation = 'gantry.dev/workload';
 
 /** The annotation on a Kubernetes workload that sets `spec.resources` of its Job, as JSON. */

@@ -1,6 +1,6 @@
 /**
- * The list of built-in kinds. To add a kind, define it in its own file and add it here, to `names.ts` and,
- * unless it is a view, to `resources.ts`.
+ * The list of built-in kinds. To add a kind, define it in its own file, and add it here and to `names.ts`.
+ * Also add it to `resources.ts`, unless it is served by converting another kind, as Pod is from Task.
  */
 
 import { namespaceKind } from './access/namespace.ts';

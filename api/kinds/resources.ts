@@ -22,7 +22,10 @@ export const Job = resource<import('./jobs/job.ts').Job>(names.Job);
 export type Job = import('./jobs/job.ts').Job;
 export const Task = resource<import('./tasks/task.ts').Task>(names.Task);
 export type Task = import('./tasks/task.ts').Task;
-/** A task as a Kubernetes Pod. Not in `builtinResources`, which lists the same objects as Task. */
+/**
+ * The handle for reading and writing tasks as Kubernetes Pods. It is not in `builtinResources`, because Task
+ * already covers the same objects there.
+ */
 export const Pod = resource<import('./pods/pod-schema.ts').Pod>(names.Pod);
 export type Pod = import('./pods/pod-schema.ts').Pod;
 export const CronJob = resource<import('./jobs/cron-job.ts').CronJob>(names.CronJob);

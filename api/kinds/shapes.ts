@@ -14,7 +14,10 @@ export function closedObject<P extends Properties>(properties: P, options: { des
   return Type.Object(properties, { additionalProperties: false, ...options });
 }
 
-/** A field the server fills in when it is absent: optional on the wire, present in the stored object's type. */
+/**
+ * Gives a field a default that the server fills in. The field is optional in requests, but always present in
+ * the stored object's type.
+ */
 export function withDefault<S extends TSchema>(schema: S, value: unknown): S {
   return Type.Optional({ ...schema, default: value }) as S;
 }
@@ -60,9 +63,9 @@ export const count = (description: string, options: { minimum?: number; maximum?
 export const flag = (description: string) => Type.Boolean({ description });
 
 /**
- * A schema key that tells whether an unset field is equivalent to an `empty` one (false, '', an empty list or
- * map) or means something `other`. Defaults to empty, or to other for numbers. Many typed clients cannot
- * express the difference.
+ * A schema key that specifies what an unset field means. With `empty`, unset is equivalent to false, '', or
+ * an empty list or map. With `other`, unset has a meaning of its own. The default is `other` for numbers and
+ * `empty` for all other types. Many typed clients cannot distinguish unset from empty.
  */
 export const absentMeans = Symbol('meaning of an unset field');
 
@@ -79,7 +82,10 @@ export const choice = (description: string) => unsetDiffersFromEmpty(flag(descri
 export const oneOf = <const W extends readonly string[]>(words: W, description: string) =>
   Type.Unsafe<W[number]>(Type.String({ enum: [...words], description }));
 
-/** A resource quantity; the wire also takes a plain number, the stored form is canonical text. */
+/**
+ * Returns the schema of a resource quantity. Requests may give a string or a number; the value is stored as a
+ * canonical string.
+ */
 export const quantity = (description: string) =>
   Type.Unsafe<string>({
     anyOf: [{ type: 'string' }, { type: 'number' }],
@@ -99,7 +105,7 @@ export const quantities = (description: string) =>
     description,
   });
 
-/** A whole number, or a percentage such as "25%". */
+/** Returns the schema of an integer or a percentage such as "25%". */
 export const intOrPercent = (description: string) =>
   Type.Unsafe<number | string>({
     anyOf: [
@@ -181,7 +187,10 @@ export const objectReferenceShape = closedObject({
   fieldPath: optional(Type.String()),
 });
 
-/** ObjectMeta as the API takes it. The server checks names, labels and the fields it owns in code. */
+/**
+ * The schema of ObjectMeta. Names, labels and server-managed fields are validated by the API server's code,
+ * not by this schema.
+ */
 export const objectMetaShape = Type.Unsafe<ObjectMeta>(
   closedObject(
     {

@@ -105,7 +105,10 @@ export function causeIf(
 
 export interface ErrorDetails {
   group?: string;
-  /** The plural resource for NotFound and Conflict, the Kind for Invalid (as in Kubernetes). */
+  /**
+   * The plural resource name in NotFound and Conflict errors, and the Kind in Invalid errors, as in
+   * Kubernetes.
+   */
   kind?: string;
   name?: string;
   uid?: string;

@@ -21,7 +21,7 @@ const newline = 0x0a;
 const maxTextBytes = 4 * 1024 ** 3 - 1;
 
 export type BackupHead = {
-  /** The uid of the namespace `kube-system`. */
+  /** Identifies the cluster by the UID of its `kube-system` namespace. */
   cluster: string;
   /** When the backup was taken, in RFC 3339 format. */
   time: string;
@@ -44,7 +44,7 @@ export interface Backup extends BackupHead {
 export function writeBackup(head: BackupHead, entries: AsyncIterable<BackupEntry>): AsyncIterable<Buffer> {
   const gzip = createGzip();
   pipeline(Readable.from(linesOf(head, entries)), gzip, () => {
-    // The consumer of the stream receives the error.
+    // Ignore errors here, because the consumer of the returned stream receives them.
   });
   return gzip;
 }

@@ -18,7 +18,10 @@ export interface Condition {
 
 export type NewCondition = Omit<Condition, 'lastTransitionTime'>;
 
-/** Returns the list with `next` in it; the transition time moves only when the status does. */
+/**
+ * Returns the conditions with `next` added, or replacing the condition of the same type. `lastTransitionTime`
+ * changes only if the status changes.
+ */
 export function withCondition(
   conditions: readonly Condition[] = [],
   next: NewCondition,

@@ -13,7 +13,10 @@ export function fieldPath(pointer: string): string {
   return path;
 }
 
-/** The value at a dotted path with optional `[index]` or `[key]` parts (`.status.conditions[0].type`), or undefined. */
+/**
+ * Returns the value at a path such as `.status.conditions[0].type`, or undefined if there is none. The path
+ * may contain `[index]` and `[key]` parts.
+ */
 export function valueAt(object: unknown, path: string): unknown {
   let value: unknown = object;
   for (const [, inBrackets, plain] of path.matchAll(/\[([^\]]*)\]|([^.[\]]+)/g)) {
@@ -30,7 +33,10 @@ export function valueAt(object: unknown, path: string): unknown {
  */
 const maxWordLength = 64;
 
-/** The candidate closest to `word` (edit distance at most a third of its length), or undefined. */
+/**
+ * Returns the candidate most similar to `word`, for "did you mean" hints. Returns undefined if no candidate
+ * is within an edit distance of a third of the word's length.
+ */
 export function didYouMean(word: string, candidates: Iterable<string>): string | undefined {
   if (word.length > maxWordLength) return undefined;
   let best: string | undefined;
@@ -43,7 +49,10 @@ export function didYouMean(word: string, candidates: Iterable<string>): string |
   return best;
 }
 
-/** Damerau's distance: two letters swapped count as one mistake (optimal string alignment). */
+/**
+ * Returns the edit distance between two strings, counting a swap of adjacent letters as one edit (optimal
+ * string alignment).
+ */
 function editDistance(left: string, right: string): number {
   let beforePrevious: number[] = [];
   let previous = Array.from({ length: right.length + 1 }, (_, column) => column);

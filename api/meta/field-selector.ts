@@ -48,7 +48,7 @@ function parseTerm(term: string, supported: ReadonlySet<string>): FieldRequireme
   return { field, value: written.replace(/\\([\\,=])/g, '$1'), equal };
 }
 
-/** An absent field equals the empty string. */
+/** Returns whether all requirements hold. An unset field is compared as the empty string. */
 export function matchesFields(
   requirements: readonly FieldRequirement[],
   fieldValue: (field: string) => string | undefined,

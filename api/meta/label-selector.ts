@@ -52,7 +52,7 @@ function compareIntegers(
   return holds(BigInt(left), BigInt(right));
 }
 
-/** Every requirement must hold; no requirements match everything. */
+/** Returns whether the labels satisfy every requirement. An empty list of requirements matches any labels. */
 export function matchesLabels(requirements: readonly Requirement[], labels: Labels = {}): boolean {
   return requirements.every((requirement) => matchesRequirement(requirement, labels));
 }

@@ -90,7 +90,10 @@ export function isPlainPath(path: string): boolean {
 
 const suffixAlphabet = 'bcdfghjklmnpqrstvwxz2456789';
 
-/** Appends five random characters to a `generateName` prefix (no vowels, so no words). */
+/**
+ * Appends five random characters to a `generateName` prefix. Vowels are excluded, so that the suffix cannot
+ * spell a word.
+ */
 export function generatedName(prefix: string, random: { next(): number }): string {
   let suffix = '';
   for (let i = 0; i < 5; i++) suffix += suffixAlphabet[Math.floor(random.next() * suffixAlphabet.length)];

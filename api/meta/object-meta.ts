@@ -87,7 +87,10 @@ export type WatchEvent<T> =
       };
     };
 
-/** `namespace/name`, or just `name` for cluster-scoped objects: the key of work queues and indexes. */
+/**
+ * Returns the key of an object in work queues and indexes: `namespace/name`, or just `name` if it is
+ * cluster-scoped.
+ */
 export function keyOf(object: { metadata: { namespace?: string; name: string } }): string {
   const { namespace, name } = object.metadata;
   return namespace === undefined || namespace === '' ? name : `${namespace}/${name}`;
@@ -114,7 +117,7 @@ export function ownerReference(owner: KubeObject): OwnerReference {
   };
 }
 
-/** RFC 3339, UTC, whole seconds: Kubernetes' metav1.Time. */
+/** Formats a time like metav1.Time in Kubernetes: RFC 3339, in UTC, with whole seconds. */
 export function timestamp(epochMs: number): string {
   return timestamps.get(Math.floor(epochMs / 1000), timestampOf);
 }
@@ -130,7 +133,7 @@ function timestampOf(epochSeconds: number): string {
   return `${new Date(epochSeconds * 1000).toISOString().slice(0, 19)}Z`;
 }
 
-/** RFC 3339 with microseconds: Kubernetes' metav1.MicroTime (leases). */
+/** Formats a time like metav1.MicroTime in Kubernetes, which Leases use: RFC 3339 with microseconds. */
 export function microTimestamp(epochMs: number): string {
   return `${new Date(epochMs).toISOString().slice(0, -1)}000Z`;
 }

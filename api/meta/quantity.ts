@@ -46,7 +46,7 @@ const shape = /^([+-]?)(\d*)(?:\.(\d*))?([numkMGTPE]|[KMGTPE]i|[eE][+-]?\d{1,3})
 
 /** Limits the digits of a quantity. No real resource needs more, and longer numbers are slow to parse. */
 const maxDigits = 40;
-/** 2^63-1 units: Kubernetes' own bound. */
+/** The largest allowed quantity, 2^63-1 whole units as in Kubernetes, expressed in nano units. */
 const maxNano = (2n ** 63n - 1n) * NANO;
 
 export type QuantityFamily = 'decimal' | 'binary' | 'exponent';
@@ -94,7 +94,7 @@ function divideUp(value: bigint, by: bigint): bigint {
   return (value + by - 1n) / by;
 }
 
-/** The canonical text of a quantity; `parseQuantity(formatQuantity(q)).nano === q.nano`. */
+/** Formats a quantity in canonical form. Parsing the result gives exactly the same amount. */
 export function formatQuantity({ nano, family }: Quantity): string {
   if (nano === 0n) return '0';
   const sign = nano < 0n ? '-' : '';
@@ -150,12 +150,12 @@ export function isQuantity(text: unknown): text is string | number {
   }
 }
 
-/** CPU in thousandths of a core, rounded up: "0.25" is 250. */
+/** Converts a CPU quantity to millicores, rounding up: "0.25" becomes 250. */
 export function milliCpu(text: string | number): number {
   return Number(divideUp(parseQuantity(text).nano, 1_000_000n));
 }
 
-/** Whole units (bytes, pods, devices), rounded up. */
+/** Converts a quantity to whole units (bytes, pods or devices), rounding up. */
 export function wholeUnits(text: string | number): number {
   return Number(divideUp(parseQuantity(text).nano, NANO));
 }
@@ -168,7 +168,7 @@ export function formatBytes(bytes: number): string {
   return formatQuantity({ nano: BigInt(bytes) * NANO, family: 'binary' });
 }
 
-/** Memory in use as kubectl shows it: `34Mi`, rounded up. */
+/** Formats memory usage as kubectl does, rounded up to whole MiB, such as `34Mi`. */
 export function formatMebibytes(bytes: number): string {
   return `${Math.ceil(bytes / 1024 ** 2)}Mi`;
 }
@@ -212,8 +212,8 @@ export function smallerAmounts(one: ResourceAmounts, other: ResourceAmounts): Re
 }
 
 /**
- * Formats an amount in its resource's unit. A prefix before a space is ignored, so `lent cpu` is formatted
- * like `cpu`.
+ * Formats an amount in the unit of its resource. Only the last word of the resource name determines the unit,
+ * so `lent cpu` (reclaimed CPU) is formatted like `cpu`.
  */
 export function formatAmount(resource: string, amount: number): string {
   const unit = resource.slice(resource.lastIndexOf(' ') + 1);

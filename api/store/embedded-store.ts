@@ -100,7 +100,8 @@ async function assertFormat(database: Database, directory: string): Promise<void
 async function recover(database: Database): Promise<Recovered> {
   const compactRevision = Number((await database.get(compactRevisionKey)) ?? 0);
   const index = new KeyIndex();
-  // Compaction removes a tombstone at the compact revision, which may have been the newest log entry.
+  // Start from the compact revision, because the log may end before it: if the newest entry was a tombstone
+  // at that revision, compaction removed it.
   let revision = Math.max(1, compactRevision);
   const range = { gte: Buffer.from('L'), lt: Buffer.from('M'), highWaterMarkBytes: readAheadBytes };
   for await (const [key, record] of database.iterator(range)) {

@@ -103,7 +103,10 @@ export class EtcdEndpoints {
     return this.#attempt(call, true);
   }
 
-  /** Calls one member, over a connection that lasts as long as `use`. */
+  /**
+   * Runs `use` with a temporary connection to the single etcd member at `endpoint`, and then closes that
+   * connection.
+   */
   at<T>(endpoint: string, use: (member: EtcdEndpoints) => Promise<T>): Promise<T> {
     const member = new EtcdEndpoints({ ...this.#options, endpoints: [endpoint] });
     return use(member).finally(() => member.close());
@@ -123,7 +126,8 @@ export class EtcdEndpoints {
     const { streams, pulse } = member;
     const stream = await this.openStream(open);
     this.#memberOf.set(stream, member);
-    // With no other member to fail over to, gRPC's keepalive timeout is sufficient.
+    // Skip the liveness check if there is no other member to fail over to. gRPC's keepalive timeout is then
+    // sufficient.
     if (this.#members.length === 1) return stream;
     streams.add(stream);
     pulse.begin();
@@ -205,7 +209,7 @@ export class EtcdEndpoints {
   }
 
   #explained(error: ApiError, record: CallRecord): ApiError {
-    // A member without a leader reports its own timeout as UNKNOWN.
+    // Count UNKNOWN as an outage too: an etcd member without a leader reports its own timeout with that code.
     const isOutage = isConnectionError(record) || record.code === grpcStatus.UNKNOWN;
     const explanation = isOutage && this.#options.explainOutage?.();
     return explanation ? new ApiError(error.reason, `${explanation} (${error.message})`, {}, error) : error;

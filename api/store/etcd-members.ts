@@ -22,7 +22,7 @@ export interface MemberStatus {
   raftIndex: number;
   revision: number;
   sizeBytes: number;
-  /** The part of `sizeBytes` that a defragmentation would keep. */
+  /** The database size in use, which is what would remain of `sizeBytes` after a defragmentation. */
   usedBytes: number;
 }
 
@@ -72,7 +72,10 @@ export async function probeMembers(store: EtcdEndpoints): Promise<ProbedMember[]
   return members.map((member) => ({ ...member, status: statuses.find((each) => each?.id === member.id) }));
 }
 
-/** A linearizable read succeeds only with a quorum, and only once the member has caught up with it. */
+/**
+ * Returns whether etcd has a quorum, by attempting a linearizable read. The read also requires the responding
+ * member to have caught up.
+ */
 export function hasQuorum(store: EtcdEndpoints): Promise<boolean> {
   return store
     .read((client, options) => client.kv.range({ key: Buffer.from('health'), count_only: true }, options))
@@ -95,7 +98,10 @@ export async function promoteById(store: EtcdEndpoints, ID: string): Promise<voi
   await store.write((client, options) => client.cluster.memberPromote({ ID }, options));
 }
 
-/** The learners to promote, so that the number of voters is odd: two voters tolerate no more failures than one. */
+/**
+ * Returns the learners to promote, chosen so that the number of voting members is odd. An even number adds no
+ * fault tolerance: two voters tolerate no more failures than one.
+ */
 export function learnersToPromote(members: readonly KnownMember[]): KnownMember[] {
   const learners = members.filter(({ isLearner }) => isLearner);
   const started = learners.filter(({ name }) => name !== '');

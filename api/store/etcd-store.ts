@@ -139,7 +139,8 @@ export class EtcdStore implements Store {
   async transact(transaction: Transaction): Promise<TransactionResult> {
     checkTransaction(transaction);
     const diskFull = diskShortage(this.#dataDirectory);
-    // Not InsufficientStorage: other servers may have space, and clients move on to them only after a 503.
+    // Use ServiceUnavailable (503) rather than InsufficientStorage, because other servers may have space and
+    // clients fail over only after a 503.
     if (diskFull && transaction.operations.some(({ type }) => type === 'put'))
       throw new ApiError('ServiceUnavailable', diskFull);
     const keys = transaction.compares.map(({ key }) => this.#keys.key(key));

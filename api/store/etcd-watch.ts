@@ -37,8 +37,8 @@ export interface EtcdWatchOptions {
 
 const reconnectPauseMs = 20;
 /**
- * A lagging member looks like an etcd cluster that lost data. Only this many consecutive regressions count as
- * data loss.
+ * How many times in a row etcd must report a revision older than one already delivered before the watch
+ * concludes that data was lost. A single report may just come from a lagging member.
  */
 const maxRegressions = 6;
 

@@ -39,14 +39,14 @@ export interface RangeOptions {
 
 export class KeyIndex {
   readonly #histories = new SortedMap<History>();
-  /** Histories that compaction could shorten. */
+  /** The version lists of the keys that have old versions for compaction to remove. */
   readonly #superseded = new Set<History>();
 
   current(key: string): KeyValue | undefined {
     return this.#histories.get(byteOrder(key))?.versions.at(-1)?.kv;
   }
 
-  /** The version a read at `revision` sees, undefined when the key did not exist then. */
+  /** Returns the version of the key at `revision`, or undefined if the key did not exist then. */
   at(key: string, revision: Revision): Version | undefined {
     const history = this.#histories.get(byteOrder(key));
     return history && living(history.versions, revision);

@@ -29,7 +29,10 @@ type Write = { type: 'put'; key: Buffer; value: Buffer } | { type: 'del'; key: B
 
 /** How much an iterator reads from LevelDB at a time. The default of 16 KiB holds only a dozen objects. */
 export const readAheadBytes = 1 << 20;
-/** A catch-up read stops at the end of the revision that passes this. */
+/**
+ * The size limit for one read of past log entries. The read still completes the revision in which it reaches
+ * the limit.
+ */
 const maxReadBytes = 8 << 20;
 /**
  * LevelDB compaction rewrites the rest of the old log, so it is requested only after this many entries have

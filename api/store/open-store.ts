@@ -71,7 +71,10 @@ export async function openStore(url: string, options: OpenStoreOptions): Promise
   }
 }
 
-/** Connections for calls about etcd itself, such as its members. Undefined if the store is not etcd. */
+/**
+ * Connects to etcd for calls about etcd itself, such as listing its members. Returns undefined if the store
+ * is not etcd.
+ */
 export async function connectToEtcd(url: string, clock: Clock): Promise<EtcdEndpoints | undefined> {
   const address = parseStoreAddress(url);
   if (address.type !== 'etcd') return undefined;

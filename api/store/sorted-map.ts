@@ -90,7 +90,7 @@ export class SortedMap<V> {
     return this.#blocks[this.#blockIndex(key)]!;
   }
 
-  /** The last block that begins at or before `key`; the first when none does. */
+  /** Returns the last block whose first key is at or before `key`, or the first block if there is none. */
   #blockIndex(key: string): number {
     let low = 0;
     let high = this.#blocks.length - 1;

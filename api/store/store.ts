@@ -29,14 +29,14 @@ export interface KeyValue {
   value: Buffer;
   createRevision: Revision;
   modRevision: Revision;
-  /** 1 on creation, +1 with every put. */
+  /** The number of puts to the key since it was created, starting at 1. */
   version: number;
   /** The ID of the key's lease, or 0 if it has none. */
   leaseId: number;
 }
 
 export interface ListOptions {
-  /** Read at this revision; default the latest. */
+  /** The revision to read at. Defaults to the latest. */
   revision?: Revision;
   /** The maximum number of keys to return. Unlimited by default. */
   limit?: number;
@@ -54,7 +54,10 @@ export interface ListResult {
   count: number;
 }
 
-/** Holds when the key's modRevision is exactly this; 0 means the key does not exist. */
+/**
+ * The compare succeeds if the key's modRevision is exactly this value. 0 requires that the key does not
+ * exist.
+ */
 export interface Compare {
   key: string;
   modRevision: Revision;
@@ -79,7 +82,9 @@ export interface Transaction {
 
 export type TransactionResult =
   | { succeeded: true; revision: Revision }
-  /** `current` has what each compared key holds now, in the order of the compares. */
+  /**
+   * A compare failed. `current` holds the present value of each compared key, in the order of the compares.
+   */
   | { succeeded: false; revision: Revision; current: (KeyValue | undefined)[] };
 
 export type StoreEvent =
@@ -117,7 +122,7 @@ export interface StoreStatus {
 }
 
 export interface Store {
-  /** Linearizable unless a revision is given. */
+  /** Reads one key. The read is linearizable unless a revision is given. */
   get(
     key: string,
     options?: { revision?: Revision },
@@ -126,11 +131,14 @@ export interface Store {
   list(prefix: string, options?: ListOptions): Promise<ListResult>;
   transact(transaction: Transaction): Promise<TransactionResult>;
   /**
-   * Events of keys that begin with `prefix`, from `fromRevision` on (inclusive, may be in the future).
-   * Survives reconnects without loss or repetition.
+   * Watches the keys that begin with `prefix`, starting at `fromRevision` (inclusive), which may be in the
+   * future. No event is lost or repeated across reconnects.
    */
   watch(prefix: string, fromRevision: Revision, handler: WatchHandler): Watch;
-  /** Keys put with the lease are deleted when it has not been kept alive for `ttlSeconds`. Returns its id. */
+  /**
+   * Creates a lease and returns its ID. Keys attached to the lease are deleted if it is not renewed for
+   * `ttlSeconds`.
+   */
   grantLease(ttlSeconds: number): Promise<number>;
   /** Renews a lease. Returns false if it no longer exists. */
   keepLeaseAlive(leaseId: number): Promise<boolean>;

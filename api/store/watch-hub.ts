@@ -48,7 +48,7 @@ export class Watcher {
   #select(events: StoreEvent[]): StoreEvent[] {
     const wanted = (event: StoreEvent): boolean =>
       eventRevision(event) >= this.next && eventKey(event).startsWith(this.prefix);
-    // Most watchers match every event, and can then share one array.
+    // Avoid a copy if every event matches, as it does for most watchers, so that they share one array.
     return events.every(wanted) ? events : events.filter(wanted);
   }
 }

@@ -36,7 +36,10 @@ export function fromClientNodeConfig(config: ClientNodeConfig): ClusterConfig {
   return { server: cluster.server, namespace, context: name, ...trust, ...identity };
 }
 
-/** `loadFromCluster()` describes the service account token as an auth provider instead of `tokenFile`. */
+/**
+ * Moves a token file from the user's auth provider to `tokenFile`. client-node's `loadFromCluster()`
+ * describes the service account token as an auth provider.
+ */
 function withTokenFile(user: KubeconfigUser): KubeconfigUser {
   const { 'auth-provider': provider, ...rest } = user;
   const tokenFile = (provider as { config?: { tokenFile?: string } } | undefined)?.config?.tokenFile;

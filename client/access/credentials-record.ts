@@ -1,4 +1,7 @@
-/** Reads and changes the credentials record (api/kinds/access/credentials-record.ts) as an administrator. */
+/**
+ * Reads and updates the ConfigMap `kube-system/gantry-credentials`, which records certificate revocations and
+ * key rotations. Requires administrator permissions.
+ */
 import { credentialsRecord, type RecordData } from '../../api/kinds/access/credentials-record.ts';
 import { ConfigMap } from '../../api/kinds/resources.ts';
 import { hasReason, undefinedIfNotFound } from '../../api/meta/api-error.ts';

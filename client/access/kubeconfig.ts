@@ -137,7 +137,7 @@ async function parse(text: string, path: string): Promise<unknown> {
     try {
       return JSON.parse(text);
     } catch {
-      // Flow-style YAML begins like JSON.
+      // Fall back to the YAML parser, because flow-style YAML starts like JSON.
     }
   }
   const { default: yaml } = await import('yaml');

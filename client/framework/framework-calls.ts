@@ -70,8 +70,8 @@ export class FrameworkCalls implements FrameworkActions {
   }
 
   /**
-   * Sends a RECONCILE call for the tasks, including any whose launch was interrupted. With no tasks, the
-   * master reports all that it knows.
+   * Asks the master for the status of the tasks (a RECONCILE call), including any whose launch was
+   * interrupted. If the list is empty, the master reports every task of the framework that it knows.
    */
   askForTasks(tasks: Iterable<readonly [string, string]> = this.#tasks): void {
     const references = [...tasks].map(([id, node]) => ({

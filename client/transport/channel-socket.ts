@@ -32,7 +32,7 @@ export class ChannelSocket {
   constructor(socket: WebSocket, clock: Clock) {
     this.#socket = socket;
     this.#clock = clock;
-    // `frames` reports socket errors to the caller.
+    // Ignore socket errors here, because the `frames` iterator reports them to the caller.
     socket.on('error', () => {});
     const waterMarks = { highWaterMark, lowWaterMark };
     this.#messages = on(socket, 'message', { ...waterMarks, close: ['close'] } as object) as Messages;

@@ -90,7 +90,8 @@ export class FailoverTransport implements Transport {
         failures.push(error as ApiError);
       }
     }
-    // A server that says why it cannot serve is more informative than those that are down, unless a write may have reached one.
+    // Prefer a server's error response, which explains the problem, to the connection errors of other
+    // servers. The exception is a write whose response was lost, because it may have taken effect.
     const mayHaveWritten = !isRead && failures.some((failure) => failure instanceof ResponseLost);
     if (refusal && !mayHaveWritten) return refusal;
     throw failureOf(failures);

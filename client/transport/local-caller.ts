@@ -1,15 +1,20 @@
 /**
- * Authentication for plain HTTP endpoints that are meant for a machine's operator: the Mesos master without credentials,
- * and the scheduler's decisions. Tasks on the node's network share its loopback and may run as its root, so neither the
- * address nor the user ID is enough.
+ * Authentication for plain HTTP endpoints that only a machine's operator may use: a Mesos master that has no
+ * credentials configured, and the endpoint that shows the scheduler's decisions. Tasks that use the node's
+ * network share its loopback interface and may run as root, so neither the address nor the user ID identifies
+ * the operator.
  *
- * Invariant: a connection is accepted only if a process is found that holds its other end, runs as this user or as root,
- * is in this PID namespace (no container is), and does not connect on behalf of tenants.
+ * Invariant: a connection is accepted only if the process at its other end is found, runs as this user or as
+ * root, is in this PID namespace (which excludes containers), and does not open connections on behalf of
+ * tenants.
  */
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { type ConnectionEndpoints, holds, type PeerSocket, peerSocket } from './socket-owner.ts';
 
-/** Components that open connections for users: port forwarding, proxies, probes, webhooks. */
+/**
+ * Matches the Gantry components that open connections on behalf of users, for port forwarding, proxies,
+ * probes and webhooks. They never count as the operator.
+ */
 const relays = /(^|\/)(nodeagent|controllers|api\/server)\/main\.[jt]s$/;
 const mostRecentCallers = 8;
 
@@ -32,7 +37,7 @@ export class LocalCallers {
   }
 
   async #decide(connection: ConnectionEndpoints): Promise<string | undefined> {
-    // Tasks run only on Linux, and only Linux has /proc.
+    // On other platforms, comparing addresses is enough: they run no tasks, and have no /proc to inspect.
     if (process.platform !== 'linux')
       return connection.remoteAddress === connection.localAddress
         ? undefined

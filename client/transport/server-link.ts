@@ -14,8 +14,8 @@ import type { Transport, TransportAnswer, TransportRequest, TransportStream } fr
 
 const quietMs = 1_000;
 /**
- * The idle time before a probe when only streams are open, since they are usually quiet. Including the probe
- * timeout, a hung stream fails over within 5 s.
+ * How long the server may be idle before a liveness probe when only streams are open, which are usually
+ * quiet. With the probe timeout added, a hung stream fails over within 5 s.
  */
 const quietStreamMs = 2_000;
 
@@ -37,7 +37,10 @@ export class ServerLink {
   readonly #probeTimeout: ProbeTimeout;
   readonly #pulse: LivenessMonitor;
   readonly #exchanges = new Set<LinkedAbort>();
-  /** The number of requests that are waiting for a response. The other exchanges are established streams. */
+  /**
+   * The number of requests that are waiting for a response. The other entries of `#exchanges` are established
+   * streams.
+   */
   #waiting = 0;
 
   constructor(options: ServerLinkOptions) {

@@ -3,7 +3,10 @@ import type { Header } from 'tar-stream';
 
 export interface ArchiveEntry {
   path: string;
-  /** `unknown` includes sparse files in GNU's old format, which tar-stream does not tell apart. */
+  /**
+   * The entry type. Sparse files in the old GNU format are reported as `unknown`, because tar-stream does not
+   * recognize them.
+   */
   type: Header['type'] | 'sparse-file' | 'unknown';
   /** Permission bits only. */
   mode: number;
@@ -13,7 +16,7 @@ export interface ArchiveEntry {
   body(): AsyncGenerator<Buffer>;
 }
 
-/** An archive is malformed or unsafe, or cannot be packed or unpacked as it is. */
+/** The error for an archive that is malformed or unsafe, or that cannot be packed or unpacked. */
 export class ArchiveError extends Error {}
 
 export function isFile({ type }: ArchiveEntry): boolean {

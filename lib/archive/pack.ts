@@ -8,7 +8,10 @@ import { ArchiveError } from './entry.ts';
 
 type OnSkip = (message: string) => void;
 
-/** `source` becomes the entry `name`. Anything but files, directories and symbolic links is reported to `onSkip`. */
+/**
+ * Streams a tar archive that contains `source` under the path `name`. Entries other than files, directories
+ * and symbolic links are skipped and reported to `onSkip`.
+ */
 export async function* packTar(source: string, name: string, onSkip: OnSkip): AsyncGenerator<Buffer> {
   const archive = pack();
   addTree(archive, source, name, onSkip).then(
@@ -20,7 +23,8 @@ export async function* packTar(source: string, name: string, onSkip: OnSkip): As
 
 async function addTree(archive: Pack, source: string, name: string, onSkip: OnSkip): Promise<void> {
   const stats = await lstat(source);
-  // The file type bits stay, because tar-stream replaces a mode of 0 with its default.
+  // Keep the file type bits in the mode, so that it is never 0: tar-stream would replace 0 with its default
+  // mode.
   const header = { name, mode: stats.mode & ~0o7000, mtime: new Date(Math.max(0, stats.mtimeMs)) };
   if (stats.isDirectory()) {
     await addHeader(archive, { ...header, name: `${name}/`, type: 'directory' });

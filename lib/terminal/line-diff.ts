@@ -1,6 +1,6 @@
 /** Computes a line-by-line diff of two texts, in the style of `diff -u`. Pure functions. */
 
-/** Lines that are shown before and after a change. */
+/** The number of unchanged lines to show before and after each change. */
 const contextLines = 3;
 /**
  * The limit on the product of the two line counts. Above it, the diff would be too slow, so all compared

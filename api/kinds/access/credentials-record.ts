@@ -9,7 +9,10 @@ export const credentialsRecord = { namespace: systemNamespace, name: 'gantry-cre
 
 export type RecordData = Readonly<Record<string, string>>;
 
-/** Parses one entry of the record. Returns undefined if it is missing or is not a JSON object. */
+/**
+ * Parses the value of `key` in the credentials ConfigMap. Returns undefined if it is missing or is not a JSON
+ * object.
+ */
 export function entryIn<T>(data: RecordData | undefined, key: string): T | undefined {
   try {
     const value: unknown = JSON.parse(data?.[key] ?? '');
@@ -19,7 +22,7 @@ export function entryIn<T>(data: RecordData | undefined, key: string): T | undef
   }
 }
 
-/** The entries whose keys begin with `prefix`, by key. */
+/** Parses the ConfigMap entries whose keys begin with `prefix`, and returns them in a map indexed by key. */
 export function entriesIn<T>(data: RecordData | undefined, prefix: string): Map<string, T> {
   const entries = new Map<string, T>();
   for (const key of Object.keys(data ?? {})) {

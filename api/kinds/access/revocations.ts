@@ -1,4 +1,7 @@
-/** Revoked client certificates: the entries of the credentials record that name them, and the lookup for each request. */
+/**
+ * Revoked client certificates. Each revocation is an entry in the ConfigMap `kube-system/gantry-credentials`,
+ * and is looked up for every request.
+ */
 import { createHash } from 'node:crypto';
 import { backdateMs } from '../../meta/certificates/certificate.ts';
 import { entriesIn, type RecordData } from './credentials-record.ts';
@@ -42,7 +45,7 @@ export function wasIssuedBy(validFromMs: number, timeMs: number): boolean {
 }
 
 export class Revocations {
-  /** The revocations, indexed by their key in the credentials record. */
+  /** The revocations, indexed by their key in the credentials ConfigMap. */
   readonly entries: ReadonlyMap<string, Revocation>;
   /**
    * The revocations, indexed by user and then by serial number. The serial '' means all certificates of the

@@ -140,8 +140,8 @@ export const validatingAdmissionPolicyKind = defineKind<ValidatingAdmissionPolic
 });
 
 /**
- * Returns the CEL variables available to a policy's expressions, including the first `known` entries of
- * spec.variables.
+ * Returns the CEL variables available to a policy's expressions. `known` is how many entries of
+ * spec.variables, counted from the start, an expression may refer to.
  */
 export function policyTerms(
   { paramKind, variables = [] }: PolicySpec,

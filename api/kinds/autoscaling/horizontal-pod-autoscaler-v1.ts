@@ -1,6 +1,7 @@
 /**
- * The autoscaling/v1 view of a HorizontalPodAutoscaler. The object is stored as autoscaling/v2. Version v1
- * can express only a CPU utilization target, so a write through it leaves all other metrics unchanged.
+ * Serves HorizontalPodAutoscalers as autoscaling/v1 by converting them from autoscaling/v2, in which they are
+ * stored. Version v1 can express only a CPU utilization target, so a v1 write leaves all other metrics
+ * unchanged.
  */
 import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import { ageColumn, type Column, defineKind, nameColumn } from '../define-kind.ts';

@@ -44,8 +44,9 @@ interface PendingMachines {
 }
 
 /**
- * Returns how many more machines to request, including replacements for overdue ones. The machines in flight
- * never exceed twice the number of missing nodes, because machines that never join still cost money.
+ * Returns how many more machines to request, including replacements for machines that are overdue to join.
+ * The number of machines requested but not yet joined never exceeds twice the number of missing nodes,
+ * because machines that never join still cost money.
  */
 export function machinesToRequest({ missing, awaitedSeconds, arrivalSeconds }: PendingMachines): number {
   const overdue = awaitedSeconds.filter((seconds) => seconds >= overdueAfterSeconds(arrivalSeconds)).length;

@@ -1,4 +1,6 @@
-/** Computes the desired size of a node pool. Does not load the NodePool schema. */
+/**
+ * Computes the desired size of a node pool. Clients can use this file without loading the NodePool schema.
+ */
 import type { NodePool } from './node-pool-schema.ts';
 
 /**

@@ -1,7 +1,4 @@
-/**
- * The default scaling behavior, as documented for the Kubernetes HorizontalPodAutoscaler. Does not load any
- * schema.
- */
+/** The default scaling behavior, as documented for the Kubernetes HorizontalPodAutoscaler. */
 
 export interface ScalingRules {
   stabilizationWindowSeconds?: number;

@@ -1,6 +1,6 @@
 /**
- * Validation and warnings for a job's vertical autoscaling policy (`spec.resources`). Does not load any
- * schema.
+ * Validation and warnings for a job's vertical autoscaling policy (`spec.resources`). This file imports no
+ * schema, which keeps it cheap to load.
  */
 import type { Cause } from '../../meta/api-error.ts';
 import { formatAmount, resourceAmounts } from '../../meta/quantity.ts';

@@ -15,9 +15,9 @@ export const automatic = 'auto';
 export const certificateStatusAnnotation = 'gantry.dev/certificate-status';
 
 /**
- * Set during an ACME challenge: the thumbprint of the ACME account (RFC 8555, 8.1), which lets every proxy
- * respond for any challenge token. It grants no extra privilege, since a user who can write the object
- * already controls the routing of its hosts.
+ * Annotation that holds the thumbprint of the ACME account (RFC 8555, 8.1) during an ACME challenge. With the
+ * thumbprint, any ingress proxy can respond to any challenge token. Setting it grants no extra privilege,
+ * since a user who can write the object already controls the routing of its hosts.
  */
 export const challengeAnnotation = 'gantry.dev/acme-thumbprint';
 

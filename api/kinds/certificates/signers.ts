@@ -15,8 +15,8 @@ export const kubernetesSigners = {
 } as const;
 
 /**
- * Signers of intermediate CAs. With one, a server signs cluster or etcd certificates using a key that never
- * leaves that server.
+ * The names of the signers that issue intermediate CAs to servers. A server uses its intermediate CA to sign
+ * cluster or etcd certificates, with a key that never leaves that server.
  */
 export const gantrySigners = {
   authority: 'gantry.dev/authority',
@@ -31,8 +31,8 @@ export const nodeUserPrefix = 'system:node:';
 export const privilegedGroups = ['system:masters', 'system:gantry', serversGroup];
 
 /**
- * On a signing request: the host names and addresses that the API server has verified as the requester's.
- * Only the API server sets it.
+ * Annotation on a CertificateSigningRequest: the host names and addresses that the API server has verified to
+ * belong to the requester. Only the API server sets it.
  */
 const vouchedAnnotation = 'gantry.dev/vouched-hosts';
 

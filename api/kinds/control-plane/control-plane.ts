@@ -1,7 +1,10 @@
 /** The servers of a cluster: the ConfigMap that lists their etcd members, and the health report of the API server. */
 import { systemNamespace } from '../names.ts';
 
-/** A ConfigMap with the CA of etcd (`authority`), and the address of each server under `member.NAME`. */
+/**
+ * The ConfigMap that holds etcd's CA certificate under the key `authority`, and the address of each server
+ * under `member.NAME`.
+ */
 export const storeRecord = { namespace: systemNamespace, name: 'gantry-store' } as const;
 export const memberKeyPrefix = 'member.';
 
@@ -18,7 +21,7 @@ export const controlPlanePath = '/control-plane';
 export const serverPath = (name: string): string => `${controlPlanePath}/servers/${name}`;
 
 export interface ControlPlaneReport {
-  /** Empty, like `members`, if the store is not etcd. */
+  /** The health of each API server. This list and `members` are empty if the store is not etcd. */
   apiServers: ApiServerReport[];
   members: MemberReport[];
 }

@@ -15,8 +15,8 @@ import { formatCelString } from './cel-text.ts';
 /** The maximum length, in characters, of a string produced by `replace` or `format`. */
 export const maxResultLength = 100_000;
 /**
- * The function substituted for `matches`, which the CEL library implements with JavaScript's backtracking
- * RegExp.
+ * The name of the linear-time function that replaces CEL's `matches`. The CEL library's own `matches` uses
+ * JavaScript's RegExp, which backtracks.
  */
 export const linearMatch = 'matchesInLinearTime';
 

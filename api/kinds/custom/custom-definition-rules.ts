@@ -92,7 +92,10 @@ function conversionCauses({
 
 type ConversionWebhook = NonNullable<CustomResourceDefinition['spec']['conversion']>['webhook'];
 
-/** Validates a conversion webhook. Errors use the older field names, as those of Kubernetes do. */
+/**
+ * Validates a CRD's conversion webhook. As in Kubernetes, errors use the older field paths, such as
+ * `spec.conversion.webhookClientConfig`.
+ */
 function webhookCauses({
   clientConfig,
   conversionReviewVersions: versions,

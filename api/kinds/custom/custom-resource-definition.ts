@@ -1,7 +1,7 @@
 /**
  * CustomResourceDefinition (apiextensions.k8s.io/v1): user-defined resource types. Schemas are validated on
- * write (custom-schema.ts, validation-rules.ts), so every stored definition can be served. custom-kind.ts
- * turns a definition into kinds.
+ * write (custom-schema.ts, validation-rules.ts), so every stored CRD can be served. custom-kind.ts turns a
+ * CRD into the kinds that the API server serves.
  */
 import { keepFinalizer } from '../../meta/object-meta.ts';
 import { defineKind, nameColumn } from '../define-kind.ts';

@@ -124,7 +124,10 @@ function namesTypes({ type, anyOf = [] }: CustomSchema): boolean {
   return type !== undefined || (anyOf.length > 0 && anyOf.every(namesTypes));
 }
 
-/** `minimum: 0, exclusiveMinimum: true` is OpenAPI's way of writing `exclusiveMinimum: 0`. */
+/**
+ * Converts an OpenAPI bound to JSON Schema. For example, `minimum: 0, exclusiveMinimum: true` becomes
+ * `exclusiveMinimum: 0`.
+ */
 function bound(word: 'minimum' | 'maximum', limit: unknown, exclusive: unknown): Schema {
   if (limit === undefined) return {};
   return exclusive === true

@@ -1,6 +1,6 @@
 /**
- * Computes the status counts of a PodDisruptionBudget with policy/v1 semantics. The API server uses them to
- * enforce the budget, and the disruption controller to report its status. Pure functions that load no schema.
+ * Computes the status counts of a PodDisruptionBudget with policy/v1 semantics. The API server uses the
+ * counts to enforce the budget, and the disruption controller writes them to its status. Pure functions.
  */
 
 import { resolveCount } from '../../../lib/percent.ts';
@@ -36,9 +36,9 @@ export function coversLabels(
 }
 
 /**
- * Computes the counts for a budget, given the `tasks` that it selects. Every form except an integer
- * `minAvailable` depends on the desired number of tasks. In that case, returns undefined if some task has no
- * controller that provides this number.
+ * Computes the status counts of a budget from the `tasks` that it selects. Unless the budget is an integer
+ * `minAvailable`, the counts depend on how many tasks the tasks' controllers desire. Returns undefined if
+ * that number is needed and some task has no controller that provides it.
  */
 export function podBudgetCounts(
   { spec: { minAvailable, maxUnavailable } }: PodDisruptionBudget,

@@ -2,7 +2,7 @@
  * Surge eviction moves a task without downtime. The task keeps running until a replacement with the same
  * index is ready on another node. The API server marks the task as leaving (verbs/eviction.ts), and the job
  * controller creates the replacement and then terminates the task (controllers/job/plan-service.ts). If the
- * replacement is not ready in time, the move is abandoned and the task stays. Does not load any schema.
+ * replacement is not ready in time, the move is abandoned and the task stays.
  */
 
 import { resolveCount } from '../../../lib/percent.ts';
@@ -13,8 +13,8 @@ import type { Task } from '../tasks/task.ts';
 import { leavingCondition } from '../tasks/task-phase.ts';
 
 /**
- * Annotation on an Eviction, or on a task to cover all its evictions. The value `first` requests that a
- * replacement is ready before the task terminates.
+ * Annotation whose value `first` requests that a replacement is ready before the evicted task terminates. Set
+ * it on an Eviction, or on a task to apply it to every eviction of that task.
  */
 export const surgeAnnotation = 'gantry.dev/stand-in';
 export const replacementFirst = 'first';

@@ -1,8 +1,8 @@
 /** The names that identify Gantry's built-in Gateway implementation. */
 
 /**
- * The controllerName of GatewayClasses that Gantry implements, and the name of the class that exists in every
- * cluster.
+ * `gatewayController` is the controllerName of the GatewayClasses that Gantry implements.
+ * `builtInGatewayClass` is the GatewayClass that exists in every cluster.
  */
 export const gatewayController = 'gantry.dev/gateway';
 export const builtInGatewayClass = 'gantry';

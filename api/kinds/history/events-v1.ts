@@ -1,6 +1,6 @@
 /**
- * Event (events.k8s.io/v1): a view of core/v1 events with the newer field names. Events are stored once, so
- * an event written through either API is visible through both.
+ * Event (events.k8s.io/v1): core/v1 events, served with the newer field names. Events are stored once, so an
+ * event written through either API is visible through both.
  */
 import type { AnyObject, KubeObject } from '../../meta/object-meta.ts';
 import { defineKind } from '../define-kind.ts';

@@ -9,8 +9,8 @@ export interface JournalEntry {
   name: string;
   uid?: string;
   /**
-   * The entry type, as one CamelCase word: an event's reason; Created, Changed or Deleted; or Ended for a
-   * task.
+   * The entry type, as one CamelCase word. It is the reason of an Event; `Created`, `Changed` or `Deleted`
+   * for a write to an object; or `Ended` for a task that terminated.
    */
   what: string;
   message?: string;

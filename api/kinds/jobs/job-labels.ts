@@ -26,8 +26,8 @@ export const indexFailureCountAnnotation = 'gantry.dev/index-failure-count';
 export const promotedTemplateAnnotation = 'gantry.dev/promoted-template';
 
 /**
- * Annotation on a job with `spec.update.follow: settings`: the versions of its ConfigMaps and Secrets that it
- * last rolled out, in the format of config-pins.ts.
+ * Annotation on a job that rolls out changes to its ConfigMaps and Secrets (`spec.update.follow: settings`).
+ * It lists the versions that were last rolled out, in the format of config-pins.ts.
  */
 export const followedAnnotation = 'gantry.dev/followed-settings';
 
@@ -35,8 +35,8 @@ export const followedAnnotation = 'gantry.dev/followed-settings';
 export const scheduledAtAnnotation = 'gantry.dev/scheduled-at';
 
 /**
- * On a task, the name of the queue that it belongs to. On a namespace, the default queue for its jobs, Pods
- * and Reservations.
+ * Label that names a queue. On a task, it is the queue that the task belongs to. On a namespace, it is the
+ * default queue for the namespace's jobs, Pods and Reservations.
  */
 export const queueLabel = 'gantry.dev/queue';
 

@@ -37,8 +37,8 @@ interface ScalingMetrics {
 const defaultCpuTarget = '80%';
 
 /**
- * Returns the utilization target for each resource, as a percentage of requests. The default CPU target is
- * not applied to a job with at most one task, which does not need it.
+ * Returns the autoscaler's utilization target for each resource, as a percentage of requests. A job without
+ * any metric gets the default CPU target, unless it can scale to at most one task.
  */
 export function utilizationTargets({
   cpu,

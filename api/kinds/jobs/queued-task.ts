@@ -1,7 +1,7 @@
 /**
- * Queueing of standalone tasks: Pods, tasks without a job, and the units of Reservations. The API server
- * creates them with a scheduling gate, and the queue controller removes the gate when the queue has capacity.
- * Does not load any schema.
+ * Queueing of standalone tasks: Pods, tasks without a job, and the placeholder tasks of Reservations. The API
+ * server creates them with a scheduling gate, and the queue controller removes the gate when the queue has
+ * capacity.
  */
 
 import type { Task } from '../tasks/task.ts';

@@ -13,11 +13,14 @@ export const hostClaimsAnnotation = 'gantry.dev/host-claims';
 /** On an Ingress with a wildcard host: the namespaces that may claim hosts under it, separated by commas, or `*` for all. */
 export const shareWildcardAnnotation = 'gantry.dev/share-wildcard-with';
 
-/** The claim of rules without a host. */
+/** The host claim key for Ingress rules that specify no host, and so match every host. */
 export const anyHostClaim = '*';
-/** The claim of the default backend for all hosts. */
+/** The host claim key for an Ingress default backend that applies to all hosts. */
 export const defaultBackendClaim = 'defaultBackend';
-/** Distinguishes a host in `spec.tls` from the same host in `spec.rules`. */
+/**
+ * The prefix of the claim key for a host in `spec.tls`, which distinguishes it from the same host in
+ * `spec.rules`.
+ */
 export const tlsClaimPrefix = 'tls:';
 
 export function ingressClaims({ spec }: Pick<Ingress, 'spec'>): string[] {

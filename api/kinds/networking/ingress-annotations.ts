@@ -23,7 +23,7 @@ const accessNames: readonly RegExp[] = [
   /^(?:inbound-cidrs|security-groups|security-group-prefix-lists|mutual-authentication)$/,
   /^(?:policy|allowed_(?:users|groups|domains|idp_claims)|allow_any_authenticated_user)$/,
   /^(?:waf|modsecurity|enable-modsecurity|enable-owasp|app-protect|web-acl)/,
-  // These annotations reference separate configuration objects, where those controllers configure
+  // These annotations reference separate configuration objects, in which other ingress controllers configure
   // authentication.
   /^(?:router\.middlewares|router\.tls\.options|plugins|plugin-config-name|policies|modules|traffic-policy)$/,
 ];
@@ -32,7 +32,8 @@ const accessNames: readonly RegExp[] = [
 const accessValues: readonly (readonly [name: RegExp, value: RegExp])[] = [
   [
     /snippets?$|^config-(?:backend|frontend)$|^skipper-(?:filter|predicate|routes)$/,
-    // Case matters: header names and values, such as `X-Frame-Options: DENY`, are capitalized.
+    // Match case-sensitively, so that a capitalized header such as `X-Frame-Options: DENY` is not mistaken
+    // for a `deny` directive.
     /(?<![-\w])(?:deny|allow|reject|silent-drop|internal|satisfy|limit_except|return\s+4\d\d|ssl_verify_client)(?![-\w])|access_by_lua|[Aa]uth(?!or)|jwt|oidc|\b(?:ClientIP|Source\w*)\(/,
   ],
   [/^scheme$/, /^internal$/],

@@ -11,7 +11,10 @@ export const cpuPolicyLabel = 'gantry.dev/cpu-policy';
  */
 export const simulatedLabel = 'gantry.dev/simulated';
 
-/** The labels that name a node's NodePool and the pool machine that it was provisioned as. */
+/**
+ * The labels of a node that a NodePool provisioned: the name of the pool, and the ID of the machine within
+ * the pool.
+ */
 export const poolLabel = 'gantry.dev/node-pool';
 export const machineLabel = 'gantry.dev/machine';
 

@@ -19,7 +19,10 @@ interface Toleration {
   effect?: Taint['effect'];
 }
 
-/** Terms are ORed, the requirements inside a term ANDed; an empty term matches nothing (core/v1 NodeSelector). */
+/**
+ * Returns whether a node matches any of the terms, as in a core/v1 NodeSelector. A term matches if all its
+ * requirements do. An empty term matches nothing.
+ */
 export function matchesNodeTerms(
   terms: readonly NodeTerm[],
   name: string,
@@ -37,7 +40,10 @@ export function tolerates(tolerations: readonly Toleration[], taint: Taint): boo
   return tolerations.some((toleration) => tolerationMatches(toleration, taint));
 }
 
-/** Kubernetes' Toleration.ToleratesTaint: an absent effect or key matches all of them. */
+/**
+ * Returns whether the toleration matches the taint, like Toleration.ToleratesTaint in Kubernetes. An unset
+ * effect matches every effect, and an unset key every key.
+ */
 function tolerationMatches({ key, operator, value, effect }: Toleration, taint: Taint): boolean {
   if (effect !== undefined && effect !== taint.effect) return false;
   if (key && key !== taint.key) return false;

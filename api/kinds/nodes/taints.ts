@@ -1,8 +1,8 @@
 /** Well-known taints. Separate from node.ts so that clients can use them without loading the Node schema. */
 
-/** Taints the control plane and the agents set. */
+/** The keys of the taints that the control plane and node agents set on nodes. */
 export const taints = {
-  /** The agent has not renewed its lease. */
+  /** Set when the node's agent has not renewed its Lease. */
   unreachable: 'node.kubernetes.io/unreachable',
   notReady: 'node.kubernetes.io/not-ready',
   unschedulable: 'node.kubernetes.io/unschedulable',
@@ -10,6 +10,6 @@ export const taints = {
   memoryPressure: 'node.kubernetes.io/memory-pressure',
   diskPressure: 'node.kubernetes.io/disk-pressure',
   pidPressure: 'node.kubernetes.io/pid-pressure',
-  /** Tasks on this node are plain processes without limits. */
+  /** Set on a node that runs tasks as plain processes, without resource limits. */
   unconfined: 'gantry.dev/unconfined',
 } as const;

@@ -1,8 +1,8 @@
 /**
- * Translates the controller owner reference between a Task and its Pod view. A task is owned by its Job. If
- * that Job runs the pods of a Kubernetes workload, the Pod shows the workload as its owner, because tools
- * such as kubectl drain and kube-state-metrics rely on it. The stored reference, which the garbage collector
- * uses, still points to the Job. Pure functions.
+ * Translates the controller owner reference between a Task and the Pod that it is served as. A task is owned
+ * by its Job. If that Job runs the pods of a Kubernetes workload, the Pod shows the workload as its owner,
+ * because tools such as kubectl drain and kube-state-metrics rely on that. The stored reference, which the
+ * garbage collector uses, still points to the Job. Pure functions.
  */
 import type { KubeObject, OwnerReference } from '../../meta/object-meta.ts';
 import { workloadAnnotation } from '../names.ts';

@@ -1,7 +1,6 @@
 /**
- * Pod is the core/v1 view of a task, which lets Kubernetes clients read and write Gantry's tasks. Pods are
- * never stored. The API server converts them to and from Tasks (pod-view.ts), and other components work only
- * with Tasks.
+ * Pod (core/v1) lets Kubernetes clients read and write Gantry's tasks. Pods are never stored. The API server
+ * converts them to and from Tasks (pod-view.ts), and other components work only with Tasks.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Cause } from '../../meta/api-error.ts';

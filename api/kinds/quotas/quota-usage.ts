@@ -56,8 +56,8 @@ export function usageOf(kind: Kind, object: AnyObject): ResourceAmounts {
 }
 
 /**
- * Returns the additional namespace whose quotas an object counts against. The Service of a Gateway's proxies
- * counts against the Gateway's namespace.
+ * Returns a namespace, other than the object's own, whose quotas the object also counts against. This applies
+ * only to the Service of a Gateway's proxies, which counts against the Gateway's namespace.
  */
 export function chargedNamespaceOf(kind: Kind, object: AnyObject): string | undefined {
   return is(kind, names.Service) ? gatewayNamespaceOf(object) : undefined;

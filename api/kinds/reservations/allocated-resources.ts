@@ -1,6 +1,6 @@
 /**
- * Sums the resources that tasks take from their node, in the same way as the node's allocation record. Does
- * not load any schema.
+ * Sums the resources that tasks take from their node, in the same way as the API server's record of that
+ * node's allocations.
  */
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
 import { accountedRequests } from '../scheduling/reclaimed-resources.ts';
@@ -8,8 +8,8 @@ import type { Task } from '../tasks/task.ts';
 import { requestsOutsideUnit, unitCapacities, unitIn, unitOverflow } from './reservation-units.ts';
 
 /**
- * Returns the total resources allocated to `tasks`, which must not include terminated tasks. A task in a
- * reservation unit is covered by the unit and is not counted twice.
+ * Returns the total resources allocated to `tasks`, which must not include terminated tasks. A task that runs
+ * in the capacity held by a Reservation's placeholder task is not counted twice.
  */
 export function sumAllocatedResources(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]): ResourceAmounts {
   const taken: ResourceAmounts = {};

@@ -1,19 +1,22 @@
 /**
  * Links Reservations, their units and the tasks that use them, and accounts for the capacity of a unit. A
- * unit is a placeholder task that holds capacity on one node. The scheduler and the API server's binding both
- * use these rules. Does not load any schema.
+ * unit is a placeholder task that holds capacity on one node. The scheduler and the API server both apply
+ * these rules when binding tasks.
  */
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
 import { reservationLabel } from '../jobs/job-labels.ts';
 import type { Task } from '../tasks/task.ts';
 import { taskRequests } from '../tasks/task-request.ts';
 
-/** Annotation on a reservation unit: the unit waits for free capacity and does not preempt other tasks. */
+/**
+ * Annotation on a placeholder task of a Reservation: the placeholder waits for free capacity and does not
+ * preempt other tasks.
+ */
 export const nonPreemptingAnnotation = 'gantry.dev/patient';
 
 /**
- * Annotation on a task: it uses whatever capacity remains in a reservation unit, and takes the rest from the
- * node.
+ * Annotation on a task: it uses whatever capacity remains in a Reservation's placeholder task, and takes the
+ * rest from the node.
  */
 export const partlyReservedAnnotation = 'gantry.dev/partly-reserved';
 
@@ -26,8 +29,8 @@ interface Labelled {
 }
 
 /**
- * Returns `namespace/name` of the Reservation whose units the task may use. Returns undefined if the task has
- * no reservation label or is itself a unit.
+ * Returns `namespace/name` of the Reservation whose capacity the task may use. Returns undefined if the task
+ * has no reservation label, or is itself a Reservation's placeholder task.
  */
 export function reservationFor({ metadata, spec }: Labelled): string | undefined {
   const name = metadata.labels?.[reservationLabel];
@@ -35,23 +38,23 @@ export function reservationFor({ metadata, spec }: Labelled): string | undefined
 }
 
 /**
- * Returns `namespace/name` of the Reservation that the task is a unit of, or undefined if the task is not a
- * unit.
+ * If the task is a placeholder that holds capacity for a Reservation, returns `namespace/name` of that
+ * Reservation. Otherwise returns undefined.
  */
 export function reservationOf({ metadata, spec }: Labelled): string | undefined {
   return spec.reservation === undefined ? undefined : `${metadata.namespace}/${spec.reservation}`;
 }
 
 export interface UnitCapacity {
-  /** `namespace/name` of the placeholder task that represents the unit. */
+  /** `namespace/name` of the Reservation's placeholder task that holds this capacity. */
   key: string;
   size: ResourceAmounts;
-  /** The total requests of the tasks that are bound to the unit. */
+  /** The total requests of the tasks that run in this reserved capacity. */
   inside: ResourceAmounts;
 }
 
 /**
- * Finds the reservation units among `tasks`, and returns the size and usage of each, keyed by
+ * Finds the placeholder tasks of Reservations among `tasks`, and returns the size and usage of each, keyed by
  * `namespace/name`.
  */
 export function unitCapacities(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]): Map<string, UnitCapacity> {
@@ -68,7 +71,10 @@ export function unitCapacities(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]
   return units;
 }
 
-/** Returns the reservation unit that the task is bound to, if it is in `units`. */
+/**
+ * Returns the reserved capacity (a Reservation's placeholder task) that the task is bound to, if it is in
+ * `units`.
+ */
 export function unitIn(
   units: ReadonlyMap<string, UnitCapacity>,
   { metadata, spec }: Pick<Task, 'metadata' | 'spec'>,
@@ -77,24 +83,24 @@ export function unitIn(
 }
 
 /**
- * Returns the resources that a task in a unit still takes from the node itself. This is only its `pods` slot,
- * which units do not reserve.
+ * Returns the resources that a task in reserved capacity still takes from the node itself. This is only its
+ * `pods` slot, which Reservations do not hold.
  */
 export function requestsOutsideUnit({ pods = 0 }: ResourceAmounts): ResourceAmounts {
   return pods === 0 ? {} : { pods };
 }
 
 /**
- * Returns how much of one resource is free in the unit. The result is negative if its tasks were resized
- * beyond the unit's size.
+ * Returns how much of one resource is still free in a Reservation's placeholder task. The result is negative
+ * if the tasks that use the placeholder were resized beyond its size.
  */
 export function freeInUnit({ size, inside }: UnitCapacity, resource: string): number {
   return (size[resource] ?? 0) - (inside[resource] ?? 0);
 }
 
 /**
- * Returns by how much the unit's tasks exceed its size. They fitted when they were bound, but may have been
- * resized since.
+ * Returns by how much the tasks that use a Reservation's placeholder task exceed the capacity that it holds.
+ * They fitted when they were bound, but may have been resized since.
  */
 export function unitOverflow(unit: UnitCapacity): ResourceAmounts {
   const beyond: ResourceAmounts = {};
@@ -113,8 +119,8 @@ export function fitsInUnit(unit: UnitCapacity, requests: ResourceAmounts): boole
 }
 
 /**
- * Returns the best-fitting unit: the one with the least free capacity that still fits `requests`, which keeps
- * other units empty. Ties are broken by name.
+ * Chooses the Reservation placeholder task with the least free capacity that still fits `requests`, which
+ * keeps the other placeholders empty. Ties are broken by name.
  */
 export function chooseUnit(
   units: Iterable<UnitCapacity>,

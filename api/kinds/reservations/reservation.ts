@@ -26,7 +26,10 @@ import { templateSpecFields } from '../tasks/task-spec.ts';
 import { acceptedCondition } from './reservation-units.ts';
 import { windowCauses } from './reservation-window.ts';
 
-/** Units are bound in a single store transaction, like the tasks of a gang, which limits their number. */
+/**
+ * The maximum number of placeholder tasks in a Reservation. It is limited because they are all bound in a
+ * single store transaction.
+ */
 const maxUnits = 500;
 
 const { nodeSelector, affinity, topologySpreadConstraints, tolerations } = templateSpecFields;

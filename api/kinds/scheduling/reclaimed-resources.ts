@@ -3,9 +3,9 @@
  * request but do not use. Tasks of the lower bands may borrow them until the owner needs them back (Borg,
  * EuroSys'15 section 5.5).
  *
- * They are counted separately from the node's allocatable resources, under names that are invalid for
- * user-defined resources, so that the two are never mixed. The scheduler and the API server's binding use the
- * same numbers. Does not load any schema.
+ * Reclaimed resources are counted separately from the node's allocatable resources. Their names are invalid
+ * for user-defined resources, so the two are never mixed. The scheduler and the API server use the same
+ * numbers when binding tasks.
  */
 import { type ResourceAmounts, resourceAmounts } from '../../meta/quantity.ts';
 import type { NodeStatus } from '../nodes/node.ts';

@@ -3,9 +3,10 @@
  * traffic on the Service's ports. Traffic from nodes and tasks to such an IP is captured too, so using one
  * requires more than permission to write Services.
  *
- * Invariant: external IPs take effect only with the condition below, which the API server sets if the writer
- * may use all of them (api/server/admission/external-ips.ts). Earlier versions stored them for any
- * user, because they had no effect.
+ * Invariant: external IPs take effect only if the Service has the condition
+ * `gantry.dev/ExternalAddressesAdmitted`. The API server sets it if the user who wrote the Service may use
+ * all of the IPs (api/server/admission/external-ips.ts). Earlier Gantry versions ignored external IPs, and so
+ * stored them without this check.
  */
 
 import { canonicalAddress, familyOf, isInRange, parseRange } from '../../../lib/ip-address.ts';

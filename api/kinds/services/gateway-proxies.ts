@@ -1,6 +1,7 @@
 /**
- * The resource usage of a Gateway's proxies. They run in kube-system but count against the quotas of the
- * Gateway's namespace, through their Service, which is created first and deleted with them. Pure functions.
+ * The resource usage of a Gateway's proxies. The proxies run in kube-system but count against the quotas of
+ * the Gateway's namespace. The usage is charged to the proxies' Service, which is created before the proxies
+ * and deleted with them. Pure functions.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { splitKey } from '../../meta/object-meta.ts';

@@ -22,7 +22,8 @@ export function withFamiliesBefore(spec: Spec, before: Spec): Spec {
   const isSame = clusterIP === undefined || clusterIP === before.clusterIP;
   const clusterIPs = spec.clusterIPs ?? (isSame ? before.clusterIPs : undefined);
   const ipFamilies = spec.ipFamilies ?? before.ipFamilies;
-  // SingleStack releases the secondary family, unless the update also changes the list.
+  // With the SingleStack policy, drop the secondary entry of `clusterIPs` or `ipFamilies`, unless the update
+  // itself changed that list.
   const kept = <T>(now: T[] | undefined, then: T[] | undefined): T[] | undefined =>
     ipFamilyPolicy === 'SingleStack' && isDeepStrictEqual(now, then) ? now?.slice(0, 1) : now;
   const families = {
@@ -79,7 +80,8 @@ function changes({ ipFamilies = [], clusterIPs = [], ipFamilyPolicy }: Spec, bef
     ['clusterIPs', 'cluster IP', clusterIPs, before.clusterIPs ?? []],
   ] as const;
   return pairs.flatMap(([field, what, now, then]) => [
-    // A change to the primary address is reported on clusterIP instead.
+    // Skip `clusterIPs[0]`: a change to the primary address is reported as an error on `spec.clusterIP`
+    // instead.
     ...now.flatMap((value, index) =>
       then[index] === undefined || value === then[index] || (field === 'clusterIPs' && index === 0)
         ? []

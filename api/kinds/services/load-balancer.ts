@@ -65,8 +65,8 @@ export function balancedAddresses({ spec, status }: Pick<Service, 'spec' | 'stat
 }
 
 /**
- * Returns exclusive claims for addresses from the cluster's pool only, since other load balancers may share
- * an address between Services.
+ * Returns the load balancer addresses that no other Service may use. These are only the addresses from the
+ * cluster's own pool, since other load balancers may share an address between Services.
  */
 export function allocatedAddressClaims(service: Partial<Balanced>): Claim[] {
   const addresses = service.status ? allocatedAddresses({ status: service.status }) : [];

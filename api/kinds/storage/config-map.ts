@@ -67,7 +67,9 @@ export function base64Bytes(data: Record<string, string> = {}): number {
   return Object.values(data).reduce((sum, value) => sum + Buffer.byteLength(value, 'base64'), 0);
 }
 
-/** Keys must be file names; values must pass `valueOk`. Shared with Secret. */
+/**
+ * Validates the data of a ConfigMap or Secret. Keys must be valid file names, and values must pass `valueOk`.
+ */
 export function keyedDataCauses(
   field: string,
   data: Record<string, string> = {},
@@ -89,7 +91,7 @@ export function isBase64(value: string): boolean {
   return value.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(value);
 }
 
-/** Once `immutable` is set, neither it nor the named fields change. */
+/** Rejects changes to `fields`, and to `immutable` itself, if the old object has `immutable` set. */
 export function immutableCauses<T extends { immutable?: boolean }>(
   object: T,
   old: T | undefined,

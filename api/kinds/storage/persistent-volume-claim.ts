@@ -162,7 +162,7 @@ export const persistentVolumeClaimKind = defineKind<PersistentVolumeClaim>({
   },
 });
 
-/** RWO, RWOP, … as kubectl shows them. */
+/** Formats access modes with the abbreviations that kubectl shows, such as `RWO,RWOP`. */
 export function shortModes(all: readonly AccessMode[] = []): string {
   const short = { ReadWriteOnce: 'RWO', ReadOnlyMany: 'ROX', ReadWriteMany: 'RWX', ReadWriteOncePod: 'RWOP' };
   return all.map((mode) => short[mode]).join(',');

@@ -26,7 +26,8 @@ interface VolumeAffinity {
 }
 
 /**
- * Set to "true" on a volume once its node has created the directory. Until then, the next task may create it.
+ * Annotation set to "true" on a local volume once its node has created the volume's directory. While it is
+ * unset, the directory may be created for the next task that mounts the volume.
  */
 export const hasDataAnnotation = 'gantry.dev/has-data';
 
@@ -87,7 +88,7 @@ export function nodeWithDataOf(volume: PlacedVolume): string | undefined {
   return spec.claimRef?.uid !== undefined || hasData(volume) ? nodeOfVolume(volume) : undefined;
 }
 
-/** `pvc-1 (claim default/data)`, for messages. */
+/** Formats a volume and its claim for messages, such as `pvc-1 (claim default/data)`. */
 export function volumeWithClaim({ metadata, spec: { claimRef }, status }: PlacedVolume): string {
   if (!claimRef) return metadata.name;
   const claim = `claim ${claimRef.namespace}/${claimRef.name}`;

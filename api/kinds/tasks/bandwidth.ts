@@ -1,7 +1,7 @@
 /**
  * Network and disk bandwidth as resources. Requests are allocated on the node like any other resource. Limits
- * apply to each direction separately: ingress and egress, or reads and writes. Does not load any schema, so
- * that node agents can use it cheaply.
+ * apply to each direction separately: ingress and egress, or reads and writes. This file imports no schema,
+ * so that node agents can load it cheaply.
  */
 import type { Cause } from '../../meta/api-error.ts';
 import { isQuantity, parseQuantity, resourceAmounts, wholeUnits } from '../../meta/quantity.ts';

@@ -1,9 +1,9 @@
 /**
  * Allocation of shareable devices: a node's GPUs, each divided into 1000 milli-GPUs. The scheduler and the
- * API server's binding both use this file, so they choose the same devices. Does not load any schema.
+ * API server both use this file when binding tasks, so they choose the same devices.
  *
  * A task requests `gantry.dev/gpu-milli`. Less than 1000 is a fraction of one shared GPU. A multiple of 1000
- * is that many whole GPUs, used exclusively.
+ * requests whole GPUs, used exclusively.
  */
 import { type ResourceAmounts, resourceAmounts } from '../../meta/quantity.ts';
 import type { NodeStatus } from '../nodes/node.ts';

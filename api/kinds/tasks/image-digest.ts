@@ -1,4 +1,4 @@
-/** Returns whether `text` is a SHA-256 content digest, such as identifies an image or a layer. */
+/** Returns whether `text` is a SHA-256 content digest, the form used to identify images and layers. */
 
 export function isDigest(text: string): boolean {
   return /^sha256:[a-f0-9]{64}$/.test(text);

@@ -61,8 +61,8 @@ export function whyNotRunning(status: WaitingState): string | undefined {
 
 /**
  * The condition that the node lifecycle controller sets on a task in the Unknown phase. When it becomes True,
- * the countdown to declaring the task lost starts. It is False while that would be unsafe because all nodes
- * became unreachable at once, which stops the countdown.
+ * a countdown starts, after which the task is declared lost. If all nodes became unreachable at once,
+ * declaring tasks lost is unsafe, so the condition is False and the countdown stops.
  */
 export const disconnectedCondition = 'Disconnected';
 

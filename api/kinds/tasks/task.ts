@@ -110,7 +110,7 @@ export const taskKind = defineKind<Task>({
       return phaseTransitionCauses(task.status.phase, old.status.phase);
     },
     gracePeriodSeconds: ({ spec, status }) =>
-      // A reservation unit runs no processes, so it needs no grace period.
+      // A Reservation's placeholder task runs no processes, so it needs no grace period.
       spec.nodeName === undefined || spec.reservation !== undefined || isTerminal(status.phase)
         ? 0
         : Math.max(1, spec.terminationGracePeriodSeconds),

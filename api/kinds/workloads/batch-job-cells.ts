@@ -1,4 +1,4 @@
-/** What `kubectl get jobs` shows of a Job of batch/v1. */
+/** Computes the column values that `kubectl get jobs` shows for a batch/v1 Job. */
 
 import { humanDuration } from '../../../lib/duration.ts';
 import { isConditionTrue } from '../../meta/conditions.ts';

@@ -1,6 +1,7 @@
 /**
- * The open connections of a TLS server whose clients showed a valid certificate. TLS checks a certificate once, at the
- * handshake, so a server closes the connections of certificates that it stops accepting later.
+ * Tracks the open connections of a TLS server whose clients presented a valid certificate. TLS checks a
+ * certificate only at the handshake, so the server must close a connection itself if it later stops accepting
+ * that certificate.
  */
 import type { X509Certificate } from 'node:crypto';
 import type { DetailedPeerCertificate, Server, TLSSocket } from 'node:tls';
@@ -39,7 +40,7 @@ export class ClientConnections {
 
   #bundle: string;
 
-  /** `bundle`: PEM of the root CAs that the server trusts. */
+  /** `bundle` holds the PEM certificates of the root CAs that the server trusts. */
   constructor(bundle: string) {
     this.#bundle = bundle;
   }
@@ -65,7 +66,8 @@ export class ClientConnections {
     const previous = this.#bundle;
     this.#bundle = bundle;
     if (hasAllRootsOf(bundle, previous)) return;
-    // A resumed TLS session has no chain, but the intermediate CAs of other connections apply to it too.
+    // Collect the intermediate CAs from all connections, because a resumed TLS session has no certificate
+    // chain of its own.
     const intermediates = new Map<string, X509Certificate>();
     const leaves = new Map<TLSSocket, Buffer | undefined>();
     for (const socket of this.#open.keys()) {
@@ -84,7 +86,7 @@ export class ClientConnections {
 
 function peerChain(socket: TLSSocket): Set<DetailedPeerCertificate> {
   const chain = new Set<DetailedPeerCertificate>();
-  // A root is its own issuer.
+  // Stop at a certificate that was already visited, because a root CA is its own issuer.
   for (
     let next = socket.getPeerCertificate(true);
     next?.raw && !chain.has(next);

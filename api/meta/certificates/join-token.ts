@@ -49,7 +49,7 @@ export function joinTokenOf({ id, secret }: BootstrapToken, authorityPem: string
 
 /** Parses a join token. Throws ApiError BadRequest with a hint about what the text may be instead. */
 export function readJoinToken(text: string): JoinToken {
-  // Terminals and mail programs break long lines.
+  // Remove whitespace, because terminals and mail programs may have wrapped the token across lines.
   const given = text.replace(/\s+/g, '');
   const [id = '', secret = '', hash = '', ...more] = given.split('.');
   const token = readBootstrapToken(`${id}.${secret}`);

@@ -10,7 +10,7 @@ export function isSignedBy(certificate: X509Certificate, issuer: X509Certificate
 export function trustedIssuers(bundle: string, candidates: Iterable<X509Certificate>): X509Certificate[] {
   const issuers = certificatesIn(bundle).map((pem) => readCertificate(pem));
   const left = new Set([...candidates].filter(({ ca }) => ca));
-  // The loop also visits the issuers that it adds.
+  // `issuers` grows during the loop, so that CAs signed by a newly added intermediate CA are found too.
   for (const issuer of issuers)
     for (const candidate of left)
       if (isSignedBy(candidate, issuer)) {

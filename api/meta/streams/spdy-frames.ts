@@ -52,7 +52,7 @@ const settingInitialWindow = 7;
 
 interface FrameHead {
   control: boolean;
-  /** A control frame's type, or a data frame's stream. */
+  /** The frame type for a control frame, or the stream ID for a data frame. */
   number: number;
   flags: number;
   bytes: number;

@@ -17,7 +17,7 @@ export const channel = {
   stdin: 0,
   stdout: 1,
   stderr: 2,
-  /** The last frame of a stream: the exit status, as a JSON Status. */
+  /** Carries the command's exit status as a JSON Status, in the last frame of the stream. */
   status: 3,
   resize: 4,
   /** Closes the sending side of the channel whose number is the payload. */

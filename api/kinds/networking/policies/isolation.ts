@@ -26,8 +26,8 @@ export interface Allowance {
   /** The allowed peers. If unset, all peers are allowed. */
   peers?: Peer[];
   /**
-   * The allowed ports. If unset, all ports of all protocols are allowed, except that a peer group with a
-   * named port is allowed only that port.
+   * The allowed ports. If unset, all ports of all protocols are allowed. The exception is a peer (a group of
+   * pods) that specifies a named port: only that port is allowed for it.
    */
   ports?: PortRange[];
 }

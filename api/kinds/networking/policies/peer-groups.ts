@@ -67,8 +67,9 @@ export function ownAddresses({ spec, status }: Pick<Task, 'spec' | 'status'>): s
 }
 
 /**
- * Returns the elements that a task adds to a peer group's nftables set: its addresses, or `10.64.0.5 . 8080`
- * for a named port. Empty if the task is not in the group.
+ * Returns the elements that a task adds to the nftables set of a peer group (the pods that a policy rule
+ * selects). An element is an address, or an address and port (`10.64.0.5 . 8080`) if the group has a named
+ * port. Returns an empty list if the task is not in the group.
  */
 export function elementsOf(group: PeerGroup, task: Task, namespaceLabels: Labels): string[] {
   const { namespace, namespaceSelector = {}, podSelector, port } = group;
