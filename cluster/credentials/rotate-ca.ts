@@ -1,9 +1,10 @@
 /**
- * `gantry certificate rotate-ca`: replaces the cluster CA while the cluster runs (docs/design/0055). The phase is in the
- * credentials record, so the command continues where an interrupted one stopped.
+ * `gantry certificate rotate-ca`: replaces the cluster CA while the cluster runs (docs/design/0055). The
+ * current phase is stored in a ConfigMap, so running the command again resumes an interrupted rotation.
  *
- * Invariant: the key of the new root exists only in this process, which signs an intermediate CA for every server with it before
- * any machine trusts it. A rotation can be restarted in any phase: machines trust all roots until the phase Finish.
+ * Invariant: the new root's private key exists only in this process. The process signs an intermediate CA for
+ * every server before any machine trusts the new root. A rotation can be restarted in any phase, because
+ * machines trust all roots until the Finish phase.
  */
 import { bootstrapSecretType } from '../../api/kinds/access/bootstrap-secret.ts';
 import { clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-info.ts';

@@ -1,6 +1,6 @@
 /**
- * `gantry certificate rotate-sa-key`: replaces the keys that sign service account tokens. The phase is in the credentials record,
- * so the command continues where an interrupted one stopped.
+ * `gantry certificate rotate-sa-key`: replaces the keys that sign service account tokens. The current phase
+ * is stored in a ConfigMap, so running the command again resumes an interrupted rotation.
  */
 import { entryIn } from '../../api/kinds/access/credentials-record.ts';
 import { tokenKeyRotation as names, type TokenKeyRotation } from '../../api/kinds/access/rotations.ts';

@@ -127,8 +127,9 @@ export function withoutReports(data: RecordData, { reportPrefix }: RotationNames
 }
 
 /**
- * Waits until the selected machines report the current phase, and returns the credentials record. Throws
- * ApiError Timeout, which lists the lagging machines, or Conflict if another command changed the rotation.
+ * Waits until the selected machines report that they completed the current phase, and returns the data of the
+ * ConfigMap that tracks the rotation. Throws ApiError Timeout, which lists the lagging machines, or Conflict
+ * if another command changed the rotation.
  */
 export async function awaitReports(
   context: RotationContext,
