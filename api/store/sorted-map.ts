@@ -90,7 +90,7 @@ export class SortedMap<V> {
     return this.#blocks[this.#blockIndex(key)]!;
   }
 
-  /** Returns the last block whose first key is at or before `key`, or the first block if there is none. */
+  /** Returns the index of the last block whose first key is at or before `key`, or 0 if there is none. */
   #blockIndex(key: string): number {
     let low = 0;
     let high = this.#blocks.length - 1;
