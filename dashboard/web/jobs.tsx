@@ -12,8 +12,8 @@ import { type Polled, usePolledList } from './polled.ts';
 import { addressOf } from './routing.ts';
 
 /**
- * Poll intervals. These cluster-wide lists are polled less often than single objects are. CronJobs and
- * Workflows use the longer interval.
+ * Poll intervals. These cluster-wide lists are polled less often than single objects are. CronJobs,
+ * Workflows and Mesos frameworks use the longer interval.
  */
 const everyMs = 8000;
 const seldomMs = 20_000;
