@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 
 it('a process that fails to start prints the error and exits, even with timers pending', async () => {
   const main = `
-    import { runProcess } from './lib/process-life.ts';
+    import { runProcess } from './lib/process-lifecycle.ts';
     setInterval(() => {}, 1000);
     runProcess(async () => { throw new Error('no such file'); });`;
   const args = ['--import', 'tsx', '--input-type=module', '--eval', main];
