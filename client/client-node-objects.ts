@@ -6,9 +6,9 @@ import type { Resource } from '../api/kinds/resources.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
 
 /**
- * Resolves to `Model` if it is a type from @kubernetes/client-node, and to `never` otherwise. Those types are
- * recognized by declaring `metadata.creationTimestamp` as a Date. Any other argument must still pass the
- * normal type checks for its kind.
+ * Resolves to `Model` if it is a type from @kubernetes/client-node, and to `never` otherwise. A client-node
+ * type is recognized by its `metadata.creationTimestamp`, which is a Date. Objects of other types do not
+ * match, so they still get the normal type checks.
  */
 export type ClientNodeObject<Model> = Model extends { metadata?: infer Metadata }
   ? 'creationTimestamp' extends keyof NonNullable<Metadata>

@@ -96,8 +96,8 @@ export type Patch =
    */
   | { type: 'strategic'; body: Record<string, unknown> }
   /**
-   * Server-side apply: `body` is the state that `fieldManager` desires. Creates the object if it does not
-   * exist.
+   * A server-side apply request. `body` is the desired state of the fields that `fieldManager` manages. The
+   * object is created if it does not exist.
    */
   | {
       type: 'apply';
@@ -160,8 +160,8 @@ export interface Plan {
   revision?: string;
   binds: readonly Bind[];
   /**
-   * The tasks to preempt for the whole plan. Allowed only with AllOrNothing, where any eviction causes all
-   * tasks to be nominated instead of bound.
+   * The tasks to preempt on behalf of the whole plan. Allowed only in an AllOrNothing plan. If such a plan
+   * preempts any task, its own tasks are only nominated for their nodes and are not bound yet.
    */
   evictions?: readonly Eviction[];
 }

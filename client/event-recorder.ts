@@ -192,8 +192,9 @@ export class EventRecorder {
   }
 
   /**
-   * Creates the new Events among `ids` in one transaction and returns their entries, or none if it fails. The
-   * caller writes the rest individually.
+   * Creates, in one transaction, the Events among `ids` that do not exist on the server yet. Returns the
+   * entries that were written, or an empty list if the transaction fails. The caller writes the remaining
+   * Events one by one.
    */
   async #createBatch(ids: readonly string[]): Promise<readonly Entry[]> {
     const entries = ids.flatMap((id) => this.#entries.get(id) ?? []).filter(({ written }) => written === 0);
@@ -240,8 +241,8 @@ export class EventRecorder {
   }
 
   /**
-   * Creates the Event. Like `#raise` and `#adopt`, returns the count now stored on the server, which may lag
-   * the local count.
+   * Creates the Event and returns the occurrence count that is now stored on the server. That count may be
+   * lower than the local count.
    */
   async #create(entry: Entry): Promise<number> {
     const { count } = entry;

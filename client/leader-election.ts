@@ -57,8 +57,8 @@ export interface LeaderElectionOptions {
 }
 
 /**
- * The placeholder holder of a Lease recreated after deletion. It holds the lease until it expires or the
- * leader reclaims it.
+ * The holder identity that is written when a deleted Lease is recreated. It matches no candidate, so the
+ * Lease stays held until it expires or the previous leader reclaims it.
  */
 const unknownHolder = 'unknown';
 

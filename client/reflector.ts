@@ -175,7 +175,8 @@ export class Reflector<T extends KubeObject> {
     } catch (error) {
       this.#isRestored = isRestoreError(error);
       if (this.#isRestored || !isResumable(error)) this.#version = undefined;
-      // A watch that failed without receiving anything is unhealthy, however long it waited for a connection.
+      // Treat a watch that failed without receiving any data as a failure to back off from. A long duration
+      // does not make it healthy, because that time may have been spent connecting.
       const isUnanswered = this.#versionMs <= startMs && !connection.signal.aborted;
       if (isUnanswered || this.#clock.monotonicMs() - startMs < healthyMs) throw error;
     } finally {

@@ -8,7 +8,8 @@ import { RecentMap } from '../lib/recent-map.ts';
 export interface SimilarEventsOptions {
   clock: Clock;
   /**
-   * Aggregation starts at this many distinct messages in a group, each within `windowMs` of the previous one.
+   * The number of distinct messages in a group at which its events start to be combined into one Event. Each
+   * message must arrive within `windowMs` of the previous one.
    */
   most: number;
   windowMs: number;

@@ -1,7 +1,7 @@
 /**
- * Renews a client or serving certificate before it expires, and replaces its files, which their users reload.
- * The renewal request is authenticated with the current certificate, so an expired certificate cannot be
- * renewed.
+ * Renews a client or serving certificate before it expires, and replaces the certificate files. The processes
+ * that use those files reload them. The renewal request is authenticated with the current certificate, so an
+ * expired certificate cannot be renewed.
  */
 import { readFile } from 'node:fs/promises';
 import { readCertificate, renewalMs, validityOf } from '../../api/meta/certificates/certificate.ts';

@@ -1,6 +1,7 @@
 /**
- * Converts the `KubeConfig` of @kubernetes/client-node. Its type is declared by shape, so that the SDK needs neither that
- * package nor its declarations.
+ * Converts a `KubeConfig` object from @kubernetes/client-node to a Gantry cluster configuration. This file
+ * declares its own minimal `KubeConfig` type, so that the SDK does not depend on that package or its type
+ * declarations.
  */
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { ApiError } from '../../api/meta/api-error.ts';

@@ -18,8 +18,8 @@ export interface ConnectOptions {
   agent: HttpAgent;
   headers: Headers;
   /**
-   * Created once and reused. PEM options would be parsed for each connection and become part of each
-   * request's pool key.
+   * The TLS context, created once and reused. Passing PEM strings instead would make Node.js parse them for
+   * each connection and include them in the connection pool key of each request.
    */
   secureContext: SecureContext;
   rejectUnauthorized: boolean;

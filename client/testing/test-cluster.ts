@@ -13,8 +13,8 @@ export interface TestCluster {
   /** Returns a client for another user: `clientAs({ name: 'system:node:n1', groups: ['system:nodes'] })`. */
   clientAs(user: { name: string; groups: readonly string[] }): HttpClient;
   /**
-   * Simulates the node agent's handling of stopped containers, for the named tasks in `default`, or for all
-   * tasks if none is named.
+   * Does what a node agent would do after a task's containers have stopped. Applies to the named tasks in the
+   * `default` namespace, or to all tasks if no names are given.
    */
   endTasks(...names: string[]): Promise<void>;
   until<T>(condition: () => T | Promise<T>, options?: UntilOptions): Promise<NonNullable<T>>;

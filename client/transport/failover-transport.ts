@@ -90,8 +90,9 @@ export class FailoverTransport implements Transport {
         failures.push(error as ApiError);
       }
     }
-    // Prefer a server's error response, which explains the problem, to the connection errors of other
-    // servers. The exception is a write whose response was lost, because it may have taken effect.
+    // If one server returned an error response, report that response, because it explains more than the
+    // connection errors of other servers. But if a write was sent and its response was lost, report the loss
+    // instead, because the write may have taken effect.
     const mayHaveWritten = !isRead && failures.some((failure) => failure instanceof ResponseLost);
     if (refusal && !mayHaveWritten) return refusal;
     throw failureOf(failures);

@@ -60,7 +60,7 @@ export class RetryAfterTransport implements Transport {
       const waitMs = waitMsOf(answer);
       if (waitMs === undefined || retries === maxRetries) return answer;
       await discard?.(answer);
-      // Jitter, so that the clients that were refused together do not return together.
+      // Add jitter, so that clients that were throttled at the same time do not all retry at the same time.
       await sleep(this.#clock, waitMs * (1 + this.#random.next() / 2), signal);
       if (signal?.aborted) throw new ApiError('Timeout', 'the request was canceled');
     }

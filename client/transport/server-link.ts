@@ -14,8 +14,9 @@ import type { Transport, TransportAnswer, TransportRequest, TransportStream } fr
 
 const quietMs = 1_000;
 /**
- * How long the server may be idle before a liveness probe when only streams are open, which are usually
- * quiet. With the probe timeout added, a hung stream fails over within 5 s.
+ * How long the server may send nothing before the client probes its liveness, when only streams such as
+ * watches are open. Streams are usually quiet. This delay plus the probe timeout lets a hung stream fail over
+ * within 5 s.
  */
 const quietStreamMs = 2_000;
 

@@ -156,8 +156,8 @@ function withoutOld(all: readonly Notification[], receivers: readonly string[]):
     (isResolved(each) || !receivers.includes(each.receiver)) &&
     !awaitsRecoveryMessage(each);
   const surplus = new Set(all.filter(isSettled).slice(0, -maxResolved));
-  // For an active alert, the latest entry per receiver and subject must stay: it records that the receiver
-  // was notified.
+  // While an alert is active, keep its latest notification for each receiver. That entry is the only record
+  // that the receiver was already notified.
   const last = new Map(all.map((each) => [`${each.receiver} ${subjectOf(each)}`, each]));
   const isSuperseded = (each: Notification): boolean =>
     !isResolved(each) && each.state !== 'Pending' && last.get(`${each.receiver} ${subjectOf(each)}`) !== each;

@@ -49,8 +49,9 @@ export interface IssueOptions {
 }
 
 /**
- * A certificate's start time is backdated, and its expiry normally moves earlier by the same amount.
- * Certificates with a lifetime up to this long keep their full lifetime instead.
+ * Certificates are backdated: normally both the start time and the expiry move earlier. For a certificate
+ * whose lifetime is at most this long, only the start time moves, so that backdating does not shorten its
+ * remaining validity.
  */
 const shortMs = 8 * 3_600_000;
 

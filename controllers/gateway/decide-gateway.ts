@@ -89,7 +89,7 @@ interface VirtualHost {
    * among backends (see ../ingress/plans.ts).
    */
   target?: string;
-  /** When the route that set `target` claimed this host. */
+  /** The time at which the route that provides `target` first claimed this host. */
   claimedMs?: number;
 }
 
@@ -195,8 +195,8 @@ class GatewayRoutesBuilder {
   finish(): void {
     for (const [name, { listener, host, candidates, target }] of this.#sites) {
       const { port, protocol, isPassedOn } = listener;
-      // Skip a host that only rejected or empty routes name, so that routes with a less specific hostname
-      // keep serving that host.
+      // Skip a host if all routes that list it are rejected or have no rules. Routes with a less specific
+      // hostname, such as a wildcard, then keep serving the host.
       if (host !== listener.hostname && candidates.length === 0 && target === undefined) continue;
       if (protocol === 'TCP') {
         this.routes.exact.set(`${port}/`, target ?? refused);

@@ -26,7 +26,10 @@ export interface Match {
   when: NonNullable<Plan['when']>;
 }
 
-/** The listener that a request arrived on. A redirect without a port or scheme uses the listener's. */
+/**
+ * The port and TLS mode of the listener that received a request. They are the defaults for a redirect that
+ * specifies no port or scheme.
+ */
 export interface ListenerPort {
   port: number;
   isTls: boolean;
@@ -78,10 +81,10 @@ export function ruleOf(
 }
 
 /**
- * Returns a substitute rule that denies requests, if the rule has an unsupported filter that may control
- * access. Otherwise returns undefined. As the Gateway API requires, the requests then get an error instead of
- * falling through to another rule. An unsupported match is replaced by a broader one, so that its requests
- * are denied too.
+ * If the rule has an unsupported filter that may control access, returns a substitute rule that denies the
+ * matching requests. Otherwise returns undefined. The Gateway API requires such requests to fail instead of
+ * falling through to another rule. If the rule also has an unsupported match, the substitute uses a broader
+ * match, so that no request escapes the denial.
  */
 export function denyingRuleOf(route: Route, rule: AnyRule): Rule | undefined {
   const filters = [rule, ...(rule.backendRefs ?? [])].flatMap((each) => (each.filters ?? []) as Filters);

@@ -25,8 +25,8 @@ export interface Recommendation {
 export interface History {
   recommendations: readonly Recommendation[];
   /**
-   * The recent changes to the replica count. In each entry, `replicas` is the difference: positive for a
-   * scale-up and negative for a scale-down.
+   * The recent changes to the replica count. In each entry, `replicas` is the number of replicas added
+   * (positive) or removed (negative).
    */
   changes: readonly Recommendation[];
 }

@@ -34,8 +34,9 @@ export interface HostClaim {
 export class HostOwners {
   readonly #owners = new Map<string, HostClaim>();
   /**
-   * For each wildcard host, the claims from `spec.rules` in the namespace that owns it. Wildcards in
-   * `spec.tls` are excluded and reserve no hosts, because teams often share a wildcard certificate.
+   * Maps each wildcard host to the claims that Ingresses in its owning namespace make in `spec.rules`. A
+   * wildcard in `spec.tls` is not included and reserves no hosts, because teams often share a wildcard
+   * certificate.
    */
   readonly #wildcardRules = new Map<string, HostClaim[]>();
 

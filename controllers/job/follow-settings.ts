@@ -82,8 +82,8 @@ export async function followSettings(
   if (!follows(job) || isFinished(job) || job.metadata.deletionTimestamp !== undefined) return undefined;
   const pins = parseConfigPins(job.spec.template.metadata);
   const hasGoneBack = isConditionTrue(job.status.conditions, 'Reverted');
-  // The job rolled back to a template from before `update.follow` was enabled. Do not add ConfigMap and
-  // Secret revisions to that template.
+  // The job rolled back to a template from before `update.follow` was enabled. Keep that template as it is,
+  // without pinning it to specific ConfigMap and Secret revisions.
   if (pins.size === 0 && hasGoneBack) return undefined;
   const followed = new Map([...pins, ...parseConfigPins(job.metadata, followedAnnotation)]);
   const [wanted, changed] = [new Map<string, Pin>(), new Map<string, Pin>()];
@@ -152,8 +152,9 @@ async function differs(setting: Setting, revision: string, { client }: Reconcile
     const then = await client.get<Setting>(resource as typeof ConfigMap, setting.metadata, {
       asOf: revision,
     });
-    // If the read returned an older resourceVersion than requested, the requested revision is not in the
-    // history, or a backup of a different store was restored. Treat the content as changed.
+    // The history may return an older resourceVersion than the requested one. This happens if it lacks that
+    // revision, or if a backup of a different store was restored. In that case, assume that the content has
+    // changed.
     const isOther = Number(then.metadata.resourceVersion) < Number(revision);
     return isOther || !isDeepStrictEqual(contentOf(then), contentOf(setting));
   } catch (error) {

@@ -11,8 +11,8 @@ export interface NodeAssignments {
   /** The number of nodes that should run a task. */
   wanted: number;
   /**
-   * The node name for each index that the controller currently manages. Nodes that already have tasks come
-   * first.
+   * Maps each task index that the controller currently manages to the name of its node. Entries for nodes
+   * that already have tasks come first.
    */
   nodes: ReadonlyMap<number, string>;
   /** Indexes whose tasks are left untouched, because their node is not ready or does not accept new tasks. */

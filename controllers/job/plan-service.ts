@@ -115,8 +115,9 @@ function tidy(place: UpdateSlot): DeleteTask[] {
     .filter((fact) => fact !== fresh && fact !== old)
     .map((fact) => remove(fact, 'Duplicate'));
   const latestAttempt = Math.max(...slot.tasks.filter(({ own }) => own).map(({ attempt }) => attempt));
-  // Terminated attempts are deleted once a newer attempt exists. If the index's only live task is up to date,
-  // delete newer terminated attempts too: they are left over from an abandoned move or update.
+  // Delete a terminated task once a newer attempt exists at the same index. If the index has a single live
+  // task and that task is up to date, also delete terminated attempts that are newer than it. Those were left
+  // by an abandoned update or an abandoned move to another node.
   const isSettled = fresh !== undefined && !old;
   for (const fact of slot.tasks) {
     if (fact.own && fact.over && !fact.going && (isSettled || fact.attempt < latestAttempt))

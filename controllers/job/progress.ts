@@ -25,8 +25,8 @@ export interface Counts {
   /** For PerNode jobs, whether every reachable node has an available, up-to-date task. */
   isServed?: boolean | undefined;
   /**
-   * Whether there are unavailable tasks and each of them has failed before. If so, a task that becomes ready
-   * is only recovering, which does not count as rollout progress.
+   * Whether some tasks are unavailable and all of those tasks have failed before. In that case, a task that
+   * becomes ready has only recovered from a failure, which does not count as rollout progress.
    */
   areReturning: boolean;
 }

@@ -30,10 +30,10 @@ export function isUnproven(places: readonly UpdateSlot[]): boolean {
 }
 
 /**
- * Returns `retries`, the tasks about to be created for empty indexes, with some of them marked to use the
- * previous template. The update does not replace those tasks until a task of the new version is available, or
- * no task of the new version is left. Otherwise an update with unschedulable tasks would create and delete
- * old-version tasks in a loop.
+ * Takes `retries`, the tasks about to be created for indexes that have no live task, and marks some of them
+ * to use the previous template. The rolling update leaves the marked tasks alone until a task of the new
+ * version is available or no such task remains. Otherwise, if new tasks were unschedulable, the controller
+ * would create and delete old-version tasks in a loop.
  */
 export function withPreviousVersion(
   job: Job,

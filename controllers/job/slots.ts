@@ -19,8 +19,8 @@ export interface Slot {
 }
 
 /**
- * A slot during a rolling update: at most one live task to keep (`fresh`) and one live task to replace
- * (`old`).
+ * The state of one task index during a rolling update. The index has at most one live task to keep (`fresh`)
+ * and one live task to replace (`old`).
  */
 export interface UpdateSlot {
   slot: Slot;
@@ -86,7 +86,10 @@ export interface Retry {
   atMs: number;
 }
 
-/** Returns the next attempt for a slot and the earliest time at which it may be created. */
+/**
+ * Returns the next task to create for one task index, and the earliest time at which the retry backoff allows
+ * it.
+ */
 export function nextAttempt(slot: Slot, policy: RetryPolicy, nowMs: number): Retry {
   const attempt = 1 + Math.max(-1, ...slot.tasks.map((fact) => fact.attempt));
   const latest = latestOwn(slot);
@@ -104,7 +107,9 @@ export function nextAttempt(slot: Slot, policy: RetryPolicy, nowMs: number): Ret
   return { action, atMs: latest.lifeMs.to + retryDelayMs(pausedFailures) };
 }
 
-/** Returns the number of failed attempts at a slot, including attempts whose tasks have been deleted. */
+/**
+ * Returns the number of failed attempts at one task index, including attempts whose tasks have been deleted.
+ */
 export function failuresOf(
   slot: Slot,
   { forgetAfterMs, perTemplate, countsDisruptions }: RetryPolicy,

@@ -67,7 +67,7 @@ export interface TaskFacts {
   mayServe: boolean;
   /** The number of earlier attempts at this index that failed. */
   failuresBefore: number;
-  /** Whether an earlier attempt failed or one of this task's containers was restarted. */
+  /** Whether an earlier attempt at the same index failed, or one of this task's containers was restarted. */
   hasFailed: boolean;
   /**
    * Whether the task was deliberately created from the previous template (see proportional-scaling.ts) and

@@ -202,8 +202,8 @@ function wantsRange(node: Node): boolean {
 }
 
 /**
- * Returns the node's internal IP address as a single-address range. No node's task subnet may contain this
- * address, because a node with such a subnet could no longer reach the hosts on that network.
+ * Returns the node's internal IP address as a single-address range. No task subnet may contain this address.
+ * Otherwise the node that got the subnet could no longer reach the hosts on that network.
  */
 function machineRange(node: Node, family: Family): AddressRange[] {
   const range = rangeOfAddress(internalAddress(node, family) ?? '');

@@ -149,7 +149,8 @@ function countZones(facts: readonly NodeFacts[]): Map<string, ZoneCount> {
 }
 
 /**
- * Handles the first recovery after all nodes were unreachable: every other node gets a full new grace period.
+ * Called when the first node recovers after all nodes were unreachable. Restarts the grace period of every
+ * node that has not renewed its lease yet.
  */
 function afterAllDown(
   view: ClusterView,

@@ -76,8 +76,8 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
         keptForData.get(machine.id) ??
         unreachableMessage({ machine, node }, terms) ??
         statusMessageOf(machine, prefix, view),
-      // A node that joined without a machine id may belong to this machine. Only later entries can be such a
-      // node, because the list is ordered by when machines were requested or joined.
+      // Check whether a node that joined without a machine id could be running on this machine. The list is
+      // ordered by request or join time, so only the entries after this machine need checking.
       mayBeAnother:
         machine.node === undefined &&
         matches.slice(at + 1).some((other) => lacksMachineId(other.machine, prefix)),
@@ -170,8 +170,8 @@ function withoutSurplus(matches: Match[], wanted: number, terms: MachineTimeouts
 }
 
 /**
- * Counts the joined nodes that will stay in the pool. As in the scheduler, a lost node counts only while it
- * is retained for its volumes.
+ * Counts the joined nodes that will stay in the pool. A node that has been unreachable for longer than
+ * `lostAfter` counts only if it holds volume data. The scheduler uses the same rule.
  */
 function stayingCount(matches: readonly Match[], view: PoolView): number {
   const stays = ({ machine, node }: Match): boolean =>

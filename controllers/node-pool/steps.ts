@@ -41,8 +41,8 @@ function stepsFor({ machine, node }: Match, view: PoolView): Step[] {
       return node ? drainSteps(node, view) : [];
     case 'Returning': {
       if (node && view.answerOf(machine)?.ok) return [{ do: 'delete', node }];
-      // If the node recovers during deprovisioning, cordon it so that no task starts there until it is clear
-      // whether the node stays.
+      // If the node becomes Ready again while its machine is being deprovisioned, cordon the node. No task
+      // should start there while the machine may still be removed.
       const keptFree = node && isReadyNode(node) ? cordon(node) : [];
       return isDue(machine, view) ? [{ do: 'release', machine }] : keptFree;
     }

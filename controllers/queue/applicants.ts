@@ -67,7 +67,8 @@ export function standaloneApplicant(task: Task): Applicant {
   // yet.
   const hasOtherGates = isWaiting && (spec.schedulingGates ?? []).length > 1;
   const wanted = metadata.deletionTimestamp === undefined && !hasOtherGates ? 1 : 0;
-  // A Reservation's placeholder task (unit) must not preempt any job before the Reservation's start time.
+  // A placeholder task, which holds capacity for a Reservation, must not preempt any job before the
+  // Reservation's start time.
   const isPatient = isWaiting && metadata.annotations?.[nonPreemptingAnnotation] !== undefined;
   return {
     queue: metadata.labels?.[queueLabel] ?? '',
@@ -104,8 +105,9 @@ function sizeOf(job: Job): ResourceAmounts {
 }
 
 /**
- * Returns how many tasks stay admitted after a job's requests change. The queue admitted `tasks` tasks that
- * each requested `given`; the result is how many tasks that request `requests` fit in the same capacity.
+ * Recomputes a job's number of admitted tasks after its resource requests change. The admitted capacity is
+ * `tasks` times the old requests (`given`). Returns how many tasks with the new `requests` fit in that
+ * capacity.
  */
 function keptTasks(tasks: number, given: ResourceAmounts, requests: ResourceAmounts): number {
   return Object.entries(requests).reduce((least, [name, amount]) => {

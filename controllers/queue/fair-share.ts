@@ -27,8 +27,9 @@ export interface Applicant {
   wanted: number;
   minMember: number;
   /**
-   * The number of admitted tasks. Of the related fields, `reserved` counts further tasks to admit once
-   * preempted tasks have terminated, and `held` counts tasks that are admitted or still terminating.
+   * The number of tasks that the queue has admitted. The next field, `reserved`, is the number of further
+   * tasks to admit once preempted tasks have terminated. `held` is the number of tasks that are admitted or
+   * still terminating.
    */
   tasks: number;
   reserved: number;
@@ -64,8 +65,8 @@ export interface Applications {
 }
 
 /**
- * Spare capacity is granted in portions of 1% of a job's desired tasks, so that allocating many tasks takes
- * few steps.
+ * Spare capacity is granted to a job in steps of 1% of its desired task count, instead of one task at a time.
+ * This keeps the number of steps small for large jobs.
  */
 const portionsPerJob = 100;
 
@@ -166,7 +167,10 @@ class ShareAllocator {
     }
   }
 
-  /** Returns `count`, or 0 if that many tasks would leave a gang below its minMember. */
+  /**
+   * Returns `count`, or 0 if `count` is below the job's minMember, the fewest tasks that a gang-scheduled job
+   * can run with.
+   */
   #wholePortion(job: Applicant, count: number): number {
     return this.#countOf(job) + count < job.minMember ? 0 : count;
   }
@@ -187,8 +191,9 @@ class ShareAllocator {
   }
 
   /**
-   * Reclaims one task, or a whole gang, from the last job of the queue that has borrowed the most. Returns
-   * false if no queue has borrowed the missing resources.
+   * Preempts one task, or a whole gang, from the queue that is furthest above its guaranteed capacity. The
+   * victim is the last job in that queue's order. Returns false if no queue is above its guarantee for the
+   * resources in `short`.
    */
   #reclaim(borrowers: readonly Borrower[], short: readonly string[]): boolean {
     const inTurn = borrowers.toSorted(
@@ -293,8 +298,8 @@ class ShareAllocator {
       const queue = terms.get(job.queue)!;
       const [before, counted] = [tasks.get(job.uid)!, held.get(job.uid)!];
       const most = counted - before + ledger.room(queue, job.requests);
-      // Cap the grant at the job's final task count, because a later step may have reclaimed some of the
-      // granted tasks for another job.
+      // Admit no more than the job's final task count. A later step of the algorithm may have given part of
+      // this job's granted capacity to another job.
       const now = Math.min(this.#countOf(job), before + Math.min(count, most));
       if (now <= before || now < job.minMember) continue;
       tasks.set(job.uid, now);

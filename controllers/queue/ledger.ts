@@ -54,7 +54,7 @@ export class Ledger {
     return fitting(requests, queue.limit, this.usedBy(queue));
   }
 
-  /** Returns how many more tasks with these requests fit within the queue's guarantee. */
+  /** Returns how many more tasks with these requests fit within the queue's guaranteed capacity. */
   roomInGuarantee(queue: QueueTerms, requests: ResourceAmounts): number {
     const own: ResourceAmounts = {};
     for (const name of Object.keys(this.#shared)) own[name] = queue.guaranteed[name] ?? 0;
@@ -66,7 +66,7 @@ export class Ledger {
     return Object.keys(requests).filter((name) => this.room(queue, { [name]: requests[name] ?? 0 }) < count);
   }
 
-  /** Returns whether the queue uses more of a resource than its guarantee. */
+  /** Returns whether the queue uses more of a resource than the amount guaranteed to it. */
   hasBorrowed(queue: QueueTerms, resource: string): boolean {
     return (this.usedBy(queue)[resource] ?? 0) > (queue.guaranteed[resource] ?? 0);
   }

@@ -155,8 +155,8 @@ function needsWrite(decision: QueueDecision): boolean {
 }
 
 /**
- * Returns whether a job's admission needs to be written. A job that needs tasks also gets an admission of
- * zero, which shows that its queue exists.
+ * Returns whether the job's `status.admission` needs to be written. For a job that needs tasks, it is written
+ * even if no task is admitted, because its presence shows that the job's queue exists.
  */
 function isChange({ job, admission }: Admission): boolean {
   const { admission: before } = job.status;

@@ -99,8 +99,8 @@ export function coverageIn({ limit }: QueueTerms, { applicants, tasks, launched 
   const used = usage(({ held }) => held);
   if (exceeds(used)) return { covers, isOverdrawn: false };
 
-  // A Reservation holds resources but no pod count, so tasks that run inside it still count against the
-  // queue's `pods` limit.
+  // A Reservation holds resources, but does not reserve a number of pods. Tasks that use the Reservation
+  // therefore still count against the queue's `pods` limit.
   let podsLeft = (limit['pods'] ?? Number.POSITIVE_INFINITY) - (used['pods'] ?? 0);
   for (const user of users) {
     const more = fill(roomsOf(user), user.requests, Math.min(user.wanted - user.held, podsLeft));

@@ -32,7 +32,7 @@ import { hasSize, isNonPreempting, matchesSpec, unitDraft } from './units.ts';
 
 export interface ReservationView {
   reservation: Reservation;
-  /** The Reservation's units (placeholder tasks). */
+  /** The placeholder tasks that hold capacity for the Reservation. */
   units: readonly Task[];
   /** The number of tasks that run in the capacity that the Reservation holds. */
   tasks: number;

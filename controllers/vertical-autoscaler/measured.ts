@@ -19,7 +19,10 @@ export interface Use {
 
 export interface Measured {
   times: Use[];
-  /** The value that counts as the current usage. */
+  /**
+   * The usage figure that represents the whole job right now. For memory, it is the highest peak of any task.
+   * For CPU, it is the 95th percentile of the tasks' median usage.
+   */
   peak: number;
 }
 

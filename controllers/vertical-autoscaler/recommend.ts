@@ -216,7 +216,8 @@ function stillHolds(known: ContainerRecommendation, fresh: Amounts): boolean {
     if (was === undefined || now === undefined) return was === now;
     if (isAbove(lower[name], fresh.most[name]) || isAbove(upper[name], fresh.most[name])) return false;
     if (isAbove(fresh.least[name], lower[name])) return false;
-    // A recommendation that is capped by a bound must match that bound exactly, with no hysteresis.
+    // If a minimum or maximum caps the recommendation, keep the previous recommendation only if it equals the
+    // new one exactly. The usual tolerance for small differences does not apply.
     const isCapped = fresh.uncappedTarget[name] !== undefined;
     if (isCapped || capped[name] !== undefined) return isCapped && was === now;
     const isNarrower = (fresh.upperBound[name] ?? 0) < (upper[name] ?? 0) * hysteresis.upper;

@@ -16,7 +16,10 @@ import {
 export type ClaimAction =
   | { do: 'release' }
   | { do: 'setStatus'; status: PersistentVolumeClaim['status'] }
-  /** Bind the claim to this available volume, which either the claim names or which names the claim. */
+  /**
+   * Bind the claim to this available volume. Either the claim refers to the volume by name, or the volume
+   * refers to the claim.
+   */
   | { do: 'bind'; volume: PersistentVolume }
   | { do: 'tell'; reason: string; message: string; type: 'Normal' | 'Warning' };
 

@@ -31,7 +31,8 @@ export interface Delivery {
  * sent or not.
  */
 export function decideDelivery(all: readonly ObjectNotification[], nowMs: number): Delivery {
-  // A future timestamp was written by a wrong clock. Ignore it, so that it cannot delay notifications.
+  // A timestamp in the future must have come from an incorrect clock. Ignore such a timestamp, so that it
+  // cannot delay notifications.
   const past = (time = ''): number => {
     const ms = Date.parse(time) || 0;
     return ms > nowMs ? 0 : ms;

@@ -21,7 +21,9 @@ import type { ProxyPaths } from './layout.ts';
 /** The state of the running HAProxy process. */
 export interface RunningState extends Routes {
   /**
-   * Maps each backend added since the last reload to the preconfigured spare HAProxy backend that serves it.
+   * Maps each backend that was added since the last reload to the spare backend whose name it uses. Spare
+   * backends are empty backends in the HAProxy configuration, needed because HAProxy cannot create backends
+   * at runtime.
    */
   aliases: ReadonlyMap<string, string>;
   spares: readonly string[];
@@ -112,7 +114,8 @@ function backendCommands(
   for (const [name, servers] of routes.backends) {
     if (!running.backends.has(name)) {
       const spare = spares.shift();
-      // Spare backends support only HTTP with the default retry policy.
+      // Spare backends (empty, preconfigured HAProxy backends for new Services) support only HTTP with the
+      // default retry policy.
       if (spare === undefined || name.endsWith(tcpBackendSuffix) || routes.retries?.has(name))
         return undefined;
       aliases.set(name, spare);

@@ -60,8 +60,9 @@ const tidyMs = 5_000;
  */
 const demandMs = 3_000;
 /**
- * A new Service borrows a spare HAProxy backend, and appears under the spare's name in logs and metrics.
- * After this long, HAProxy is reloaded to give the Service its own name.
+ * HAProxy cannot create backends at runtime, so a new Service uses an empty, preconfigured backend and
+ * appears under that backend's name in logs and metrics. After this delay, HAProxy is reloaded so that the
+ * Service gets a backend with its own name.
  */
 const maxSpareBackendMs = 30_000;
 

@@ -11,7 +11,10 @@ import { Loop } from '../../../lib/loop.ts';
 
 const missingPauseMs = 1_000;
 const usualPauseMs = 10_000;
-/** With many Secrets, this limits polling to about twenty reads per second. */
+/**
+ * The time that each Secret adds to the polling interval. It limits polling to about twenty reads per second
+ * when there are many Secrets.
+ */
 const pauseForEachMs = 50;
 
 export class SecretPoller {

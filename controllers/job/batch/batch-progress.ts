@@ -29,8 +29,8 @@ export interface BatchProgress {
 export function batchProgress(job: Job, facts: readonly TaskFacts[]): BatchProgress {
   const { spec, status } = job;
   const { backoffLimitPerIndex = Number.POSITIVE_INFINITY } = spec;
-  // Count every index of a work queue job, even beyond its current parallelism, because the parallelism may
-  // have been higher earlier.
+  // In a work queue job (one with no fixed completion count), also count indexes above the current
+  // parallelism, because the parallelism may have been higher earlier.
   const below = isWorkQueue(spec) ? Number.POSITIVE_INFINITY : desiredTaskCount(job);
   const completed = parseRanges(status.completedIndexes ?? '', below);
   const givenUp = parseRanges(status.failedIndexes ?? '', below);

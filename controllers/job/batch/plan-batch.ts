@@ -92,7 +92,8 @@ function runningSlots(slots: ReadonlyMap<number, Slot>, isOpen: IndexTest): Slot
 }
 
 function startable(job: Job, slots: ReadonlyMap<number, Slot>, progress: BatchProgress): Slot[] {
-  // In a work queue job, the first success means that the queue is empty, so no more tasks start.
+  // In a work queue job (one with no fixed completion count), the first successful task signals that no work
+  // is left. Start no more tasks after that.
   if (isWorkQueue(job.spec) && progress.completed.size > 0) return [];
   const isOpen = isOpenIn(job, progress);
   const startable: Slot[] = [];

@@ -22,8 +22,8 @@ export interface ProviderOptions {
 }
 
 /**
- * Limits concurrent provider calls across all pools, since each may start a process. In addition, every pool
- * has one provision slot and one release slot of its own.
+ * The limit on concurrent provider calls that all pools share. Calls are limited because each may start a
+ * process. Beyond this limit, every pool may always run one provision call and one release call.
  */
 const sharedCallsAtOnce = 16;
 
@@ -31,8 +31,8 @@ export class ProviderCalls {
   readonly #options: ProviderOptions;
   readonly #shared = new InFlightLimit(sharedCallsAtOnce);
   /**
-   * The concurrency slots reserved for each pool, keyed by pool name: one for provision calls and one for
-   * release calls.
+   * The concurrency limiters of each pool, keyed by pool name. They let each pool run one provision call and
+   * one release call even when the limit shared by all pools is reached.
    */
   readonly #own = new Map<string, Record<Verb, InFlightLimit>>();
   /** The latest call for each pool and machine. `answer` is unset while the call is in flight. */
@@ -77,8 +77,8 @@ export class ProviderCalls {
       call.answer = await this.#call(pool.spec[verb], { pool, verb, machine, client });
       this.#onEnd(name);
     };
-    // Queue the call for both the pool's own slot and a shared slot, and run it in the first that frees up,
-    // so that a hung provider cannot block other pools.
+    // Queue the call in both the pool's own concurrency limiter and the limiter shared by all pools. The call
+    // runs once, in whichever has capacity first. A hung provider therefore cannot block other pools.
     void this.#ownOf(name)[verb].run(callOnce);
     void this.#shared.run(callOnce);
   }
