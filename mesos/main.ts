@@ -31,7 +31,10 @@ const flags = new Command(component)
   .option('--tls-cert <file>', 'TLS certificate file; required unless --listen is a loopback address')
   .option('--tls-key <file>', 'private key file for --tls-cert')
   .option('--credentials <file>', 'Mesos credentials file with the principals and secrets of schedulers')
-  .option('--trust-loopback', 'without credentials, also serve tasks and other users on this machine')
+  .option(
+    '--trust-loopback',
+    'when --credentials is not set, also accept requests from tasks and from other users on this machine',
+  )
   .option('--acls <file>', 'Mesos ACL file that specifies which principals may use which roles')
   .option(
     '--operators <principals>',

@@ -64,7 +64,8 @@ const help: Record<keyof DebugSource['metrics'], string> = {
   plans: 'Number of bind and eviction plans submitted to the API server.',
   bound: 'Number of tasks bound to a node.',
   conflicts: 'Number of binds rejected because of a conflicting concurrent change.',
-  thrownAway: 'Number of scheduling decisions that were discarded, including conflicts.',
+  thrownAway:
+    'Number of scheduling decisions that were discarded for any reason, including a conflict with a concurrent change.',
   evicted: 'Number of tasks evicted to free capacity for other tasks.',
 };
 

@@ -183,7 +183,7 @@ function evictionsOf({ queued, preemption }: Displacement): Eviction[] {
       ...(byMoves && victim.priority >= victimLimit(queued.task.priority)
         ? {
             reason: 'Moved',
-            message: `moved to free capacity for ${queued.task.key} on node ${node}; the task fits on another node`,
+            message: `evicted to free capacity for task ${queued.task.key} on node ${node}; the evicted task fits on another node`,
           }
         : { reason: 'Preempted', message: preemptionMessage(victim, { by: queued.task.key, node }) }),
       ...(overridesBudgets ? { overridesBudget: true } : {}),

@@ -112,13 +112,13 @@ export class Metrics {
     );
     this.#rejected = new Counter({
       name: 'apiserver_rejected_requests_total',
-      help: 'Number of requests rejected because the in-flight limit of the request class or of the tenant was reached.',
+      help: 'Number of requests rejected because too many requests of the same class (such as reads or writes) or from the same tenant were in flight.',
       labelNames: ['lane', 'reason'],
       registers,
     });
     this.#binds = new Counter({
       name: 'apiserver_plan_binds_total',
-      help: 'Number of task bindings in scheduler plans, by outcome: bound (including nominated) or the rejection reason.',
+      help: 'Number of task-to-node bindings that schedulers submitted. The outcome label is "bound" if the task was bound or nominated to the node, and otherwise the reason for the rejection.',
       labelNames: ['mode', 'outcome'],
       registers,
     });

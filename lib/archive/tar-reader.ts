@@ -81,15 +81,18 @@ function isPastEnd(parser: Extract): boolean {
 }
 
 function checkHeader({ name, linkname, type, size }: Header, offset: number, parser: Extract): void {
-  if (Buffer.byteLength(name + (linkname ?? '')) > maxNameBytes) throw broken('a name is too long');
-  if (!Number.isSafeInteger(size)) throw broken('a size is not a valid number');
+  if (Buffer.byteLength(name + (linkname ?? '')) > maxNameBytes)
+    throw broken('the name or link target of an entry is too long');
+  if (!Number.isSafeInteger(size)) throw broken('the size of an entry is not a valid number');
   // Reject a misaligned header, which occurs when tar-stream skips too many bytes after an empty extended
   // header.
   if (offset % blockBytes !== 0) throw broken('a header does not start at a block boundary');
   // Reject a non-zero size on an entry type that has no body. tar-stream would skip that many bytes, whereas
   // other tar readers parse them as the next header.
   if (size > 0 && typesWithoutBody.includes(type))
-    throw broken(`${JSON.stringify(name)} is of type ${type}, but has a size`);
+    throw broken(
+      `entry ${JSON.stringify(name)} has a non-zero size, but entries of type ${type} cannot have content`,
+    );
   // Reject global PAX headers that set a path or size, because tar-stream applies them and other tar readers
   // ignore them. Only a private field of tar-stream exposes them.
   const global = (parser as { _paxGlobal?: object | null })._paxGlobal ?? {};

@@ -127,7 +127,10 @@ export class Launcher {
     for (const key of this.#givenUp) {
       const late = cell.tasks.cache.get(key);
       if (late && isUnbound(late))
-        await this.#drop(late, 'the task was created after its launch had already been reported as dropped');
+        await this.#drop(
+          late,
+          'the task was created too late: its launch had already been reported to the framework as dropped',
+        );
     }
   }
 
@@ -241,7 +244,7 @@ export class Launcher {
       if (hasReason(error, 'NotFound')) this.#open.delete(keyOf(task));
       logger.warn(
         { err: error, task: keyOf(task) },
-        'failed to mark an unbindable task as dropped; will retry',
+        'failed to mark a task as dropped after it could not be bound to its node; will retry',
       );
     }
   }

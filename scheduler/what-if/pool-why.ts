@@ -70,7 +70,8 @@ function wouldHelp(cell: WhatIfCluster, task: Task, pool: NodePool): boolean {
 /** Returns the reason why the task cannot run on a new, empty machine of the pool. */
 function lackOf(task: Task, pool: NodePool): string {
   const decision = new WhatIfCluster([sampleOf(pool)], []).decide(task);
-  if (decision.node !== undefined) return 'ruled out by affinity or spread constraints with other tasks';
+  if (decision.node !== undefined)
+    return "the task's affinity or spread constraints relative to other tasks exclude a new machine";
   return decision.explanation.rejected.map(({ reason }) => reason).join(', ');
 }
 

@@ -33,7 +33,7 @@ export async function raiseLimitsOfLargeNamespaces(backend: Backend): Promise<vo
       .catch(undefinedIfNotFound);
     logger.warn(
       { namespace, limit },
-      'raised the storage limit of a namespace that already used more than half of the default limit',
+      "raised this namespace's storage limit, because its objects already used more than half of the default limit",
     );
   }
   await store.transact({

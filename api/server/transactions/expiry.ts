@@ -65,7 +65,7 @@ export class Expiry {
           this.#buckets.clear();
           throw new ApiError(
             'ServiceUnavailable',
-            'the storage lease that expires this object after its TTL no longer exists; please try again',
+            'cannot write the object: the storage lease that implements its TTL no longer exists; please try again',
             {},
             error,
           );

@@ -134,7 +134,7 @@ function unitOfSize(unit: Task, { allocation, node }: AllocatedSpace, key: strin
   throw conflict(
     names.Task,
     unit.metadata.name,
-    `its node would need ${missing} more ${short} to fit the new size`,
+    `its node would need ${missing} more ${short} to fit the resized task`,
   );
 }
 

@@ -227,7 +227,7 @@ export class WatchCache {
     } catch (error) {
       this.#logger.debug(
         { err: error },
-        'failed to write the key that advances the watch caches to the current store revision',
+        'failed to write the progress key, which is used to bring watch caches up to the current store revision',
       );
     } finally {
       this.#nudging = false;

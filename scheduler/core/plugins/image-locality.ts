@@ -21,7 +21,7 @@ export const imageLocality = {
   },
 
   explainScore: (images, { imageBytes }, slot) =>
-    `${formatMebibytes(bytesThere(images, imageBytes[slot]))} of the task's images already on this node`,
+    `this node already has ${formatMebibytes(bytesThere(images, imageBytes[slot]))} of the task's container images`,
 
   scoreSlot: (images, { imageBytes }, slot) => scoreOf(images, imageBytes[slot]),
 } satisfies Plugin<never, readonly string[]>;
