@@ -86,7 +86,10 @@ export class MvccStore implements Store {
     for (const lease of recovered.leases) this.#leases.add(lease);
     // Finish a compaction that a crash may have interrupted.
     this.#compacting = this.#forget(this.#compactRevision).catch((error) => {
-      this.#logger.warn({ err: error }, 'the last compaction could not be finished');
+      this.#logger.warn(
+        { err: error },
+        'failed to finish the interrupted compaction of the store at startup',
+      );
     });
     for (const { kv } of this.#index.range('', { revision: this.#revision }).versions) {
       if (kv?.leaseId) this.#leases.attach(kv.key, kv.leaseId);
@@ -250,7 +253,7 @@ export class MvccStore implements Store {
       await this.revokeLease(id);
     } catch (error) {
       if (this.#closed) return;
-      this.#logger.warn({ leaseId: id, err: error }, 'an expired lease could not be revoked, trying again');
+      this.#logger.warn({ leaseId: id, err: error }, 'failed to revoke an expired lease; retrying');
       this.#leases.rearm(id);
     }
   }

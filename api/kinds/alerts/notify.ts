@@ -69,7 +69,7 @@ const ruleShape = closedObject({
   ),
   lateAfterSeconds: optional(
     count(
-      'The number of seconds after its scheduled time that a job may take to finish before a Late alert is raised. If unset, a job of a CronJob is late when the next run is due, and other jobs have no limit.',
+      'The number of seconds, counted from the scheduled time of a job, within which the job must finish. After that, a Late alert is raised. If unset, a job created by a CronJob is late when the next run is due, and other jobs are never late.',
       { minimum: 1 },
     ),
   ),
@@ -95,7 +95,7 @@ const notificationShape = closedObject({
   on: oneOf(alertTypes, 'The type of the alert.'),
   to: text('A human-readable description of the receiver.'),
   receiver: text(
-    'A key that identifies the receiver. It is the same for all objects in the namespace that notify this receiver.',
+    'A key that identifies the receiver (the webhook, email recipients or Alertmanager). All objects in a namespace that notify the same receiver have the same key.',
   ),
   reason: text('A machine-readable CamelCase reason for the alert.'),
   message: text('A human-readable description of the alert.'),

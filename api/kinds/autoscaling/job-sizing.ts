@@ -36,7 +36,10 @@ export const resourcesShape = closedObject(
         closedObject({
           name: text('The name of the container.'),
           mode: optional(
-            oneOf(['Off', 'Auto'], 'Set to Off to keep the requests of the template for this container.'),
+            oneOf(
+              ['Off', 'Auto'],
+              "If set to Off, the container keeps the resource requests that the job's template specifies.",
+            ),
           ),
           ...bounds,
         }),
@@ -58,7 +61,7 @@ const containerRecommendation = closedObject({
     'The lowest reasonable requests. A container that requests less is under-provisioned.',
   ),
   upperBound: quantities(
-    'The highest reasonable requests. Anything above them is likely to be wasted. The bound approaches the target as more usage is observed.',
+    'The highest reasonable requests. Anything above them is likely to be wasted. This upper bound moves closer to the recommended requests as more usage is observed.',
   ),
   uncappedTarget: optional(
     quantities(
@@ -82,7 +85,7 @@ export const recommendationShape = closedObject(
     scaledBy: optional(
       list(
         Type.String(),
-        'The resources whose utilization drives horizontal autoscaling of the job. Their requests keep the values of the template.',
+        'The resources, such as cpu, whose utilization drives horizontal autoscaling of the job. The vertical autoscaler does not change the requests for these resources.',
       ),
     ),
     runs: optional(count('For a Batch job, the number of measured tasks that ran to completion.')),
@@ -90,7 +93,7 @@ export const recommendationShape = closedObject(
   },
   {
     description:
-      'The resource requests that the vertical autoscaler (the right-size controller) recommends for the tasks. A Kubernetes workload such as a Deployment has no spec.resources, so it takes its autoscaling policy from the gantry.dev/resources annotation, and this field also holds that policy.',
+      'The resource requests that the vertical autoscaler recommends for the tasks. For a Kubernetes workload such as a Deployment, this field also holds the autoscaling policy, copied from the gantry.dev/resources annotation.',
   },
 );
 

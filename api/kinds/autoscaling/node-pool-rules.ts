@@ -87,7 +87,8 @@ function webhookCauses({ url, caBundle }: NonNullable<ProviderCall['webhook']>, 
 }
 
 function urlError(text: string): string | undefined {
-  if (!URL.canParse(text)) return 'must be a valid URL, such as https://machines.example.com/pools';
+  if (!URL.canParse(text))
+    return 'is not a valid URL; expected a URL such as https://machines.example.com/pools';
   const { protocol, host, username, password, hash } = new URL(text);
   if (protocol !== 'https:' && !(protocol === 'http:' && isLoopback(host)))
     return 'must begin with https:// (http:// is allowed only for loopback addresses)';

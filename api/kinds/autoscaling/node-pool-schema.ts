@@ -49,7 +49,7 @@ const webhookShape = closedObject({
   ),
   secret: optional(
     text(
-      'The name of a Secret of type gantry.dev/machine-provider in kube-system. Its key `token` authenticates the request, and its key `host` names the host that may receive the token.',
+      'The name of a Secret of type gantry.dev/machine-provider in kube-system. The `token` key holds the token that authenticates the request. The `host` key names the host that the token may be sent to.',
     ),
   ),
   caBundle: optional(
@@ -110,7 +110,7 @@ const nodePoolSpecShape = closedObject(
     ),
     balancedBy: optional(
       text(
-        'A node label, such as the zone label, to keep the pool balanced by. Scale-down first removes idle machines that have the most common value of the label. If unset, the oldest idle machines are removed first.',
+        'A node label, such as the zone label, across whose values the machines should stay evenly spread. Scale-down first removes idle machines that have the most common value of the label. If unset, the oldest idle machines are removed first.',
       ),
     ),
     arrivesWithin: withDefault(
@@ -126,7 +126,7 @@ const nodePoolSpecShape = closedObject(
   },
   {
     description:
-      'The size limits of the pool, the shape of its machines, and how to provision and deprovision them.',
+      'The minimum and maximum size of the pool, the resources of each machine, and how to provision and deprovision machines.',
   },
 );
 

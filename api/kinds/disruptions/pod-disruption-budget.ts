@@ -40,7 +40,7 @@ const podDisruptionBudgetShape = objectShape(
         unhealthyPodEvictionPolicy: optional(
           oneOf(
             ['IfHealthyBudget', 'AlwaysAllow'],
-            'When running tasks that are not ready may be evicted: only while the budget is satisfied (IfHealthyBudget), or always (AlwaysAllow).',
+            'Specifies when a task that is running but not ready may be evicted: only while the budget is satisfied (IfHealthyBudget), or always (AlwaysAllow).',
           ),
         ),
       }),

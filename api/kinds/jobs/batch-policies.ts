@@ -58,7 +58,9 @@ const successRuleShape = closedObject({
     text('The indexes that count towards this rule, as ranges such as 0-3,7. Defaults to all indexes.'),
   ),
   succeededCount: optional(
-    count('The number of those indexes that must succeed. Defaults to all of them.', { minimum: 1 }),
+    count('The number of indexes listed in succeededIndexes that must succeed. Defaults to all of them.', {
+      minimum: 1,
+    }),
   ),
 });
 

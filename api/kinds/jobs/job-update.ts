@@ -31,7 +31,7 @@ const keepShape = closedObject(
   },
   {
     description:
-      'Excludes the lowest indexes from updates by giving them a separate template, like the partition of a StatefulSet.',
+      'Keeps the tasks with the lowest indexes on a separate template, so that updates do not affect them. Similar to the partition of a StatefulSet.',
   },
 );
 

@@ -65,7 +65,8 @@ const disruptionShape = closedObject(
     ),
   },
   {
-    description: 'Limits voluntary disruption of the job. Preemption violates it only as a last resort.',
+    description:
+      "Limits how many of the job's tasks may be evicted at once. Preemption exceeds this limit only as a last resort.",
   },
 );
 
@@ -155,7 +156,7 @@ const admissionShape = closedObject(
     ),
     reserved: optional(
       count(
-        'The number of additional tasks of this job that are waiting for quota to be freed. They are admitted as soon as the tasks that still hold that quota have terminated.',
+        "The number of this job's tasks that are waiting for quota that other tasks are releasing. The waiting tasks are admitted as soon as those other tasks have terminated.",
       ),
     ),
     requests: quantities('The resources that each admitted task may request.'),

@@ -21,7 +21,7 @@ const retention = (when: string) =>
 
 export const claimRetentionFields = {
   whenDeleted: retention('the workload is deleted'),
-  whenScaled: retention('the workload is scaled down. Applies only to claims that no task mounts any more'),
+  whenScaled: retention('the workload is scaled down. A claim is not deleted while a task still mounts it'),
 };
 
 export const identityShape = closedObject(

@@ -77,7 +77,7 @@ const nodeStatusShape = closedObject(
     allocatable: optional(quantities('The resources of the node that are available to tasks.')),
     reclaimable: optional(
       quantities(
-        'The CPU and memory that production tasks reserve but are not expected to use, available for overcommit.',
+        'The CPU and memory that tasks in the production priority band request but are not expected to use. Lower-priority tasks can run on these resources (overcommit).',
       ),
     ),
     phase: optional(Type.String()),
@@ -106,7 +106,7 @@ const nodeStatusShape = closedObject(
           name: text('The name of the device, unique on the node.', { minLength: 1, maxLength: 63 }),
           model: optional(text('The device model. Add it as a node label so that tasks can select it.')),
         }),
-        'The GPUs of the node. Each provides 1000 units of gantry.dev/gpu-milli.',
+        'The GPUs of the node. Each GPU provides 1000 of the resource gantry.dev/gpu-milli, which measures thousandths of a GPU.',
         { mapKeys: ['name'], maxItems: 64 },
       ),
     ),

@@ -17,7 +17,7 @@ export function whyBoundLater(task: Pick<Task, 'metadata' | 'spec'>): string | u
   const { containers, initContainers = [], schedulingGates = [] } = task.spec;
   if (schedulingGates.length > 0) return 'the task has scheduling gates';
   if (reservationFor(task) !== undefined)
-    return 'the task uses a Reservation, and the placeholder task whose capacity it takes is chosen during binding';
+    return 'the task uses a Reservation, so the scheduler must choose which part of the reserved capacity to use when it binds the task';
   if (claimKeysOf(task).length > 0)
     return 'the task uses PersistentVolumeClaims, which are resolved during binding';
   if ((taskRequests(task.spec)[gpuMilli] ?? 0) > 0)

@@ -38,7 +38,7 @@ const reservationSpecShape = closedObject(
   {
     count: withDefault(
       count(
-        'The number of units to reserve. Each unit is a placeholder task that holds spec.resources on one node.',
+        'The number of placeholder tasks to create. Each placeholder task reserves the amount in spec.resources on one node.',
         {
           minimum: 1,
           maximum: maxUnits,
@@ -47,7 +47,7 @@ const reservationSpecShape = closedObject(
       1,
     ),
     resources: quantities(
-      'The resources that each unit (placeholder task) of the Reservation holds, such as {cpu: 4, memory: 16Gi}. A unit must fit on one node.',
+      'The resources that each placeholder task of the Reservation holds, such as {cpu: 4, memory: 16Gi}. This amount must fit on one node.',
     ),
     from: optional(
       text(
@@ -86,7 +86,9 @@ const reservationStatusShape = closedObject(
     from: optional(time('The start of the current or next time window.')),
     until: optional(time('The end of the current or next time window.')),
     earliest: optional(
-      time('If the reservation does not fit yet, the earliest time at which it is expected to fit.'),
+      time(
+        'If the cluster does not have enough free capacity for the reservation yet, the earliest time at which it is expected to.',
+      ),
     ),
     conditions: optional(conditionsShape),
     observedGeneration: optional(count('The generation of the spec that this status describes.')),
@@ -95,7 +97,7 @@ const reservationStatusShape = closedObject(
 );
 
 const description =
-  'Reserves capacity on nodes for tasks that have the label gantry.dev/reservation set to its name.';
+  'A Reservation sets aside capacity on nodes. A task uses that capacity by setting the label gantry.dev/reservation to the name of the Reservation.';
 
 const reservationShape = objectShape(
   names.Reservation,
@@ -183,7 +185,10 @@ function reservationCauses({ spec }: Reservation): Cause[] {
     .map(([name]) => ({ field: `spec.resources.${name}`, message: 'must be greater than 0' }));
   const gpus = amounts
     .filter(([name]) => name === gpuMilli)
-    .map(([name]) => ({ field: `spec.resources.${name}`, message: 'shareable GPUs cannot be reserved' }));
+    .map(([name]) => ({
+      field: `spec.resources.${name}`,
+      message: `the resource ${gpuMilli} (fractional GPUs) cannot be reserved`,
+    }));
   const none =
     amounts.length > 0
       ? []

@@ -87,7 +87,8 @@ export const priorityClassKind = defineKind<PriorityClass>({
       name: 'Band',
       type: 'string',
       priority: 1,
-      description: 'The priority band that the value falls into.',
+      description:
+        'The priority band (a named range of priorities, such as production or batch) that contains the value.',
       cell: ({ value }) => bandOf(value),
     },
   ],

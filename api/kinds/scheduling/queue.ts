@@ -18,7 +18,7 @@ const queueSpecShape = closedObject(
   {
     guaranteed: withDefault(
       quantities(
-        'The resources that are guaranteed to the jobs in this queue, such as cpu: "8". The guarantees of all queues add up to the total capacity that the queues share.',
+        'The resources that are guaranteed to the jobs in this queue, such as cpu: "8". The total capacity that all queues share is the sum of their guarantees.',
       ),
       {},
     ),
@@ -30,7 +30,7 @@ const queueSpecShape = closedObject(
     ),
     weight: withDefault(
       count(
-        "The weight of this queue, relative to other queues, when borrowing resources that other queues' guarantees leave idle.",
+        'The weight of this queue when several queues borrow guaranteed resources that are idle. A queue with a higher weight receives a larger share.',
         { minimum: 1, maximum: 1000 },
       ),
       1,
@@ -46,7 +46,7 @@ const queueStatusShape = closedObject(
     waiting: withDefault(count('The number of tasks that are waiting for admission.'), 0),
     turn: optional(
       count(
-        'A counter that the queue controller increments each time it admits tasks, so that an admission based on an outdated copy of the Queue fails with a conflict.',
+        'A counter that the queue controller increments each time it admits tasks. The increment causes a write conflict if the controller acted on an outdated copy of the Queue.',
       ),
     ),
   },

@@ -142,7 +142,7 @@ const serviceSpecShape = closedObject(
     externalIPs: optional(
       list(
         Type.String(),
-        'Externally routed IP addresses on which nodes accept traffic for the Service. Setting them requires the verb use on services/externalips.',
+        'Externally routed IP addresses on which nodes accept traffic for the Service. To set this field, a user needs RBAC permission for the verb "use" on services/externalips.',
       ),
     ),
     loadBalancerIP: optional(

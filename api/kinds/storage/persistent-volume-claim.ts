@@ -32,7 +32,7 @@ const modes = ['ReadWriteOnce', 'ReadOnlyMany', 'ReadWriteMany', 'ReadWriteOnceP
 export const accessModesShape = list(
   oneOf(
     modes,
-    'An access mode. ReadWriteOnce allows the tasks of one node; ReadWriteOncePod allows a single task.',
+    'An access mode. With ReadWriteOnce, only tasks on one node can mount the volume. With ReadWriteOncePod, only one task can mount it.',
   ),
   'The ways in which the volume can be mounted.',
   { minItems: 1 },

@@ -42,5 +42,6 @@ export const resourceSliceKind = messageKind<ResourceSlice>(names.ResourceSlice,
 });
 
 export const deviceClassKind = messageKind(names.DeviceClass, {
-  description: 'A DeviceClass selects the devices that claims of the class can be allocated.',
+  description:
+    'A DeviceClass defines which devices can be allocated to a ResourceClaim that requests the class.',
 });

@@ -59,7 +59,7 @@ export const resourcesShape = closedObject(
     ),
     limits: optional(
       quantities(
-        'The maximum resources that the container may use. Above the limit, cpu is throttled, memory use gets the container OOMKilled, and pids makes fork fail.',
+        'The maximum resources that the container may use. At the cpu limit, the container is throttled. Above the memory limit, it is OOMKilled. At the pids limit, it cannot create more processes.',
       ),
     ),
   },

@@ -64,7 +64,7 @@ export const taskNameFields = {
   dnsConfig: optional(dnsConfigShape),
   enableServiceLinks: optional(
     choice(
-      'Whether the Services in the namespace are exposed as environment variables. If unset, a Service named web yields WEB_SERVICE_HOST, WEB_SERVICE_PORT and WEB_SERVICE_PORT_<NAME>. If true, it also yields WEB_PORT and the other Docker link variables that Kubernetes sets.',
+      'Whether the Services in the namespace are exposed as environment variables. If this field is unset, containers get WEB_SERVICE_HOST, WEB_SERVICE_PORT and WEB_SERVICE_PORT_<NAME> for a Service named web. If true, they also get WEB_PORT and the other Docker link variables that Kubernetes sets.',
     ),
   ),
 };

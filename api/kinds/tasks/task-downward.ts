@@ -34,7 +34,7 @@ export const resourceFieldRefShape = closedObject(
   },
   {
     description:
-      "Selects a resource request or limit of a container. If the selected limit is not set, the node's amount of that resource is used.",
+      'Selects a resource request or limit of a container. If the container does not set the selected limit, the value is the amount of that resource on the node.',
   },
 );
 

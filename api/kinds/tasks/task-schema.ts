@@ -40,7 +40,7 @@ const executorShape = closedObject(
   },
   {
     description:
-      "The Mesos executor that runs this task. If set, none of the task's own containers is started.",
+      "The Mesos executor that runs this task. If set, the node agent does not start the task's own containers.",
   },
 );
 
@@ -102,7 +102,7 @@ export const taskSpecShape = closedObject(
     runPolicy: optional(runPolicyShape),
     reservation: optional(
       text(
-        'If set, the task is a unit of the Reservation with this name: a placeholder that holds capacity for other tasks and runs nothing.',
+        'The name of the Reservation for which this task is a placeholder. A placeholder task runs nothing; it only holds capacity for other tasks.',
         {
           minLength: 1,
         },

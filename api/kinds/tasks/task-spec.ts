@@ -172,7 +172,7 @@ export const templateSpecFields = {
   lentRoom: optional(
     oneOf(
       ['Allowed', 'Never'],
-      'Whether a task in the batch or best-effort band may run on reclaimed resources: cpu and memory that other tasks request but do not use. Such a task is evicted if those tasks need the resources back. Defaults to Allowed for tasks of a job, which restarts them, and to Never otherwise.',
+      'Whether a task in the batch or best-effort priority band may run on reclaimed resources: cpu and memory that other tasks request but do not use. The task is evicted if those tasks need the resources back. Defaults to Allowed if the task belongs to a job, because the job replaces evicted tasks. Otherwise defaults to Never.',
     ),
   ),
   activeDeadlineSeconds: optional(

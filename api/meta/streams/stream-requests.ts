@@ -23,7 +23,7 @@ const maxArguments = 1000;
 export function execRequestOf(query: URLSearchParams): ExecRequest {
   const command = query.getAll('command');
   if (command.length === 0 || command[0] === '')
-    throw new ApiError('BadRequest', 'the parameter command is missing; specify the command to run');
+    throw new ApiError('BadRequest', 'the "command" query parameter is missing; specify the command to run');
   if (command.length > maxArguments)
     throw new ApiError(
       'BadRequest',
@@ -69,7 +69,7 @@ export function portsOf(query: URLSearchParams): number[] {
   if (isRight && ports.length > 0 && ports.length <= maxPorts) return ports;
   throw new ApiError(
     'BadRequest',
-    `the parameter ports must list at most ${maxPorts} ports, each between 1 and 65535`,
+    `the "ports" query parameter must list at most ${maxPorts} ports, each between 1 and 65535`,
   );
 }
 
@@ -77,7 +77,7 @@ export function portsOf(query: URLSearchParams): number[] {
 export function portOf(query: URLSearchParams): number {
   const [port = 0, ...others] = portsOf(query);
   if (others.length > 0)
-    throw new ApiError('BadRequest', 'the parameter ports must specify exactly one port');
+    throw new ApiError('BadRequest', 'the "ports" query parameter must specify exactly one port');
   return port;
 }
 
@@ -90,7 +90,10 @@ export function agreedProtocol<T extends string>(
   const words = (offered ?? '').split(',').map((word) => word.trim());
   const agreed = supported.find((protocol) => words.includes(protocol));
   if (agreed !== undefined) return agreed;
-  throw new ApiError('BadRequest', `${header} must offer one of: ${supported.join(', ')}`);
+  throw new ApiError(
+    'BadRequest',
+    `the ${header} header must include one of the supported protocols: ${supported.join(', ')}`,
+  );
 }
 
 /** Returns the raw HTTP response that rejects an upgrade request with the error and closes the connection. */
