@@ -78,7 +78,7 @@ export const administrationRows: readonly CommandRow[] = [
   {
     name: 'certificate root',
     summary:
-      "print the root certificate of the cluster's ingress CA; install it in browsers and other clients so that they trust the cluster's ingress certificates",
+      "print the root certificate of the cluster's ingress CA; install it in browsers and other clients so that they trust the HTTPS hosts of Ingresses",
     examples: '  gantry certificate root > root.crt\n  curl --cacert root.crt https://shop.example/',
     load: async () => (await import('./commands/certificate.ts')).root,
   },
@@ -95,7 +95,8 @@ export const administrationRows: readonly CommandRow[] = [
       },
       {
         flags: '--force',
-        description: 'revoke a certificate even if this command or a cluster component uses it',
+        description:
+          'revoke the certificate even if it is the one that this command authenticates with, or belongs to a cluster component',
       },
     ],
     examples: '  gantry certificate revoke anna.kubeconfig\n  gantry certificate revoke --user anna',
@@ -125,7 +126,7 @@ export const administrationRows: readonly CommandRow[] = [
   },
   {
     name: 'certificate rotate-sa-key',
-    summary: 'replace the keys that sign service account tokens, and the tokens of running tasks',
+    summary: 'replace the keys that sign service account tokens, and issue new tokens to running tasks',
     flags: [
       {
         flags: '--grace <duration>',

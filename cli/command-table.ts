@@ -85,7 +85,7 @@ const readRows: readonly CommandRow[] = [
   {
     name: 'tree',
     arguments: '[type-or-name...]',
-    summary: 'show an object and its dependents as a tree, with any problems',
+    summary: 'show an object and its dependents as a tree, and point out their problems',
     examples: '  gantry tree job/web',
     load: async () => (await import('./commands/tree.ts')).tree,
   },
@@ -267,7 +267,7 @@ const writeRows: readonly CommandRow[] = [
       {
         flags: '--type <type>',
         description:
-          'patch type: merge (replaces lists), strategic or json (default: merge, but list items are merged by name)',
+          'patch type: merge (replaces whole lists), strategic or json; the default is like merge, but merges list items by name',
         choices: ['merge', 'strategic', 'json'],
       },
       { flags: '--subresource <name>', description: 'subresource to patch: status, scale or resize' },
@@ -356,7 +356,8 @@ const mesosRow: CommandRow = {
     },
     {
       flags: '--trust-loopback',
-      description: 'without --credentials, also accept requests from tasks and other users on this machine',
+      description:
+        'when --credentials is not set, also accept requests from tasks and from other users of this machine',
     },
     {
       flags: '--acls <file>',

@@ -62,7 +62,7 @@ export const localClusterRows: readonly CommandRow[] = [
       {
         flags: '--scheduler <name=profile>',
         description:
-          "run an additional scheduler with a profile (a built-in name such as spread, or a YAML file), or change the profile of 'default-scheduler'; may be repeated",
+          "run an additional scheduler with the given profile (a built-in name such as spread, or a YAML file); the name 'default-scheduler' changes the default scheduler's profile instead; may be repeated",
         repeatable: true,
       },
       {
@@ -204,7 +204,7 @@ export const machineRows: readonly CommandRow[] = [
     name: 'join',
     arguments: '[address]',
     summary:
-      'join this machine, as a node or an additional server, to the cluster whose server is at the address',
+      'join this machine to an existing cluster, as a node or an additional server, by giving the address of one of its servers',
     flags: [
       {
         flags: '--token <token>',
@@ -241,7 +241,7 @@ export const machineRows: readonly CommandRow[] = [
       {
         flags: '--at-once <count>',
         description:
-          'number of nodes to upgrade in parallel after the first; servers are upgraded one at a time',
+          'number of nodes to upgrade in parallel once the first node is upgraded; servers are always upgraded one at a time',
         default: '1',
       },
       ...directoryFlags,

@@ -48,16 +48,20 @@ export const schedulingRows: readonly CommandRow[] = [
         flags: '--trace <file>',
         description: "CSV or JSON file with the tasks (default: the cluster's tasks)",
       },
-      { flags: '--no-ends', description: 'let tasks run forever, to see how many fit' },
+      {
+        flags: '--no-ends',
+        description:
+          'ignore task durations, so that simulated tasks never finish; shows how many tasks fit at once',
+      },
       {
         flags: '--recording <file>',
         description:
-          'replay a file that the scheduler recorded, and show the tasks that would now be placed differently',
+          'replay a recording of scheduler decisions, and show the tasks that the scheduler would now place differently',
       },
       {
         flags: '--compaction [trials]',
         description:
-          'also find the minimum number of nodes that can hold the tasks, using this many trials (default 11)',
+          'also find the minimum number of nodes that can hold the tasks; the optional value is the number of trials (default 11)',
       },
       {
         flags: '--policies',
@@ -85,7 +89,7 @@ export const schedulingRows: readonly CommandRow[] = [
       {
         flags: '--hours <n>',
         description:
-          'with --policies or --live, how many hours of synthetic load to generate (default 6), or how many hours to use from the end of the trace',
+          'with --policies or --live, the hours of load to simulate: the length of a synthetic load (default 6), or the last hours of a trace',
       },
       {
         flags: '--cores <n>',

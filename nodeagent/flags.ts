@@ -173,7 +173,7 @@ const rows = {
   ),
   sharedMachine: onOff(
     '--shared-machine',
-    "other nodes run on this machine too, so report only this node's tasks as its resource usage",
+    "report only the usage of this node's tasks, not of the whole machine; set this when several nodes run on one machine",
   ),
   allowedHostPaths: flag(
     '--allow-host-path </path,…>',
@@ -284,13 +284,13 @@ const rows = {
     '--lending-half-life-seconds <n>',
     read.wholeNumber,
     '300',
-    'half-life for reclaiming resources: after this time, half of what a task requests but does not use becomes available for overcommit',
+    'how quickly unused resources become available for overcommit: after this time, half of what a task requests but does not use is available to other tasks',
   ),
   lendingEndsPerDay: flag(
     '--lending-ends-per-day <n>',
     read.positive,
     '0.01',
-    'target number of evictions per task per day for tasks on reclaimed resources; above this rate the node overcommits less',
+    'acceptable eviction rate, per task per day, for tasks that run on overcommitted resources; above this rate, the node reduces overcommit',
   ),
 
   registriesFile: optional(

@@ -81,7 +81,7 @@ export const listRevoked: CommandFunction = async (context) => {
 function describe({ user, serial, revokedAt }: Revocation): string {
   return serial
     ? `certificate ${serial} of ${user}`
-    : `all certificates of ${user} issued until ${revokedAt}`;
+    : `all certificates of ${user} that were issued up to ${revokedAt}`;
 }
 
 /**

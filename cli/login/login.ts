@@ -87,7 +87,8 @@ function userEntry({ url, clientId, certificateAuthority: ca }: Provider): Kubec
       command: 'gantry',
       args,
       interactiveMode: 'Never',
-      installHint: "put the command gantry on your PATH: 'npm install -g .' in its checkout does it",
+      installHint:
+        "the gantry command must be on your PATH; to install it, run 'npm install -g .' in the Gantry source directory",
     },
   };
 }

@@ -13,7 +13,7 @@ export const moveFlags: readonly CommandFlag[] = [
   {
     flags: '--allow-gaps',
     description:
-      'rebalance: also move tasks of services that cannot start a replacement first; disruption budgets are still respected',
+      'rebalance: also move service tasks that must stop before their replacement can start; disruption budgets are still respected',
   },
 ];
 
@@ -21,7 +21,7 @@ const drainFlags: readonly CommandFlag[] = [
   {
     flags: '--deadline <duration>',
     description:
-      "total time for the drain, divided among the priority bands; tasks that are still running when their band's time is up are deleted",
+      'total time for the drain; each priority band gets a part of this time, and its tasks that are still running after that are deleted',
   },
   { flags: '--timeout <duration>', description: 'give up after this time; the nodes stay cordoned' },
   { flags: '--force', description: 'also evict tasks that no controller would replace' },

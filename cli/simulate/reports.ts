@@ -59,7 +59,7 @@ export function liveSummaryText({
     ['tasks', `${tasks}: ${placed} placed, ${tasks - placed} never placed, ${endedEarly} terminated early`],
     ['waiting', `p50 ${p50} s, p95 ${p95} s, longest ${max} s, in real time`],
     ['nodes', `${nodes.most} at peak; ${nodes.came} added, ${nodes.went} removed`],
-    ['machine hours', `${machineHours.toFixed(1)}, measured in the trace's time rather than real time`],
+    ['machine hours', `${machineHours.toFixed(1)}, measured in simulated time rather than real time`],
   ]);
 }
 

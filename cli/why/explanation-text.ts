@@ -69,5 +69,5 @@ function queuedJobText({ job, message, ideas }: QueueExplanation): string {
   if (ideas.length === 0)
     return `${head}\nNone of the single changes that were simulated would admit more tasks.\n`;
   const rows = ideas.map(({ text, tasks }) => [`  ${text}`, `${tasks} tasks`]);
-  return `${head}\nMore tasks would be admitted (simulated with the queue controller)\n${formatTable(rows)}`;
+  return `${head}\nChanges that would let the queue admit more tasks (simulated with the queue controller)\n${formatTable(rows)}`;
 }

@@ -77,7 +77,10 @@ export function pendingTaskText({
     lines.push('', 'None of the simulated changes, alone or in pairs, would allow it to be placed.');
   else {
     const rows = counterfactuals.map(({ text, node }) => [`  ${text}`, `on ${node}`]);
-    lines.push('', 'It would be placed (simulated with the scheduler on a copy of the cluster)');
+    lines.push(
+      '',
+      'Changes that would allow the task to be placed (simulated with the scheduler on a copy of the cluster)',
+    );
     lines.push(formatTable(rows).trimEnd());
   }
   return `${lines.join('\n')}\n`;

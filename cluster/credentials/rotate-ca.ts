@@ -123,7 +123,7 @@ export async function finishCaRotation(context: RotationContext, ownCertificate?
   );
   for (const name of context.skip)
     output.err(
-      `Warning: ${name} was skipped and may still trust the previous CA. A node joins again with a new token; a server must leave first.\n`,
+      `Warning: ${name} was skipped and may still trust the previous CA. Join it to the cluster again with a new token; if it is a server, run 'gantry leave' on it first.\n`,
     );
   return 0;
 }

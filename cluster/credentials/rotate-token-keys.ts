@@ -47,7 +47,8 @@ export async function rotateTokenKeys(context: RotationContext, graceMs: number)
     await enter('Reissue', nodes);
     return patchTokenSecrets(context, { token: null });
   });
-  for (const secret of secrets) output.out(`Secret ${secret} has a new token; copy it to where it is used\n`);
+  for (const secret of secrets)
+    output.out(`Secret ${secret} has a new token; update any copies of the old token\n`);
   await steps.run('wait for programs to reload their tokens', () => sleep(clock, graceMs));
   await steps.run('servers retire the old keys', () => enter('Retire', servers));
   output.out(

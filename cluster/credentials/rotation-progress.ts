@@ -111,7 +111,7 @@ export async function checkMachines(context: RotationContext): Promise<void> {
   if (!(await machinesOf(context)).some(({ isServing }) => isServing))
     throw new ApiError(
       'Conflict',
-      'no API server can take part: each needs --advertise-address, and at least one must not be skipped',
+      'no API server can take part in the rotation: at least one must run with --advertise-address and not be excluded with --skip',
     );
 }
 
@@ -146,7 +146,7 @@ export async function awaitReports(
     if (!current || stepOf(current) !== step)
       throw new ApiError(
         'Conflict',
-        'another command has changed the rotation; wait for that command to finish',
+        'another command is running a rotation and has changed its state; wait for that command to finish',
       );
     const behind = machines.filter(
       (machine) =>

@@ -29,7 +29,7 @@ export function recoveryRefusal(own: Survivor, peers: readonly Peer[]): string |
   if (serving)
     return `etcd on ${serving.name} still has a quorum, so there is nothing to recover. Run 'gantry server' to start this server, or 'gantry remove node/NAME' to remove a lost one`;
   if (own.isLearner)
-    return `the etcd member of ${own.name} is a learner, which etcd cannot turn into a cluster. Run '${recoverCommand}' on a voting member, or restore a backup onto a new cluster`;
+    return `the etcd member of ${own.name} is a learner (non-voting), so the cluster cannot be recovered from it. Run '${recoverCommand}' on a voting member, or restore a backup onto a new cluster`;
   const voters = peers.filter(({ isLearner }) => !isLearner);
   const running = voters.filter(({ isRunning }) => isRunning);
   const names = running.map(({ name }) => name).join(', ');

@@ -202,7 +202,7 @@ async function planApiPort({ options, known, hasPort, ports }: Plan): Promise<nu
   if (await ports.tryReserve(port)) return port;
   throw new ApiError(
     'Conflict',
-    `--port ${port} is taken by another process; leave --port out to have a free one picked`,
+    `--port ${port} is taken by another process; omit --port to use any free port`,
   );
 }
 
@@ -219,7 +219,10 @@ async function planMesosPort({ options, known, hasPort, ports }: Plan): Promise<
   if (port === known?.mesosPort && (await hasPort('mesos', port))) return port;
   if (given === undefined) return ports.reserve(port);
   if (await ports.tryReserve(port)) return port;
-  throw new ApiError('Conflict', `--mesos ${port} is taken by another process; give another port, or none`);
+  throw new ApiError(
+    'Conflict',
+    `--mesos ${port} is taken by another process; specify another port, or pass --mesos without a port to use a free one`,
+  );
 }
 
 async function planMetricsPort({ known, hasPort, ports }: Plan): Promise<number> {

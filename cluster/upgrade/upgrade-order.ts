@@ -45,7 +45,7 @@ function checkVersionSkew(node: Node, version: string): void {
   if (major === wantedMajor && Math.abs(minor - wantedMinor) <= 1) return;
   throw new ApiError(
     'BadRequest',
-    `node ${node.metadata.name} runs ${runs}: upgrade to ${version} one minor version at a time, because both versions run side by side during the upgrade`,
+    `node ${node.metadata.name} runs ${runs}: upgrade to ${version} one minor version at a time, because the old and new versions must work together during the upgrade`,
   );
 }
 

@@ -115,7 +115,7 @@ function takenMessage(site: string, { ingress, host }: Pick<HostClaim, 'ingress'
   const what = site === anySite ? 'the catch-all host (rules without a host)' : `host ${site}`;
   return host === site
     ? `${what}: Ingress ${keyOf(ingress)} claimed it first, so only Ingresses in the same namespace can use it`
-    : `${what}: Ingress ${keyOf(ingress)} claimed ${host} first; its owner can allow this namespace with the annotation ${shareWildcardAnnotation}`;
+    : `${what}: Ingress ${keyOf(ingress)} claimed ${host} first; to allow this namespace, the owner of that Ingress can set the annotation ${shareWildcardAnnotation}`;
 }
 
 class IngressRoutesBuilder implements IngressDecision {

@@ -10,7 +10,7 @@ import { isProvisioning, type ProviderResult, pauseMs, provisioningSeconds } fro
 import { idPrefix, lacksMachineId, type Match } from './matching.ts';
 
 const unlabelledNodeMessage =
-  'is no longer tracked: a node joined without a machine id label and may be this machine';
+  'is no longer tracked, because it may be the node that joined without a machine id label';
 
 export class ProvisioningTracker {
   readonly happenings: Happening[] = [];

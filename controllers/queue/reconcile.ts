@@ -128,7 +128,7 @@ async function reconcileQueues({ cache, client, events }: Context): Promise<unde
   decisions.sort((left, right) => newlyReserved(left.admissions) - newlyReserved(right.admissions));
   for (const decision of decisions) {
     await write(decision, client);
-    const message = `Deleted to free capacity: queue ${decision.queue.metadata.name} uses more than its limit or its guaranteed resources, or has work of higher priority`;
+    const message = `Deleted to free capacity: queue ${decision.queue.metadata.name} is over its limit, is using more than its guaranteed resources, or needs the capacity for higher-priority jobs`;
     for (const task of decision.preempted)
       events.record(task, { type: 'Warning', reason: 'Preempted', message });
   }

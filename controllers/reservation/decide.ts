@@ -179,7 +179,7 @@ function evaluate(
   const when =
     earliestMs === undefined
       ? 'there is no known time at which all placeholder tasks fit'
-      : `all placeholder tasks fit from ${timestamp(earliestMs)}`;
+      : `the earliest time at which all placeholder tasks fit is ${timestamp(earliestMs)}`;
   if (from !== undefined) {
     if (isNew && fitting < count) {
       const message = `there will be capacity for only ${fitting} of ${count} placeholder tasks at ${from}; ${when}`;

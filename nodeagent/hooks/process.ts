@@ -15,7 +15,7 @@ export const processHook: StartHook = async (start) => {
     return {
       reason: 'ContainerCannotRun',
       message:
-        'tty and stdin are not supported on this node, which runs tasks as plain processes (driver unconfined)',
+        'tty and stdin are not supported on this node, which runs tasks as plain processes (--driver=unconfined)',
     };
   const security = { ...record.task.spec.securityContext, ...container.securityContext };
   const rootfs = root.from === 'image' ? root.rootfs : undefined;

@@ -50,7 +50,7 @@ async function showSandbox(
   if (mounts.some(({ mountPath, subPath }) => mountPath !== sandboxPath || subPath !== undefined))
     return {
       reason: 'ContainerCannotRun',
-      message: 'cannot mount volumes on this node, which runs tasks as plain processes (driver unconfined)',
+      message: 'cannot mount volumes on this node, which runs tasks as plain processes (--driver=unconfined)',
     };
   const [{ source } = { source: '' }] = await volumes.mount(cid, mounts);
   const told = `=${sandboxPath}`;

@@ -42,7 +42,8 @@ const tools = {
 
 /** Selects a driver. Throws ApiError ServiceUnavailable if the explicitly requested driver cannot work. */
 export async function preflight(wanted: DriverChoice, options: PreflightOptions): Promise<Preflight> {
-  if (wanted === 'unconfined') return plainProcesses('the unconfined driver was requested', options);
+  if (wanted === 'unconfined')
+    return plainProcesses('the agent was started with --driver=unconfined', options);
   const cgroups = await detectCgroups();
   const driver = wanted === 'cri' ? 'cri' : 'oci';
   const problem = await containerProblem(driver, options, cgroups);

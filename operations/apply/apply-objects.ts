@@ -102,7 +102,10 @@ async function decideStep(client: Client, wanted: DesiredObject, asked?: ServerS
     write: { verb: 'patch', resource, key: object.metadata, patch: { type: 'merge', body } },
     ...(known
       ? spared
-      : { warning: 'was not created with apply; from now on, fields removed from the manifest are deleted' }),
+      : {
+          warning:
+            "was not created with 'gantry apply'; from now on, apply deletes any field that you remove from the manifest",
+        }),
   };
 }
 
