@@ -74,8 +74,8 @@ const maxEntries = 8192;
 /** The maximum number of queued events. Further events are dropped until the queue drains. */
 const maxWaiting = 4096;
 /**
- * The number of events that a namespace may queue even beyond `maxWaiting`, so that a flood in another
- * namespace cannot starve it.
+ * The number of events that each namespace may always queue, even when the total exceeds `maxWaiting`. A
+ * flood of events in one namespace therefore cannot crowd out the events of other namespaces.
  */
 const guaranteedWaiting = 100;
 const similar = { most: 10, windowMs: 600_000 };

@@ -82,8 +82,8 @@ export class Reflector<T extends KubeObject> {
   readonly #random: Random;
   readonly #loop: Loop;
   /**
-   * The resourceVersion that the sink is synced to, or undefined if a list is needed. `#versionMs` is the
-   * monotonic time of its receipt.
+   * The resourceVersion of the last list or event that was delivered, or undefined if a new list is needed.
+   * The next field, `#versionMs`, is the monotonic time at which that version was received.
    */
   #version: string | undefined;
   #versionMs = 0;

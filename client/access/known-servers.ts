@@ -21,8 +21,8 @@ export function knownServers(config: ClusterConfig): KnownServers {
 export class KnownServers {
   readonly #config: ClusterConfig;
   /**
-   * The server URLs that the cluster reports. The configured URL may instead be a DNS name or a load balancer
-   * in front of them.
+   * The URLs of the API servers, as the cluster reports them. The URL in the kubeconfig may not be among
+   * these, because it can point to a DNS name or a load balancer in front of the servers.
    */
   #reported: readonly string[];
   #current: string;

@@ -225,8 +225,8 @@ class GatewayRoutesBuilder {
   }
 
   /**
-   * Returns the virtual hosts that the route claims through this attachment to the Gateway. Omits hosts that
-   * a more specific listener on the same port covers.
+   * Returns the virtual hosts that the route claims on the Gateway listeners that it is attached to. Omits a
+   * host if another listener on the same port matches that host more specifically.
    */
   #claimsOf(attachment: Attachment): VirtualHostClaim[] {
     const { listeners, parent } = attachment;

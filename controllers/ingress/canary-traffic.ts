@@ -14,8 +14,8 @@ import { isBackToStable } from '../job/revert.ts';
 import { canaryTrafficAnnotation, shareText } from './canary-shares.ts';
 
 /**
- * Passes only job changes that alter the job's canary traffic share, because each event reconciles every
- * Service in the namespace.
+ * A watch predicate that accepts a job change only if it alters the percentage of traffic for the job's
+ * canary tasks. Filtering matters, because each accepted change reconciles every Service in the namespace.
  */
 const whenShareChanges: Predicate<Job> = (change) =>
   shareOf(change.object) !== (change.type === 'updated' ? shareOf(change.old) : undefined);

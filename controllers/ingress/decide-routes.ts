@@ -101,8 +101,9 @@ export function secretsOf({ metadata: { namespace }, spec }: Ingress): string[] 
 const maxPathLength = 4_000;
 
 /**
- * Returns the HAProxy map keys that block a path whose access control Gantry cannot enforce. The keys belong
- * in the exact-path map if `pathType` is `Exact`, and in the prefix map otherwise.
+ * Returns the HAProxy map keys that deny requests for an Ingress path. A path is denied if its Ingress
+ * requests access control that Gantry cannot enforce. The keys belong in the exact-path map if `pathType` is
+ * `Exact`, and in the prefix map otherwise.
  */
 function deniedPaths(written: string, pathType: string): string[] {
   if (pathType === 'Exact') return [canonicalPath(written) ?? []].flat().filter(fitsMap);
@@ -262,8 +263,9 @@ class IngressRoutesBuilder implements IngressDecision {
   }
 
   /**
-   * Configures the responses to ACME HTTP-01 challenges for the Ingress's hosts. Runs last, so that an
-   * Ingress that lists a host only to get a certificate cannot take that host from an Ingress that routes it.
+   * Configures the responses to ACME HTTP-01 challenges for the Ingress's hosts. This step runs after all
+   * routing rules are added. Otherwise an Ingress that lists a host only to get a certificate could take the
+   * host from an Ingress that has rules for the host.
    */
   addChallenges(ingress: Ingress): void {
     const thumbprint = ingress.metadata.annotations?.[challengeAnnotation];

@@ -25,8 +25,9 @@ export function applyIdentityOrder(
   const allowed = identity.order === 'OneByOne' ? oneByOne(job, actions, facts) : actions;
   const isOnce = job.spec.runPolicy === 'AtMostOnce';
   return allowed.flatMap((action): Action[] => {
-    // Do not delete a task on a lost node unless the job is AtMostOnce. A replacement cannot reuse the name
-    // until the task is fully deleted, and the task can resume if its node recovers.
+    // Keep a task whose node is lost (unreachable for too long), unless the job's runPolicy is AtMostOnce.
+    // Deleting the task would not help, because a replacement cannot reuse its name until the deletion
+    // completes. If the task is kept, it can resume when the node recovers.
     if (action.type === 'delete' && action.reason === 'Lost' && isWanted(job, action.task.spec.index))
       return isOnce ? [action] : [];
     if (action.type !== 'create') return [action];

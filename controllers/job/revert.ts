@@ -38,7 +38,8 @@ export function revertStateOf(
   }
   const reverted = conditionOf(status.conditions, type);
   if (reverted?.status !== 'True') return { stableTemplate };
-  // The rollback itself increments the generation once, so only a higher generation means a new change.
+  // The rollback itself increments the job's generation by one. Only a generation beyond that shows that the
+  // job was changed again.
   const isPast = generation > (reverted.observedGeneration ?? 0) + 1 || differs(job, stableTemplate);
   return {
     stableTemplate,

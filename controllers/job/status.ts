@@ -185,8 +185,8 @@ function withoutMoves(counts: Counts, facts: readonly TaskFacts[]): Counts {
 }
 
 /**
- * Returns the number of tasks that were still active when the job failed. They are deleted soon afterwards,
- * so the first count is preserved.
+ * Returns the number of tasks that were still active when the job failed. Those tasks are deleted soon
+ * afterwards, so later reconciles reuse the number from the status instead of counting again.
  */
 function abortedTasks({ job: { status }, facts, outcome }: StatusInput): number {
   if (outcome?.type !== 'Failed' || isConditionTrue(status.conditions, 'Failed')) return status.aborted ?? 0;

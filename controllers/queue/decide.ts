@@ -90,9 +90,9 @@ export function decideQueues({
 }
 
 /**
- * If the task is a Reservation's placeholder, returns the lowest priority among the admitted jobs and tasks
- * that use that Reservation. Otherwise returns Infinity. A placeholder that is waiting for admission must not
- * preempt the users of its own Reservation.
+ * For a placeholder task, which holds capacity for a Reservation, returns the lowest priority among the
+ * admitted jobs and tasks that use that Reservation. Returns Infinity for other tasks. The result keeps a
+ * placeholder that is waiting for admission from preempting those jobs and tasks.
  */
 function lowestUser(task: Task, applicants: readonly Applicant[]): number {
   const reservation = reservationOf(task);

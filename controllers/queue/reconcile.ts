@@ -61,8 +61,9 @@ const whenUnqueuedChanges: Predicate<Task> = (change) => {
 };
 
 /**
- * Returns the task properties whose changes trigger a reconcile. For a task that belongs to a job,
- * termination is left out, because the resulting change to the job's status already triggers one.
+ * Returns the task properties whose changes trigger a reconcile. For a task that belongs to a job, the result
+ * omits whether the task has terminated, because the resulting update of the job's status already triggers a
+ * reconcile.
  */
 function taskFactsOf(task: Task): unknown {
   const { metadata, spec, status } = task;
@@ -124,7 +125,8 @@ async function reconcileQueues({ cache, client, events }: Context): Promise<unde
   const decisions = decideQueues({ queues, jobs: items, priorityClasses, tasks, preexisting }).filter(
     needsWrite,
   );
-  // Write the decisions that take capacity away before the ones that reserve it for other jobs.
+  // First write the decisions that take capacity away from jobs, and then the decisions that reserve that
+  // capacity for other jobs.
   decisions.sort((left, right) => newlyReserved(left.admissions) - newlyReserved(right.admissions));
   for (const decision of decisions) {
     await write(decision, client);
