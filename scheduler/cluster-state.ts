@@ -1,10 +1,13 @@
 /**
- * The scheduler's view of the cluster. The node table is updated by watch events, by the scheduler's own
- * binds, which count as soon as they are decided (kube-scheduler's assume cache), and by capacity held for
- * preemptors while their victims terminate (kube-scheduler's nominated nodes).
+ * The scheduler's in-memory model of the cluster. Three sources update its table of nodes:
+ * - Watch events.
+ * - The scheduler's own binds, which count as soon as they are decided (kube-scheduler's assume cache).
+ * - Capacity that is held for a preempting task while its victims terminate (kube-scheduler's nominated
+ *   nodes).
  *
- * Invariant: a task's footprint is charged to at most one node, from when it is assumed or first seen bound
- * until it terminates, is deleted or fails to bind. Held capacity is charged until it is released.
+ * Invariant: a task's resources count against at most one node. They count from when the task is assumed or
+ * first seen bound, until it terminates, is deleted or fails to bind. Held capacity counts until it is
+ * released.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Node } from '../api/kinds/nodes/node.ts';
@@ -163,8 +166,8 @@ export class ClusterState {
   }
 
   /**
-   * Logs a change for the nodes of every job whose gang or disruption budget has changed, so that the
-   * preemption victims cached for those nodes are recomputed.
+   * Invalidates the cached preemption victims of every node that runs a job whose gang or disruption budget
+   * has changed.
    */
   settleJobs(): void {
     this.#table.settleJobs();
@@ -344,7 +347,7 @@ export class ClusterState {
     this.#onEvent({ type: 'TaskReleased', slot, identity, priority });
   }
 
-  /** Removes the task from its node and returns the node's slot. */
+  /** Removes the task from its node. Returns the node's row (slot) in the node table. */
   #takeOff(placed: PlacedTask): number {
     const { uid, node, footprint, ending } = placed;
     this.#placed.delete(uid);
@@ -357,9 +360,10 @@ export class ClusterState {
   }
 
   /**
-   * Recomputes the resources that evicting a Reservation's placeholder task, or a task that uses its
-   * capacity, would free. Evicting the placeholder frees only its unused capacity. Evicting a task that uses
-   * the placeholder frees only what that task uses beyond the reserved capacity.
+   * Recomputes how much each eviction would free for the tasks of a Reservation. A Reservation holds capacity
+   * on a node through a placeholder task, and other tasks run on that capacity. Evicting the placeholder
+   * frees only the unused part of the capacity. Evicting one of the other tasks frees only what it uses
+   * beyond the reserved capacity.
    */
   #settleUnit(slot: number, { footprint: { unitUse } }: PlacedTask): void {
     if (!unitUse) return;

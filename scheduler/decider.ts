@@ -108,8 +108,9 @@ export class Decider {
   }
 
   /**
-   * Schedules up to `max` tasks from the queue. Placed tasks are assumed, unschedulable tasks are parked, and
-   * tasks that hit an error go into backoff.
+   * Schedules up to `max` tasks from the queue. A placed task counts against its node before the bind is
+   * confirmed. An unschedulable task waits for a cluster event, and a task that hit an error goes into
+   * backoff.
    */
   decideBatch(max: number): Batch {
     const batch: Batch = { placed: [], refused: [], displacements: [], failed: [] };
@@ -183,7 +184,7 @@ export class Decider {
     }
   }
 
-  /** Parks tasks that a scheduling gate blocks. Only an update to the task itself can unblock them. */
+  /** Sets aside tasks that a scheduling gate blocks. Only an update to the task itself can unblock it. */
   #holdBack(
     together: readonly QueuedTask[],
     { plugin, reason: message }: { plugin: string; reason: string },
@@ -214,8 +215,8 @@ export class Decider {
   }
 
   /**
-   * Parks unschedulable tasks. Keeps their existing capacity holds if those can still succeed, and otherwise
-   * calls `makeRoom` to attempt preemption.
+   * Moves tasks to the queue's unschedulable (parked) state. If capacity is already held for a task and can
+   * still become free, the task keeps that capacity. Otherwise calls `makeRoom` to attempt preemption.
    */
   #parkUnschedulable(
     together: readonly QueuedTask[],
@@ -246,8 +247,8 @@ export class Decider {
       batch.refused.push({ queued, explanation: told });
     }
     if (!made) return;
-    // If the preemption only displaced capacity held for other pending tasks, no task will terminate and
-    // trigger a retry. Requeue the preemptors now.
+    // A preemption may evict nothing and only take over capacity that was held for other pending tasks. No
+    // task termination will then trigger a retry, so requeue the preempting tasks now.
     const isReady = together.every(({ task }) => !made.has(task.uid) || this.#state.rooms.isReady(task.uid));
     if (isReady) for (const { task } of together) this.#queue.activate(task.key);
   }

@@ -21,7 +21,10 @@ export interface PlacedTask extends Resident {
   readonly footprint: Footprint;
   /** The latest version of the task from the API server. Undefined until the bind is confirmed. */
   task: Task | undefined;
-  /** The version of the spec from which the footprint was computed. Undefined until the bind is confirmed. */
+  /**
+   * The version of the spec from which the task's resource usage was computed. Undefined until the bind is
+   * confirmed.
+   */
   specVersion: string | undefined;
   /** Whether the scheduler has placed the task but the API server has not confirmed the bind yet. */
   assumed: boolean;
@@ -80,8 +83,8 @@ export function boundTo(node: string, task: Task): PlacedTask {
 }
 
 /**
- * Creates the node entry for capacity held for a pending task. It has no job or gang, because releasing a
- * hold breaks up no gang.
+ * Creates an entry in a node's task list that represents capacity held for a pending task. The entry has no
+ * job or gang, because releasing held capacity stops no gang member.
  */
 export function holdEntryFor({
   key,

@@ -37,7 +37,7 @@ export interface QueuedTask {
    */
   refusedMs: number;
   dueMs: number;
-  /** The key of the equivalence class that the task was last parked with. */
+  /** The key of the group of equivalent tasks that this task joined when it was last found unschedulable. */
   parkedAs?: string;
   place: 'active' | 'deciding' | 'backoff' | 'parked' | 'gone';
 }
@@ -61,8 +61,8 @@ export interface QueueOptions {
   /** Reports whether the event could make one of these filters accept the task. */
   hint: (event: ClusterEvent, task: SchedulingTask, filters: ReadonlySet<string>) => boolean;
   /**
-   * The interval at which one task of each parked class is retried even without an event. If unset, these
-   * retries are disabled.
+   * How often to retry one task from each group of equivalent unschedulable tasks, even if no cluster event
+   * occurs. If unset, these retries are disabled.
    */
   longWaitMs?: number;
 }
@@ -296,7 +296,8 @@ export class SchedulingQueue {
   }
 
   /**
-   * Activates the first task of a parked class if it has waited for `longWaitMs` since its last such retry.
+   * Retries the first task in a group of equivalent unschedulable tasks, if `longWaitMs` has passed since
+   * that task's last periodic retry.
    */
   #retryLongWaiting(tasks: ReadonlySet<QueuedTask>): void {
     const [first] = tasks;

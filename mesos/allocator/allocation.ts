@@ -204,8 +204,9 @@ class Allocation {
   }
 
   /**
-   * Returns the node's cached finding that no framework wants these resources, or undefined if it has
-   * expired. The caller must still check whether any framework's demand has changed since then.
+   * Returns the cached result of an earlier search in which no framework wanted these resources of the node.
+   * Returns undefined if that result has expired. The caller must still check whether any framework's demand
+   * has changed since that search.
    */
   #unwantedOf({ unwanted }: NodeView, amounts: ResourceAmounts): Unwanted | undefined {
     const holds = unwanted && unwanted.untilMs > this.#view.nowMs && covers(unwanted.amounts, amounts);

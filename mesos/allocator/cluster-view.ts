@@ -10,9 +10,9 @@ import {
 } from './offered-resources.ts';
 
 /**
- * A cached finding that no framework wants `amounts` (or less) from a node, valid until `untilMs`. `news` is
- * the sequence number of the latest demand change at the time of caching. Frameworks whose demand changed
- * later must be checked again.
+ * A cached search result: no framework wants `amounts` (or less) from a node. The result is valid until
+ * `untilMs`. `news` is the sequence number of the latest demand change when the result was cached. A
+ * framework whose demand changed after that must be checked again.
  */
 export interface Unwanted {
   amounts: ResourceAmounts;
@@ -45,8 +45,8 @@ export class NodeView {
   }
 
   /**
-   * Returns the object from the previous call if it holds the same amounts, and otherwise `amounts`. Reusing
-   * the object lets decline filters compare amounts by reference.
+   * Returns the object that the previous call returned if it equals `amounts`. Otherwise returns `amounts`
+   * itself. Reusing one object for equal amounts lets decline filters compare them by reference.
    */
   asBefore(amounts: ResourceAmounts): ResourceAmounts {
     const isSame = covers(this.#amounts, amounts) && covers(amounts, this.#amounts);

@@ -15,8 +15,8 @@ interface DeclineFilter {
   amounts: ResourceAmounts;
   untilMs: number;
   /**
-   * The allocation cycle in which the filter was added. The filter lasts for that cycle, however short its
-   * timeout.
+   * The allocation cycle in which this decline filter was added. The filter stays in effect until that cycle
+   * ends, even if its timeout expires sooner.
    */
   cycle: number;
 }

@@ -109,7 +109,7 @@ function send(reply: HttpReply, { status, headers = {}, body = '' }: MesosRespon
       .headers(headers)
       .send(bytes.length > 0 ? bytes : undefined);
   }
-  // Fastify would hold back the headers of a stream until its first record.
+  // Write the headers directly, because Fastify would not send them until the stream's first record.
   reply.hijack().raw.writeHead(status, headers).flushHeaders();
   body.connect(connectionOf(reply.raw));
   return reply;

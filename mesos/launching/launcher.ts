@@ -60,7 +60,10 @@ export class Launcher {
     run: (launches) => this.#launchAll(launches),
     ...limits,
   });
-  /** The keys of tasks that were reported as dropped, but that a delayed write could still create. */
+  /**
+   * The keys of tasks that were reported to their scheduler as dropped. A delayed API request could still
+   * create these tasks.
+   */
   readonly #givenUp = new Set<string>();
 
   constructor(options: LauncherOptions) {

@@ -46,8 +46,8 @@ export class Executors {
     const { framework, node, room, isGroup = false } = terms;
     const reason = isGroup ? 'REASON_TASK_GROUP_INVALID' : 'REASON_TASK_INVALID';
     const name = executorName(framework, executor.executor_id.value, node.metadata.name);
-    // Tasks refer to their executor's Task by name, so the name must not belong to a Task outside this
-    // framework.
+    // A task refers to its executor by the name of the executor's Task object. Reject the launch if a Task
+    // outside this framework already has that name.
     if (this.#isNameOfAnother(name))
       throw new LaunchError(
         `the task for ExecutorID ${executor.executor_id.value} would be named ${name}, but that name is in use outside this framework; choose another ID`,

@@ -162,8 +162,8 @@ export class Offers {
 
   #rescind(room: OfferedResources): void {
     const id = this.#ids.get(room);
-    // An offer without an ID needs no RESCIND event, because the framework's response to it is already being
-    // processed.
+    // An offer loses its ID when the master starts to process the framework's response to it. Such an offer
+    // needs no RESCIND event.
     if (id === undefined) return;
     this.#close(id, room);
     this.#options.sessionOf(room.framework)?.send({ type: 'RESCIND', rescind: { offer_id: { value: id } } });

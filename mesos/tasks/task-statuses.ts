@@ -34,9 +34,12 @@ export function lastStatusesOf(task: Task, { isNodeGone }: { isNodeGone: boolean
 }
 
 /**
- * Returns whether the master must delete a task that has not terminated on its node. A failed launch is not
- * retried, a task group stops when any member fails, and a scheduler replaces a task that was reported lost.
- * An executor that cannot start is deleted too, which terminates its tasks.
+ * Returns whether the master must delete a task that has not terminated on its node. Deletion is needed in
+ * these cases:
+ * - The launch failed. Mesos does not retry launches.
+ * - A member of the task group failed, so the whole group must stop.
+ * - The task was reported as lost, so its scheduler will replace it.
+ * - The task is an executor that cannot start. Deleting the executor terminates its tasks.
  */
 export function needsTermination(task: Task): boolean {
   if (isTerminal(task.status.phase)) return false;

@@ -1,7 +1,7 @@
 /**
- * Tracks capacity that is held on a node for a pending task while the tasks that block it terminate. The
- * cluster state owns this registry and charges each hold to its node; this module reports whether a hold is
- * ready or still waiting.
+ * Tracks capacity holds. A hold sets aside capacity on a node for a pending task until the tasks that block
+ * it have terminated. The scheduler's cluster state counts each hold as allocated on its node. This module
+ * reports whether the pending task can use the held capacity yet.
  */
 import type { NodeTable } from '../core/snapshot/node-table.ts';
 import type { Resident, Residents } from '../core/snapshot/residents.ts';
@@ -140,8 +140,8 @@ export class CapacityHolds {
   }
 
   /**
-   * Records that a task was placed from the queue. Older tasks that are still pending then count as
-   * overtaken.
+   * Records that a task was placed from the queue, so that `isOvertaken` can detect older tasks that are
+   * still pending.
    */
   notePlaced({ priority, created }: SchedulingTask): void {
     if (created > (this.#newestPlaced.get(priority) ?? '')) this.#newestPlaced.set(priority, created);
@@ -162,7 +162,7 @@ export class CapacityHolds {
     return [...this.#holds.values()].filter(({ endsByMs }) => endsByMs !== undefined);
   }
 
-  /** Returns the capacity holds on the node in `slot`. */
+  /** Returns the capacity holds on a node. `slot` is the node's row in the node table. */
   keepersOn(slot = -1): Resident[] {
     if (this.#holds.size === 0) return [];
     return this.#residents.on(slot).filter(({ isReservation }) => isReservation);

@@ -34,9 +34,9 @@ export interface Candidate {
 }
 
 /**
- * Picks a node on which to hold capacity until running tasks reach their deadlines. Returns undefined if
- * tasks with deadlines would not free enough, or if no newer task has overtaken this task, so that it needs
- * no hold.
+ * Picks a node on which to hold capacity for a pending task until running tasks reach their deadlines.
+ * Returns undefined if those deadlines would not free enough capacity. Also returns undefined if no newer
+ * task has been placed ahead of this task, because the task is then not starving.
  */
 export function holdUntilDeadlines(tools: SimulationContext, task: SchedulingTask): Preemption | undefined {
   const { rooms, snapshot } = tools.state;

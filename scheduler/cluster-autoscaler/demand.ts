@@ -103,8 +103,9 @@ interface Choice {
 }
 
 /**
- * Splits a class of equivalent tasks into one capacity demand for each topology domain that the tasks must
- * spread over. A gang that must stay in one domain gets a single demand, in the cheapest domain.
+ * Splits a group of equivalent tasks into requests for machine capacity (`Demand`). If the tasks must spread
+ * over topology domains, each domain gets one request. A gang that must stay in one domain gets a single
+ * request, in the cheapest domain.
  */
 function demandsOf(
   { tasks }: TaskClass,

@@ -38,7 +38,10 @@ interface Fill {
   kind: number;
   /** The number of tasks from each group of equivalent tasks (`Demand`) that are packed onto one machine. */
   counts: readonly (readonly [demand: number, count: number])[];
-  /** The total `worth` of the tasks on the machine, divided by the machine's cost. */
+  /**
+   * The packing efficiency: the summed value (`worth`) of the tasks on the machine, divided by the machine's
+   * cost.
+   */
   yield: number;
 }
 

@@ -38,9 +38,9 @@ export class PendingMachines {
     }
     while (sinceMs.length < missing) sinceMs.push(nowMs);
     const isLate = nowMs - (sinceMs[0] ?? nowMs) > arrivesWithinMs;
-    // A provider outage does not count as a new failure while the pool is already in backoff. The pool then
-    // only gets tasks that no other pool can run, and the node pool controller already pauses between
-    // attempts.
+    // Do not count a provider outage as a new failure while the node pool is already in backoff. During
+    // backoff, the pool is used only for tasks that no other pool can run. The node pool controller also
+    // pauses between provisioning attempts, so no further delay is needed.
     const hasFailed = outage !== undefined && sinceMs.length > 0 && nowMs >= expected.restsUntilMs;
     if (!isLate && !hasFailed) return;
     expected.late = `${sinceMs.length} ${sinceMs.length === 1 ? 'machine' : 'machines'} did not join (${outage ?? 'timed out'}); backing off, and using this pool only for tasks that no other pool can run`;

@@ -144,8 +144,9 @@ export class UnneededMachines {
 }
 
 /**
- * The highest utilization at which a machine is drained while batch tasks are running. Batch tasks cannot
- * move, and services that are moved next to them would keep those machines from becoming empty.
+ * While the cluster runs batch tasks, a machine is drained only if its utilization is at most this fraction.
+ * Draining can move services onto machines that run batch tasks. Those machines would then not become empty
+ * when their batch tasks, which cannot be moved, finish.
  */
 const maxUtilizationWithBatch = 1 / 3;
 

@@ -1,8 +1,8 @@
 /**
- * Tracks how many tasks preemption may evict under each disruption budget. A job's budget
- * (`spec.disruption.maxUnavailable`) is computed here and includes tasks that are already unavailable. A
- * PodDisruptionBudget's allowance comes from its status. The cluster state maintains this view, and the API
- * server checks the budgets again on eviction.
+ * Tracks how many tasks preemption may evict under each disruption budget. For a job's budget
+ * (`spec.disruption.maxUnavailable`), the number is computed here, and tasks that are already unavailable
+ * count against it. For a PodDisruptionBudget, the number comes from its status. The scheduler's cluster
+ * state keeps these numbers current, and the API server checks the budgets again on eviction.
  */
 import { coversLabels } from '../../api/kinds/disruptions/pod-budget-counts.ts';
 import type { PodDisruptionBudget } from '../../api/kinds/resources.ts';

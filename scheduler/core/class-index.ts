@@ -25,8 +25,9 @@ export class ClassIndex {
   readonly #profile: Profile;
   readonly #snapshot: Snapshot;
   /**
-   * LRU caches by class key, most recently used last. `#ofJobs` holds the classes that spread their job over
-   * topology domains, and `#others` the rest.
+   * Two LRU caches of equivalence classes, keyed by class key, with the most recently used entry last.
+   * `#ofJobs` holds the classes whose scores spread a job's tasks over topology domains. `#others` holds all
+   * other classes.
    */
   readonly #ofJobs = new Map<string, EquivalenceClass>();
   readonly #others = new Map<string, EquivalenceClass>();

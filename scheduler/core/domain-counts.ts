@@ -43,7 +43,7 @@ export class DomainCounts {
     return domain < 0 ? undefined : this.sums[domain]!;
   }
 
-  /** Adds an amount to the node slot. Returns whether the sum of its domain changed. */
+  /** Adds an amount to a node's count. Returns whether the sum for the node's topology domain changed. */
   add(slot: number, amount: number): boolean {
     this.#amounts[slot]! += amount;
     if (amount === 0 || this.#counts[slot] === 0) return false;

@@ -13,7 +13,10 @@ import type { TaskIdentity } from './snapshot/task-identity.ts';
 
 export interface Dimension {
   topologyKey: string;
-  /** Returns the amount that one task with this identity adds to its domain. */
+  /**
+   * Returns how much one task adds to the count of its topology domain. `identity` holds the task's
+   * namespace, labels and affinity terms.
+   */
   amountOf(identity: TaskIdentity): number;
   /** Whether terminating tasks are counted. */
   countsEnding: boolean;
@@ -25,8 +28,9 @@ export interface Dimension {
 }
 
 /**
- * The maximum number of nodes in a small topology domain. For score caching, nodes in small domains share a
- * group if their domains have equal task counts. Each larger domain forms its own group.
+ * The maximum number of nodes in a topology domain that counts as small. The scheduler caches scores per
+ * group of nodes. Small domains with equal task counts are merged into one group, whereas each larger domain
+ * forms its own group.
  */
 const smallDomain = 8;
 /**
@@ -38,8 +42,8 @@ const maxRemembered = 100_000;
 export class DomainLedger {
   readonly counts: readonly DomainCounts[];
   /**
-   * The slots of nodes whose grouping key (see `partOf`) may have changed since the caller last cleared this
-   * list.
+   * The nodes that may have to move to another score-caching group, because their key (see `partOf`) may have
+   * changed. Each entry is a row number in the node table. The caller clears the list.
    */
   readonly moved: number[] = [];
   readonly #snapshot: Snapshot;
@@ -92,7 +96,10 @@ export class DomainLedger {
     return part;
   }
 
-  /** Adds tasks with this identity to the node's counts. Negative counts remove tasks. */
+  /**
+   * Adds tasks to a node's counts, or removes them if the number is negative. The tasks share one identity:
+   * the same namespace, labels and affinity terms.
+   */
   add(slot: number, identity: TaskIdentity, { count, ending }: Presence): void {
     const amounts = this.#amountsOf(identity);
     if (!amounts) return;
@@ -108,7 +115,10 @@ export class DomainLedger {
     if (members && members.length <= smallDomain) this.moved.push(...members);
   }
 
-  /** Returns what a task with this identity adds under each rule, or undefined if no rule counts it. */
+  /**
+   * Returns how much one task adds to the count of each spread or affinity rule, or undefined if no rule
+   * counts the task.
+   */
   #amountsOf(identity: TaskIdentity): readonly number[] | undefined {
     const known = this.#amounts.get(identity);
     if (known !== undefined || this.#amounts.has(identity)) return known;

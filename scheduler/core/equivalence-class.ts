@@ -60,14 +60,15 @@ export class EquivalenceClass {
   readonly filterStates: readonly unknown[];
   readonly #snapshot: Snapshot;
   /**
-   * The scorers that may apply to this class. A scorer that depends on the task's own job gets its state
-   * computed per task.
+   * The score plugins that may apply to this class of equivalent tasks. If a plugin's score depends on the
+   * task's job, the plugin's state is not cached and is computed again for each task.
    */
   readonly #scorers: readonly ScoreRule[];
   readonly #ranking: Ranking;
   /**
-   * The ranking of node groups. It is the same object as `#ranking` if any plugin's result depends on other
-   * nodes, and otherwise undefined. `#ledgers` holds the per-domain task counts that determine the groups.
+   * `#parts` ranks nodes in groups, for plugins whose result for one node depends on other nodes, such as
+   * topology spread. If such a plugin applies, `#parts` is the same object as `#ranking`. Otherwise it is
+   * undefined. `#ledgers` holds the task counts per topology domain, which determine the groups.
    */
   readonly #parts: GroupRanking | undefined;
   readonly #ledgers: readonly DomainLedger[];

@@ -1,11 +1,13 @@
 /**
- * Finds the best node when every placement can change the feasibility and score of whole topology domains.
- * Nodes that are equivalent for topology spread and affinity are stored in small groups, each of which tracks
- * its best node. Those plugins run once per group, so a decision scans the list of groups and opens only a
- * few, and a placement updates one.
+ * Finds the best node when topology spread or affinity applies, so that one placement can change the
+ * feasibility and score of a whole topology domain. Nodes that are equivalent for these rules are stored in
+ * small groups, and each group tracks its best node. The spread and affinity plugins run once per group. A
+ * scheduling decision scans the list of groups and examines the nodes of only a few. A placement updates one
+ * group.
  *
- * Invariant: all nodes in a group have the same key, and between calls each group knows its best feasible
- * node. Ranks may be renumbered between calls as long as the order of the nodes is preserved.
+ * Invariant: all nodes in a group have the same grouping key, and between calls each group knows its best
+ * feasible node. The caller may renumber the nodes' tie-breaking ranks between calls, as long as their order
+ * is preserved.
  */
 import { infeasible, type Ranking, type ScorePenalty } from './score-tree.ts';
 
@@ -40,15 +42,19 @@ const groupSize = 32;
 export class GroupRanking implements Ranking {
   readonly values: Float64Array;
   readonly #rules: GroupRules;
-  /** The group number of each node slot, or -1 if the node has never been feasible. */
+  /**
+   * The group number of each node, indexed by the node's row in the node table. It is -1 if the node has
+   * never been feasible.
+   */
   readonly #groupOf: Int32Array;
   /** The numbers of the groups that are not full, by grouping key. */
   readonly #open = new Map<string | number, Set<number>>();
   readonly #groups: Group[] = [];
   readonly #empty: number[] = [];
   /**
-   * Indexed by group: its best node slot (-1 if none), that node's value, and the group's score adjustment in
-   * the current decision.
+   * Three arrays, indexed by node group. `#firsts` holds the node table row of the group's best node, or -1
+   * if there is none. `#tops` holds that node's score. `#raises` holds the amount that is added to the
+   * group's scores in the current decision.
    */
   readonly #firsts: number[] = [];
   readonly #tops: number[] = [];
@@ -61,8 +67,8 @@ export class GroupRanking implements Ranking {
   }
 
   set(slot: number, value: number, rank: Int32Array): void {
-    // Return early only if the slot was and remains infeasible. An unchanged score is not enough, because the
-    // slot may now hold a different node with a different tie-breaking rank.
+    // Return early only if this row of the node table was infeasible and still is. Do not return early for an
+    // unchanged score, because the row may now hold a different node with a different tie-breaking rank.
     if (value === infeasible && this.values[slot] === infeasible) return;
     this.values[slot] = value;
     const group = this.#groupOf[slot]!;

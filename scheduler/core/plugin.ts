@@ -21,7 +21,7 @@ import type { Topology } from './snapshot/topology.ts';
 
 /** The filter result of a node that no filter has rejected so far. */
 export const feasible = 0;
-/** The filter result of a slot that holds no node. */
+/** The filter result for a row of the node table that holds no node. */
 export const absent = 255;
 
 /**
@@ -30,8 +30,8 @@ export const absent = 255;
  */
 export interface FilterResults {
   /**
-   * The result for each node slot: `feasible`, `absent`, or the mark of the first filter that rejected the
-   * node.
+   * The filter result for each row of the node table: `feasible`, `absent`, or the number of the first filter
+   * that rejected the node.
    */
   readonly column: Uint8Array;
   /**
@@ -151,7 +151,10 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
 
   /** Computes the state that `score` needs. `verdicts` shows which nodes passed the filters. */
   preScore?(task: SchedulingTask, snapshot: Snapshot, verdicts: Uint8Array): ScoreState | undefined;
-  /** Writes a score from 0 (worst) to 100 (best) for each feasible node slot. Other slots are ignored. */
+  /**
+   * Writes a score from 0 (worst) to 100 (best) for each node that passed the filters. Scores written for
+   * other nodes are ignored.
+   */
   score?(state: ScoreState, snapshot: Snapshot, scores: Float64Array): void;
   /**
    * Briefly explains the node's score, such as "2 of the job's tasks on this node". Must be implemented
@@ -173,9 +176,9 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
    */
   ledgerOf?(state: FilterState | ScoreState): DomainLedger;
   /**
-   * Returns a map whose keys are the slots of the nodes that may score below 100. All other nodes score
-   * exactly 100. Score plugins implement this if their state depends on the task's job, and so cannot be
-   * cached for all equivalent tasks.
+   * Returns the nodes that may score below 100, as a map keyed by their rows in the node table. All other
+   * nodes score exactly 100. A score plugin implements this if its state depends on the task's job, because
+   * such state cannot be cached for all equivalent tasks.
    */
   exceptions?(state: ScoreState): ReadonlyMap<number, unknown>;
   /**

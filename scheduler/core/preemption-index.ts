@@ -50,8 +50,8 @@ interface PreemptorClass {
   domainFilters: readonly DomainFilter[];
   candidates: (PreemptionCandidate | undefined)[];
   /**
-   * The slot of the best candidate in each group of adjacent node slots: -1 if there is none, and undefined
-   * if it must be recomputed.
+   * The cheapest node to preempt on, for each block of adjacent rows in the node table. An entry is the
+   * node's row number, -1 if the block has no candidate, or undefined if it must be recomputed.
    */
   leaders: (number | undefined)[];
 }
@@ -179,8 +179,8 @@ function readsOtherNodes({ lasting, domainFilters }: PreemptorClass): boolean {
 }
 
 /**
- * Returns the slot of the cheaper candidate. Ties go to the node that comes first in the scheduler's node
- * order.
+ * Returns the node table row of the node on which preemption is cheaper. Ties go to the node that comes first
+ * in the scheduler's node order.
  */
 function better(
   { candidates, rank }: { candidates: PreemptorClass['candidates']; rank: Int32Array },

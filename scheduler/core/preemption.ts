@@ -38,8 +38,8 @@ export interface PreemptionCandidate {
    */
   sum: number;
   /**
-   * The work that the victims would lose: seconds of runtime times CPUs and GPUs, measured at the preemptor's
-   * creation time rounded up to the hour.
+   * The work that the victims would lose: their runtime in seconds, multiplied by their number of CPUs and
+   * GPUs. Runtime is counted up to the preempting task's creation time, rounded up to the hour.
    */
   lost: number;
   count: number;
@@ -56,8 +56,8 @@ const lowestPriority = -(2 ** 31);
 /** The parts of the cluster state that victim selection reads. */
 export interface PreemptionState {
   /**
-   * Logs a change for the nodes of every job whose gang or disruption budget has changed, so that cached
-   * victims are recomputed.
+   * Invalidates the cached preemption victims of every node that runs a job whose gang or disruption budget
+   * has changed.
    */
   settleJobs?(): void;
   snapshot: Snapshot;
@@ -195,7 +195,7 @@ class PreemptorFit {
   readonly #slot: number;
   readonly #snapshot: Snapshot;
   readonly #gpuMilli: number;
-  /** The GPU shares of the tasks that are currently removed. */
+  /** The GPU capacity used by the tasks that the simulation has currently removed from the node. */
   readonly #returned = new Set<DeviceShares>();
   /** The topology filters that currently reject the node. Filters that already pass are ignored. */
   readonly #refusing: readonly DomainFilter[];

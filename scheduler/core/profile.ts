@@ -56,7 +56,10 @@ export interface WeightedScorer {
   plugin: Scorer;
   weight: number;
   insteadOf?: readonly string[];
-  /** A buffer for the plugin's scores in the current decision, indexed by node slot. */
+  /**
+   * A buffer for the plugin's score of each node in the current decision, indexed by the node's row in the
+   * node table.
+   */
   column: Float64Array;
 }
 
@@ -130,7 +133,7 @@ export const pluginSets: ReadonlyMap<string, readonly PluginEntry[]> = new Map([
 
 /**
  * The maximum number of filter plugins. The filter that rejected a node is recorded as a number in one byte,
- * and 255 is reserved for unused node slots (`absent`).
+ * and 255 is reserved for unused rows of the node table (`absent`).
  */
 const maxFilters = 254;
 
@@ -157,8 +160,8 @@ export class Profile {
    */
   readonly slotForms: SlotForms | undefined;
   /**
-   * Buffers for the current decision, indexed by node slot: the filter results and, in `totals`, the weighted
-   * sum of the scores.
+   * Buffers for the current decision, indexed by the node's row in the node table. They hold the filter
+   * results and, in `totals`, the weighted sum of the scores.
    */
   verdicts = new Uint8Array(0);
   totals = new Float64Array(0);
@@ -205,7 +208,7 @@ export class Profile {
     return undefined;
   }
 
-  /** Grows the scratch buffers to hold at least `size` node slots. */
+  /** Grows the scratch buffers to hold at least `size` nodes. */
   prepare(size: number): void {
     if (size <= this.verdicts.length) return;
     this.verdicts = new Uint8Array(size * 2);

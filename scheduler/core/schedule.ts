@@ -111,7 +111,7 @@ export function rankNodes(profile: Profile, snapshot: Snapshot, task: Scheduling
     }));
 }
 
-/** Returns the slots of all nodes that pass the filters, in no particular order. */
+/** Returns the node table rows of all nodes that pass the filters, in no particular order. */
 export function feasibleSlots(profile: Profile, snapshot: Snapshot, task: SchedulingTask): number[] {
   profile.prepare(snapshot.size);
   const states = profile.filters.map((filter) => filter.preFilter(task, snapshot));
@@ -153,7 +153,10 @@ function scoreNodes(
   return scorers;
 }
 
-/** Returns the tie-breaking score of each node slot, or an empty array if only the node order breaks ties. */
+/**
+ * Returns each node's tie-breaking score, indexed by its row in the node table. Returns an empty array if
+ * ties are broken only by node order.
+ */
 function fitsOf({ tieBreakers }: Profile, scorers: readonly WeightedScorer[]): Float64Array {
   return tieBreakerOf(tieBreakers, scorers)?.column ?? noFits;
 }
@@ -162,7 +165,7 @@ function addRounded(totals: Float64Array, column: Float64Array, weight: number, 
   for (let slot = 0; slot < size; slot++) totals[slot]! += weight * Math.floor(column[slot]!);
 }
 
-/** Returns the slot of the best node. Requires at least one feasible node. */
+/** Returns the node table row of the best node. Requires at least one feasible node. */
 function bestSlot({ verdicts, totals }: Profile, { size, rank }: Snapshot, fits: Float64Array): number {
   let best = -1;
   let bestValue = -1;

@@ -1,39 +1,46 @@
 /**
- * A tournament tree that tracks the best node slot, by value and then by node order. Updating a slot replays
- * only the matches whose outcome can change. Each leaf is a group of adjacent slots, so most updates touch
+ * A tournament tree that tracks the cluster node with the highest score. Ties are broken by node order. A
+ * cluster node is identified by its slot, which is its row in the node table. Updating a slot repeats only
+ * the comparisons whose outcome can change. Each leaf covers a group of adjacent slots, so most updates touch
  * only one group's memory.
  *
- * Invariant: after `set` or `build`, each leaf holds the best slot of its group and each inner node the
- * better of its two children. Ranks may be renumbered between calls, as long as the slots that were not `set`
- * keep their order.
+ * Invariant: after `set` or `build`, each leaf holds the best slot of its group, and each inner vertex holds
+ * the better of its two children. The caller may renumber the tie-breaking ranks between calls, as long as
+ * the slots that were not `set` keep their order.
  */
 
-/** The value of a node slot that cannot be chosen. All other values are at least 0. */
+/** The score of a node that cannot be chosen. All other scores are at least 0. */
 export const infeasible = -1;
 const noSlot = -1;
 const groupBits = 4;
 
 /**
- * Returns a penalty that is added to a node slot's value for one search. It is 0 for most slots and never
- * positive.
+ * Returns an amount to add to a node's score during one search for the best node. The amount is 0 for most
+ * nodes and is never positive.
  */
 export type ScorePenalty = (slot: number) => number;
 
-/** A structure that finds the node slot with the highest value. */
+/** A data structure that finds the node with the highest score. */
 export interface Ranking {
-  /** The value of each node slot. Write it directly before `build`, and only through `set` afterwards. */
+  /**
+   * Each node's score, indexed by its row in the node table. Write to this array directly only before
+   * `build`. After that, use `set`.
+   */
   readonly values: Float64Array;
   set(slot: number, value: number, rank: Int32Array): void;
   build(rank: Int32Array): void;
-  /** Returns the best node slot after applying the penalties, or -1 if no node is feasible. */
+  /**
+   * Adds `handicap(slot)` to each node's score and returns the node table row of the best node. Returns -1 if
+   * no node is feasible.
+   */
   bestWith(handicap: ScorePenalty | undefined, rank: Int32Array): number;
 }
 
 export class ScoreTree implements Ranking {
   readonly values: Float64Array;
   /**
-   * The best node slot under each vertex of the tournament tree. Vertex n has children 2n and 2n+1, and the
-   * leaves start at index `#groups`.
+   * For each vertex of the tournament tree, the node table row of the best cluster node in its subtree.
+   * Vertex n has children 2n and 2n+1, and the leaves start at index `#groups`.
    */
   readonly #winners: Int32Array;
   readonly #groups: number;
@@ -72,7 +79,10 @@ export class ScoreTree implements Ranking {
       winners[at] = this.#better(winners[2 * at]!, winners[2 * at + 1]!, rank);
   }
 
-  /** Returns the best slot after applying the penalties, by a branch-and-bound search from the root. */
+  /**
+   * Returns the node table row of the best node, after lowering each node's score by its penalty for this
+   * search. Uses a branch-and-bound search from the root.
+   */
   bestWith(handicap: ScorePenalty | undefined, rank: Int32Array): number {
     const { values } = this;
     const winners = this.#winners;
@@ -95,8 +105,9 @@ export class ScoreTree implements Ranking {
       if (handicap(winner) === 0) {
         consider(winner);
       } else if (at < groups) {
-        // This subtree's best slot has a penalty, so another slot may beat it. First search the child that
-        // does not contain that slot, because the result helps to prune the other child.
+        // The score of this subtree's best node is lowered for this search, so another node may beat it.
+        // First search the child that does not contain that node, because the result helps to prune the other
+        // child.
         const side = winners[2 * at] === winner ? 1 : 0;
         search(2 * at + side);
         search(2 * at + 1 - side);

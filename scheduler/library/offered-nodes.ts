@@ -124,8 +124,8 @@ export class OfferedNodes {
     for (const node of this.#changed) {
       const isEmpty = node.offers.size + node.running.size === 0;
       const isOld = nowMs - (node.offeredMs ?? Number.NEGATIVE_INFINITY) >= this.#rememberMs;
-      // Keep the node on the list of nodes to recheck while its removal timeout or its retention timeout is
-      // still running.
+      // Keep rechecking a node that is marked for removal until the mark expires. Also keep rechecking an
+      // empty node until its retention period ends.
       if (node.leavingMs <= nowMs && (!isEmpty || isOld)) this.#changed.delete(node);
       if (!isEmpty || !isOld) {
         this.#show(node, nowMs);

@@ -68,8 +68,8 @@ function byNode(cell: MoveSimulation): Movable[][] {
 }
 
 /**
- * Returns the sets of tasks to try moving: one set per node, limited to the number of tasks given by the
- * `most` parameter. If that limit is 1, each task forms its own set.
+ * Returns the candidate sets of tasks to move. Each node contributes one set, and the `most` parameter is the
+ * maximum size of a set. If that maximum is 1, every task forms its own set instead.
  */
 function groupsOf(nodes: readonly Movable[][], most: number): Movable[][] {
   return most === 1

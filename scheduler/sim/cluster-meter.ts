@@ -33,7 +33,10 @@ interface Counts {
   waiting: number;
 }
 
-/** The number of most frequent request shapes that are used to measure fragmentation. */
+/**
+ * The number of distinct resource requests that are used to measure fragmentation. The most frequent requests
+ * are used.
+ */
 const frequentRequests = 20;
 
 export class ClusterMeter {

@@ -63,7 +63,10 @@ function takeDevices(
     }
 }
 
-/** Counts the workload's task shapes, treating shapes that differ only in memory as the same. */
+/**
+ * Counts the workload's tasks by their resource requests. Requests that differ only in memory are counted
+ * together.
+ */
 function countedShapes(workload: readonly GpuShape[]): Iterable<{ shape: GpuShape; count: number }> {
   const counts = new Map<string, { shape: GpuShape; count: number }>();
   for (const shape of workload) {

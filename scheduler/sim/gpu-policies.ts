@@ -10,8 +10,8 @@ import { type GpuCluster, type GpuShape, isShared, kindOf, maxGpus, wholeGpu } f
 export interface GpuPolicy {
   readonly name: string;
   /**
-   * Scores a feasible node, below 2^15. The score must depend only on the node and the shape, because it is
-   * cached until the node changes.
+   * Returns a feasible node's score, which must be below 2^15. The score must depend only on the node and the
+   * task's resource requests, because it is cached until the node changes.
    */
   score(cell: GpuCluster, node: number, shape: GpuShape): number;
   /** Picks the GPU for a fractional request. Called only after the node is chosen. */

@@ -23,7 +23,8 @@ export class ProductionStudy implements GpuScheduler {
   readonly #index: ClassIndex;
   readonly #tasks = new Map<GpuShape, SchedulingTask>();
   /**
-   * The task shapes that did not fit. Tasks never finish in this study, so these shapes will never fit later.
+   * The combinations of resource requests that did not fit. Tasks never finish in this study, so these
+   * requests will never fit later.
    */
   readonly #refused = new Set<GpuShape>();
   #count = 0;

@@ -26,7 +26,10 @@ export interface IsolatedPluginOptions {
 
 type Point = 'filter' | 'score';
 
-/** The plugin's cached results by node slot. Each is valid for the node generation in `asOf`. */
+/**
+ * The plugin's cached result for each node, indexed by node table row. A result is valid only for the node
+ * generation stored in `asOf`.
+ */
 interface PluginResults<T> {
   task: SchedulingTask;
   values: (T | undefined)[];

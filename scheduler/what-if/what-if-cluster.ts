@@ -56,8 +56,8 @@ export class WhatIfCluster {
   }
 
   /**
-   * Returns the state and scheduling function needed to run the scheduler's own searches, which leave the
-   * copy unchanged.
+   * Returns the cluster state and the scheduling function, so that the caller can run the scheduler's search
+   * algorithms on this copy of the cluster. Those searches leave the copy unchanged.
    */
   get tools(): SimulationContext {
     return {

@@ -5,7 +5,7 @@
  */
 import type { Plugin } from '../plugin.ts';
 
-/** The number of failed attempts, by node slot. */
+/** The number of failed attempts on each node, keyed by the node's row in the node table. */
 type Crashes = ReadonlyMap<number, number>;
 
 export const crashAvoidance = {

@@ -50,8 +50,8 @@ const doublingMs = 30 * 60_000;
 const jobsPerService = 4;
 
 /**
- * Caches each machine's score, which is the same for all tasks, by node slot, along with the generation that
- * it was computed at.
+ * Caches each machine's score, which is the same for all tasks. Entries are indexed by the node's row in the
+ * node table. `asOf` is the node's generation when the score was computed.
  */
 const remembered = new WeakMap<Snapshot, { asOf: number; score: number }[]>();
 
@@ -72,8 +72,9 @@ function machineScore(snapshot: Snapshot, slot: number, joinedMs: number): numbe
   const firstMs = Math.min(...starts);
   let jobs = jobsPerService * snapshot.longLived[slot]!;
   for (const startMs of starts) jobs += 2 ** ((firstMs - startMs) / doublingMs);
-  // Express the combined weight of the machine's jobs as the start time of a single job with that weight. All
-  // weights double at the same rate, so the resulting order of machines does not depend on the current time.
+  // Each job has a weight that doubles at a fixed interval as the job ages. Compute when a single job would
+  // have had to start to weigh as much as all of the machine's jobs together, and score the machine by that
+  // time. The resulting order of machines does not depend on the current time.
   return 98 - lateness(firstMs - doublingMs * Math.log2(jobs));
 }
 

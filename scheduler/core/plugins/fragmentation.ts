@@ -29,9 +29,9 @@ interface ScoreState {
   fit: ScoredResource[];
   typicals: readonly Typical[];
   /**
-   * Two caches of fragmentation calculators. `kinds` is keyed by the set of common GPU task shapes that a
-   * node accepts. `bySlot` is indexed by node slot, and each entry is valid for the node generation stored in
-   * `asOf`.
+   * Two caches of the objects that compute a node's expected GPU fragmentation. `kinds` is keyed by which of
+   * the common GPU task types a node accepts. `bySlot` is indexed by the node's row in the node table. An
+   * entry of `bySlot` is valid only for the node generation stored in `asOf`.
    */
   kinds: Map<string, ExpectedFragmentation>;
   bySlot: (ExpectedFragmentation | undefined)[];

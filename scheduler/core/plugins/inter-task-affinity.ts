@@ -145,8 +145,9 @@ function dimension(topologyKey: string, amountOf: Dimension['amountOf']): Dimens
 }
 
 /**
- * Returns one counting rule for each topology key in `terms`. For each placed task, the rule adds up `amount`
- * over those of the task's own affinity terms that are listed in `terms`.
+ * Returns one task counter for each topology key in `terms`. The counter examines the affinity terms of each
+ * placed task. For every such term that is also in `terms`, it adds `amount(term)` to the task's topology
+ * domain.
  */
 function heldDimensions(
   terms: readonly PlacedTaskTerm[],

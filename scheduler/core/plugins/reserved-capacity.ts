@@ -13,8 +13,8 @@ interface Reserved {
   reservation: string;
   requests: SchedulingTask['requests'];
   /**
-   * The resources that the task needs from the node if it does not fit in the capacity of any of the
-   * Reservation's placeholder tasks.
+   * The resources that the task needs from the node's unreserved capacity if it does not fit in the capacity
+   * that its Reservation holds.
    */
   needs: readonly Need[];
   /** The `pods` resource, which the task needs from the node even if it runs on a Reservation's capacity. */

@@ -1,9 +1,9 @@
-/** Tracks each node's GPUs and the shares that tasks use. Part of the node table. */
+/** Tracks each node's GPUs and how much of each GPU its tasks use. Part of the node table. */
 import { type DeviceShares, freeDeviceCapacity } from '../../../api/kinds/tasks/devices.ts';
 
 interface SlotDevices {
   names: readonly string[];
-  /** The GPU shares of each task on the node that uses GPUs. */
+  /** For each GPU task on the node, how much of each GPU the task uses. */
   shares: readonly DeviceShares[];
   free: readonly number[];
 }
@@ -18,8 +18,8 @@ export class DeviceTable {
   }
 
   /**
-   * Returns the free capacity of each GPU on the node, in thousandths of a GPU. The GPU shares in `returned`
-   * count as free.
+   * Returns the free capacity of each GPU on the node, in thousandths of a GPU. The GPU allocations listed in
+   * `returned` are treated as already released.
    */
   free(slot: number, returned?: ReadonlySet<DeviceShares>): readonly number[] {
     const { names, shares, free } = this.#bySlot[slot] ?? none;

@@ -1,5 +1,5 @@
 /**
- * Counts, for each key (such as a host port or a job), the tasks that hold it on each node slot. A port's
+ * Counts, for each key (such as a host port or a job), the tasks on each node that have that key. A port's
  * count can exceed 1 if a node agent reports conflicting tasks.
  */
 import { emptyTally, RunningTally, type Tally } from './tally.ts';
@@ -7,7 +7,7 @@ import { emptyTally, RunningTally, type Tally } from './tally.ts';
 export class HolderTable {
   readonly #holders = new Map<string, RunningTally>();
 
-  /** Returns the number of tasks that hold the key on each node slot. */
+  /** Returns the number of tasks with this key on each node, by the node's row in the node table. */
   holders(key: string): Tally {
     return this.#holders.get(key) ?? emptyTally;
   }

@@ -1,6 +1,6 @@
 /**
- * Counts the tasks on each node slot by identity (namespace, labels and affinity terms), and how many of them
- * are terminating. Part of the node table.
+ * Counts the tasks on each node by identity (namespace, labels and affinity terms), and how many of those
+ * tasks are terminating. Part of the node table.
  */
 import type { TaskIdentity } from './task-identity.ts';
 
@@ -10,7 +10,7 @@ export interface Presence {
   ending: number;
 }
 
-/** A change in the number of tasks with one identity on a node slot. */
+/** A change in the number of tasks on a node that have the same namespace, labels and affinity terms. */
 export interface TaskChange {
   identity: TaskIdentity;
   count: number;
@@ -20,7 +20,7 @@ export interface TaskChange {
 /** All placed tasks that share one identity, and so are equivalent for affinity and topology spreading. */
 export interface TasksWithIdentity {
   identity: TaskIdentity;
-  /** The task counts by node slot. */
+  /** The number of these tasks on each node, keyed by the node's row in the node table. */
   places: ReadonlyMap<number, Presence>;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Counts each job's tasks per node slot and per topology domain. A topology is counted on first use and then
- * updated incrementally. Part of the node table.
+ * Counts each job's tasks per node and per topology domain. The counts for a topology key are computed on
+ * first use and then updated incrementally. Part of the node table.
  *
  * Invariant: the per-domain counts equal a full recount. Nodes that belong to no domain are counted together
  * as domain -1.
@@ -27,7 +27,7 @@ export class JobTable {
   readonly #holders = new HolderTable();
   readonly #domains = new Map<string, Map<Topology, Counted>>();
 
-  /** Returns the number of the job's tasks on each node slot. */
+  /** Returns the number of the job's tasks on each node, by the node's row in the node table. */
   holders(job: string): Tally {
     return this.#holders.holders(job);
   }

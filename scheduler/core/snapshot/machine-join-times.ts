@@ -3,7 +3,10 @@
  */
 
 export class MachineTimes {
-  /** The join time in milliseconds since the epoch, by node slot. Permanent nodes have no entry. */
+  /**
+   * The time at which each autoscaled machine joined, in milliseconds since the epoch, by its row in the node
+   * table. Permanent nodes have no entry.
+   */
   readonly #joinedMs = new Map<number, number>();
   readonly #onKind: () => void;
 

@@ -66,14 +66,14 @@ export class NodeTable implements Snapshot {
   changes = 0;
   layout = 0;
   /**
-   * A ring buffer of the node slots that changed most recently. Change n is at index n modulo the length,
+   * A ring buffer of the table rows that changed most recently. Change n is at index n modulo the length,
    * which is a power of two.
    */
   #log = new Int32Array(changesKept(firstCapacity));
   #logTasks: (TaskChange | undefined)[] = [];
   #logStart = 0;
   #capacity = firstCapacity;
-  /** The number of tasks and volumes charged to each node slot. */
+  /** The number of tasks and volumes that use each node's resources, indexed by table row. */
   #tasks = new Int32Array(firstCapacity);
   #rank = new Int32Array(firstCapacity);
   #rankIsStale = false;
@@ -158,7 +158,7 @@ export class NodeTable implements Snapshot {
 
   /**
    * Returns the GPUs that the API server would assign to the task on this node, or undefined if the task
-   * requests none. Shares in `returned` are treated as released.
+   * requests none. The GPU allocations listed in `returned` are treated as already released.
    */
   devicesFor(
     name: string,
@@ -193,12 +193,15 @@ export class NodeTable implements Snapshot {
     return this.#rank;
   }
 
-  /** Returns the node's slot. A missing node still has a slot while tasks are charged to it. */
+  /**
+   * Returns the node's row (slot) in the table. A deleted or not yet observed node also has a row while tasks
+   * are assigned to it.
+   */
   slotOf(name: string): number | undefined {
     return this.#slots.get(name);
   }
 
-  /** Adds or updates the node and returns its slot. */
+  /** Adds or updates the node and returns its row (slot) in the table. */
   setNode(facts: NodeFacts): number {
     const slot = this.#slotFor(facts.name);
     if (this.present[slot] === 0) this.nodeCount++;
@@ -253,8 +256,8 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Reverses `charge` and returns the node's slot. `ending` is whether the task had been marked as
-   * terminating.
+   * Releases the resources that `charge` allocated to a task, and returns the node's row in the table.
+   * `ending` is whether the task had been marked as terminating.
    */
   discharge(name: string, footprint: Footprint, ending = false): number {
     const { requests, ports, job, devices, claims, gpuDemand, identity, unitUse } = footprint;
@@ -323,8 +326,8 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Charges a volume's disk space to the node, or releases it if `bytes` is negative. Like a task, a volume
-   * keeps the node's slot allocated.
+   * Allocates a volume's disk space on the node, or releases it if `bytes` is negative. A volume, like a
+   * task, prevents the node's row in the table from being freed.
    */
   #chargeDisk(name: string, bytes: number): void {
     const slot = this.#slotFor(name);

@@ -23,7 +23,7 @@ export class PortTable {
     this.#anywhere.giveBack(withoutAddress(port), slot);
   }
 
-  /** Yields the node slots on which this port, or a conflicting port, is in use. */
+  /** Yields the node table rows of the nodes on which this port, or a conflicting port, is in use. */
   *holders(port: string): Generator<number> {
     const onAll = withoutAddress(port);
     if (port === onAll) return yield* this.#anywhere.holders(port).counts.keys();

@@ -36,7 +36,7 @@ export class Residents {
   readonly #bySlot: Resident[][] = [];
   readonly #gangs = new Map<string, Map<string, Resident>>();
 
-  /** Returns the tasks on the node slot, in no particular order. */
+  /** Returns the tasks on a node, in no particular order. */
   on(slot: number): readonly Resident[] {
     return this.#bySlot[slot] ?? noResidents;
   }

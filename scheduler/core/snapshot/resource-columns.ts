@@ -1,4 +1,6 @@
-/** The node table's columns for one resource, indexed by node slot. Invariant: free = allocatable − used. */
+/**
+ * The node table's arrays for one resource, with one entry per node. Invariant: free = allocatable − used.
+ */
 import type { ResourceColumns } from './snapshot.ts';
 
 export class Columns implements ResourceColumns {

@@ -36,13 +36,13 @@ export interface ResourceColumns {
 }
 
 export interface Snapshot {
-  /** The upper bound for iterating over node slots: every node's slot is less than this. */
+  /** The upper bound for iterating over the node table: every node's row number (slot) is less than this. */
   readonly size: number;
   /** The number of nodes in the cluster. */
   readonly nodeCount: number;
   readonly names: readonly string[];
   readonly labels: readonly Labels[];
-  /** 1 for each slot that holds a node, 0 for unused slots. */
+  /** For each row of the node table, 1 if the row holds a node and 0 if it is unused. */
   readonly present: Uint8Array;
   readonly ready: Uint8Array;
   /** 1 for each node that is cordoned. */
@@ -57,7 +57,7 @@ export interface Snapshot {
   readonly taintSets: readonly (readonly Taint[])[];
   /** The total number of changes to the table, which is also the sequence number of the latest change. */
   readonly changes: number;
-  /** The sequence number of the latest change to each node slot. */
+  /** For each row of the node table, the sequence number of its latest change. */
   readonly generation: Float64Array;
   /** The sequence number of the latest change to each Node object, ignoring changes to its tasks. */
   readonly factsGeneration: Float64Array;
@@ -75,7 +75,10 @@ export interface Snapshot {
    * an unschedulable task stays unschedulable.
    */
   readonly reliefs: number;
-  /** Returns the node slot that a change affected. Requires `forgottenChanges` < number ≤ `changes`. */
+  /**
+   * Returns the node table row that the change with this sequence number affected. Requires
+   * `forgottenChanges` < number ≤ `changes`.
+   */
   changedSlot(number: number): number;
   /**
    * Returns the change in a node's task counts for this entry of the change log. Returns undefined if the
@@ -92,18 +95,18 @@ export interface Snapshot {
    * which invalidates cached plugin state.
    */
   readonly machines: Pick<MachineTimes, 'count' | 'joinedMs'>;
-  /** The tasks on each node slot, with their start times. */
+  /** The tasks on each node, with their start times. */
   readonly residents: Pick<Residents, 'on'>;
-  /** The images on each node slot, with their sizes in bytes. */
+  /** The container images on each node, with their sizes in bytes. */
   readonly imageBytes: readonly ReadonlyMap<string, number>[];
   /**
-   * Returns the number of failed attempts of a task (see `SchedulingTask.work`) by node slot, omitting nodes
-   * without failures.
+   * Returns the number of failed attempts of a task (see `SchedulingTask.work`) on each node, by node table
+   * row. Omits nodes without failures.
    */
   crashesOf(work: string): ReadonlyMap<number, number>;
   /**
-   * Returns the free capacity of each of the node's GPUs, in thousandths of a GPU. The GPU shares in
-   * `returned` count as free.
+   * Returns the free capacity of each GPU on the node, in thousandths of a GPU. The GPU allocations listed in
+   * `returned` are treated as already released.
    */
   deviceFree(slot: number, returned?: ReadonlySet<DeviceShares>): readonly number[];
   /** Returns the state of the PersistentVolumeClaim with this `namespace/name`. */
@@ -114,11 +117,12 @@ export interface Snapshot {
    */
   readonly gpuDemand: readonly TypicalDemand[];
   /**
-   * Returns the node slots on which a host port (formatted by hostPortKey), or a conflicting port, is in use.
+   * Returns the node table rows of the nodes on which a host port (formatted by hostPortKey), or a
+   * conflicting port, is in use.
    */
   portHolders(port: string): Iterable<number>;
   isPortTaken(port: string, slot: number): boolean;
-  /** Returns the number of tasks of a job (`namespace/name`) on each node slot. */
+  /** Returns the number of tasks of a job (`namespace/name`) on each node, by node table row. */
   tasksOfJob(job: string): Tally;
   /**
    * Returns the number of a job's tasks in each topology domain. Domain -1 holds the nodes that lack the

@@ -1,10 +1,10 @@
 /**
- * Counts tasks per node slot or per topology domain, and maintains the highest count incrementally, because
- * spreading needs both for every decision. Part of the node table.
+ * Counts tasks per node or per topology domain. It also tracks the highest count incrementally, because the
+ * spreading plugins need that maximum for every decision. Part of the node table.
  */
 
 export interface Tally {
-  /** The count for each slot or domain. Zero counts are omitted. */
+  /** The number of tasks for each node or topology domain. Zero counts are omitted. */
   readonly counts: ReadonlyMap<number, number>;
   /** The highest count, or 0 if the tally is empty. */
   readonly most: number;
@@ -15,7 +15,7 @@ export const emptyTally: Tally = { counts: new Map(), most: 0 };
 export class RunningTally implements Tally {
   readonly counts = new Map<number, number>();
   most = 0;
-  /** A histogram: for each count, the number of slots or domains that have it. */
+  /** A histogram: for each task count, the number of nodes or topology domains that have that count. */
   readonly #levels: number[] = [];
 
   add(number: number, more: number): void {

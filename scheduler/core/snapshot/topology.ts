@@ -9,9 +9,12 @@ export const rackLabel = 'topology.kubernetes.io/rack';
 
 export class Topology {
   readonly key: string;
-  /** The domain number of each node slot, or -1 if the slot is unused or the node lacks the label. */
+  /**
+   * The number of each node's topology domain, indexed by node table row. It is -1 if the row is unused or
+   * the node lacks the topology label.
+   */
   domainOf: Int32Array;
-  /** The node slots in each domain. */
+  /** The nodes in each topology domain, as row numbers in the node table. */
   readonly members: number[][] = [];
   readonly #numbers = new Map<string, number>();
 
@@ -21,8 +24,8 @@ export class Topology {
   }
 
   /**
-   * Assigns the slot to a domain by its labels, which are undefined for a removed node. Returns whether the
-   * domain changed.
+   * Assigns a node to a topology domain based on its labels. Pass undefined labels for a removed node.
+   * Returns whether the node's domain changed.
    */
   set(slot: number, labels: Labels | undefined): boolean {
     const value = labels && Object.hasOwn(labels, this.key) ? labels[this.key] : undefined;
