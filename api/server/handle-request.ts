@@ -141,8 +141,8 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
   const type = verb === 'get' || verb === 'list' ? 'read' : 'write';
   const handleInLane = async (): Promise<ApiResponse> =>
     limits.run({ request, path, user, type }, () => withDeadline(pipeline, maxRequestMs, receiveAndHandle));
-  // Apply the client's timeout outside the concurrency limiter: the work continues after the timeout and must
-  // keep its slot.
+  // Apply the client's timeout outside the concurrency limiter. The handler keeps running after the timeout,
+  // so the request must keep counting against the limit.
   const timeoutMs = durationMsOf(query, 'timeout') ?? 0;
   return timeoutMs > 0 && timeoutMs < maxRequestMs
     ? withDeadline(pipeline, timeoutMs, handleInLane)
@@ -275,8 +275,9 @@ async function handleReviewRequest(
 const unlimited: Pipeline['limits'] = { run: (_who, act) => act(), runDashboard: (_request, act) => act() };
 
 /**
- * Returns the options for running the sub-requests of a transaction. They bypass the concurrency limiter,
- * because the parent request already holds a slot and they could otherwise deadlock.
+ * Returns the options for running the sub-requests of a transaction. Sub-requests bypass the concurrency
+ * limiter. The parent request already counts against the limit, and limiting its sub-requests too could cause
+ * a deadlock.
  */
 function subRequestOptions(pipeline: Pipeline, whole: ApiRequest): RouteOptions {
   const { backend } = pipeline;

@@ -272,8 +272,8 @@ function createBackend(options: ApiServerOptions): Backend {
   const grants = new Grants(cache);
   const storage = new StorageLimits({ cache, grants, clock }, options.storage);
   const history = new HistoryTrimmer({ store: stored, clock, logger });
-  // The journal writes directly to the store instead of through the transaction batcher, because it must
-  // still flush its last entries during shutdown.
+  // The journal writes directly to the store and bypasses the batching of transactions, so that it can still
+  // write its last entries during shutdown.
   const journal = new Journal({ store, writes: expiry.over(store), expiry, clock, logger });
   return {
     store,

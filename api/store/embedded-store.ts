@@ -100,8 +100,8 @@ async function assertFormat(database: Database, directory: string): Promise<void
 async function recover(database: Database): Promise<Recovered> {
   const compactRevision = Number((await database.get(compactRevisionKey)) ?? 0);
   const index = new KeyIndex();
-  // Start from the compact revision, because the log may end before it: if the newest entry was a tombstone
-  // at that revision, compaction removed it.
+  // Start from the revision of the last compaction, because the log's newest entry may be older than that.
+  // This happens if the last write was a deletion and the compaction removed its entry.
   let revision = Math.max(1, compactRevision);
   const range = { gte: Buffer.from('L'), lt: Buffer.from('M'), highWaterMarkBytes: readAheadBytes };
   for await (const [key, record] of database.iterator(range)) {

@@ -189,8 +189,8 @@ export class EtcdEndpoints {
 
   async #send<T>(call: (client: Etcd3, options: CallOptions) => Promise<T>, mutates: boolean): Promise<T> {
     const deadline = this.deadline();
-    // Make one more attempt than there are members, because a failing call may have reset a healthy
-    // connection.
+    // Make one more attempt than there are etcd members. A failing call may have reset the connection to a
+    // healthy member, so that member needs a second attempt.
     for (let left = this.#members.length; ; left--) {
       this.#assertOpen();
       const at = this.#current;

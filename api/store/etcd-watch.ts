@@ -52,7 +52,10 @@ export class EtcdWatch implements Watch {
    */
   #seen: Revision = 0;
   #last: StoreEvent | undefined;
-  /** Whether the current stream has repeated the last delivered event, or there is none to repeat. */
+  /**
+   * Whether etcd is known to have the same history as before the reconnect. It is true once the new stream
+   * has sent the last delivered event again, or if no event has been delivered yet.
+   */
   #isSameHistory = true;
   #clusterId: string | undefined;
   #regressions = 0;

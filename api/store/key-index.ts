@@ -39,7 +39,7 @@ export interface RangeOptions {
 
 export class KeyIndex {
   readonly #histories = new SortedMap<History>();
-  /** The version lists of the keys that have old versions for compaction to remove. */
+  /** The version history of each key that has old versions. Compaction removes those old versions. */
   readonly #superseded = new Set<History>();
 
   current(key: string): KeyValue | undefined {
@@ -114,7 +114,7 @@ function living(versions: readonly Version[], revision: Revision): Version | und
 /** Index of the newest version at or before `revision`; -1 when there is none. */
 function newestAt(versions: readonly Version[], revision: Revision): number {
   let at = versions.length - 1;
-  // Nearly every read wants the newest, so look there before searching.
+  // Nearly every read is for the newest version of the key, so check that version before searching.
   if (at < 0 || versions[at]!.revision <= revision) return at;
   let low = -1;
   while (low < at) {

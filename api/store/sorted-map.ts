@@ -104,14 +104,14 @@ export class SortedMap<V> {
 
   #split(blockAt: number): void {
     const { keys, values } = this.#blocks[blockAt]!;
-    // Split the last block near its end, so that keys inserted in ascending order leave blocks nearly full
-    // rather than half empty.
+    // If this is the last block, split it near its end instead of in the middle. Keys inserted in ascending
+    // order then leave blocks nearly full rather than half empty.
     const keep = blockAt === this.#blocks.length - 1 ? blockSize - 16 : keys.length >> 1;
     this.#blocks.splice(blockAt + 1, 0, { keys: keys.splice(keep), values: values.splice(keep) });
   }
 }
 
-/** The first index whose key is >= `key`. */
+/** Returns the index of the first entry of `keys` that is greater than or equal to `key`. */
 function lowerBound(keys: readonly string[], key: string): number {
   let low = 0;
   let high = keys.length;

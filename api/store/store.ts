@@ -50,7 +50,7 @@ export interface ListResult {
   items: KeyValue[];
   /** True when keys follow after the last item. */
   more: boolean;
-  /** The number of matching keys after `after`, including those returned. */
+  /** The number of matching keys that sort after the `after` option, including the keys in this page. */
   count: number;
 }
 

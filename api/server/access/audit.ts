@@ -45,8 +45,8 @@ export interface AuditRecord {
   /** The command that an exec request runs in the container. */
   command?: string[];
   /**
-   * The request stage that this record describes: `received` before the request is handled, `ended` when a
-   * stream or watch closes, and unset for the main record, which is written with the response.
+   * The request stage that this record describes. It is `received` before the request is handled, and `ended`
+   * when a stream or watch closes. It is unset on the main record, which is written with the response.
    */
   stage?: 'received' | 'ended';
   /** The request body. Recorded at the audit levels Request and RequestResponse. */

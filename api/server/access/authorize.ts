@@ -149,7 +149,10 @@ const schedulerRules: readonly Rule[] = [
   eventRule,
 ];
 
-/** Lets a joining machine create its CertificateSigningRequests and read the issued certificates. */
+/**
+ * Permissions of a machine that is joining the cluster: it may create CertificateSigningRequests and read the
+ * issued certificates.
+ */
 const bootstrapRule: Rule = {
   verbs: ['create', ...read],
   group: names.CertificateSigningRequest.group,
@@ -187,7 +190,8 @@ const ingressRules: readonly Rule[] = [
 function nodeRules(name: string): readonly Rule[] {
   return [
     { verbs: [...read, 'patch', 'delete'], group: 'gantry.dev', resources: ['tasks'] },
-    // The node agent uses tasks/resize to retry a deferred resize. It may not change the requested resources.
+    // The node agent calls tasks/resize to retry a task resize that was deferred. The agent may not change
+    // the task's resource requests.
     {
       verbs: ['get', 'update', 'patch'],
       group: 'gantry.dev',

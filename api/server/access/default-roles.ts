@@ -191,8 +191,9 @@ const delegated: readonly PolicyRule[] = [
 ];
 
 /**
- * Builds an aggregated default ClusterRole. It inherits the rules of every ClusterRole that has the
- * `aggregate-to-<name>` label for this role or for one of the less privileged roles listed in `lesser`.
+ * Builds an aggregated default ClusterRole, which inherits the rules of every ClusterRole labeled
+ * `aggregate-to-<name>`. `lesser` names less privileged default roles. The new role also inherits the rules
+ * that are aggregated to those roles.
  */
 const aggregatedRole = (name: string, rules: readonly PolicyRule[], lesser: readonly string[] = []) => ({
   metadata: { name },
@@ -219,8 +220,8 @@ export const defaultRoleBinding = {
 };
 
 /**
- * Allows reading the cluster-info ConfigMap, from which a joining machine obtains the cluster CA before it
- * has authenticated or verified the server.
+ * Allows reading the cluster-info ConfigMap, which holds the cluster CA. A joining machine reads it before
+ * the machine has authenticated itself or verified the API server.
  */
 export const clusterInfoRole = {
   metadata: { name: 'gantry:cluster-info', namespace: publicNamespace },

@@ -21,7 +21,10 @@ export interface LimitedRequest {
 
 type Handler = () => Promise<ApiResponse>;
 
-/** The methods throw ApiError TooManyRequests instead of calling the handler when there is no capacity. */
+/**
+ * Applies the concurrency limits to requests. If a limit is reached, each method throws ApiError
+ * TooManyRequests instead of calling the request handler.
+ */
 export class RequestLimits {
   readonly #lanes: InFlightLimits;
   readonly #grants: Pick<Grants, 'of'>;
@@ -75,8 +78,8 @@ function specialLane(user: User, path: RequestPath): Lane | undefined {
   const { resource = '', namespace } = path.type === 'resource' ? path : {};
   if (nodeNameOf(user) !== undefined)
     // Events get their own concurrency limit, because tenant workloads can make all nodes send Events at
-    // once. A node's transactions count toward that limit too, because node agents use transactions only to
-    // batch Events.
+    // once. A transaction (a request with several writes) from a node counts toward the same limit, because
+    // node agents use transactions only to batch Events.
     return resource === names.Event.plural || resource === 'transactions' ? 'event' : 'system';
   const isClusterLease =
     resource === names.Lease.plural && (namespace === systemNamespace || namespace === nodeLeaseNamespace);
@@ -84,8 +87,8 @@ function specialLane(user: User, path: RequestPath): Lane | undefined {
 }
 
 /**
- * Runs the handler and holds its concurrency slot until the response is fully sent, because a large list or a
- * watch uses server resources until then.
+ * Runs the handler, and counts the request against its concurrency limit until the response is fully sent. A
+ * large list or a watch uses server resources until then.
  */
 async function holdUntilSent(
   release: () => void,

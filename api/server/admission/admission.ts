@@ -114,8 +114,9 @@ const immortalNamespaces: readonly string[] = [
 ];
 
 /**
- * Throws ApiError Forbidden if the object is protected from deletion: a built-in namespace, or a credentials
- * ConfigMap that the user may not change.
+ * Throws ApiError Forbidden if the object is protected from deletion. Built-in namespaces are always
+ * protected. The ConfigMaps that decide which credentials the cluster accepts may be deleted only by cluster
+ * administrators.
  */
 export function admitDeletion(call: Call, object: AnyObject): void {
   guardCredentialRecord(call, object);

@@ -1,7 +1,7 @@
 /**
- * Records in an annotation the time at which an Ingress or a Gateway API route first listed ("claimed") each
- * host name. With these times, adding a host to an old object cannot take it away from another namespace that
- * claimed the host earlier.
+ * Records in an annotation when an Ingress or a Gateway API route first listed ("claimed") each host name.
+ * The namespace that claimed a host first keeps it, even if another namespace later adds that host to an
+ * older object.
  *
  * Invariant: the annotation is derived only from the stored objects and the clock. Any value that a client
  * writes is discarded.
@@ -33,8 +33,9 @@ export function admitHostClaims(call: Call, object: AnyObject, old?: AnyObject):
 }
 
 /**
- * Returns the time at which the Ingress claimed each host. A new claim inherits the time of the same claim by
- * another Ingress in the namespace, so that a team can move a host between Ingresses without losing it.
+ * Returns the time at which the Ingress first listed each host name. If another Ingress in the namespace
+ * already lists a newly added host, that earlier time is used. A team can thus move a host between Ingresses
+ * without losing it to another namespace.
  */
 function ingressTimes({ backend: { cache, clock } }: Call, object: AnyObject, old?: AnyObject): Times {
   // Only an Ingress with a Gantry-managed IngressClass claims host names. An Ingress that switches from
@@ -68,8 +69,9 @@ function allTimes(ingress: AnyObject): Times {
 }
 
 /**
- * Returns the host claim times to record on an updated route. The Gateway API already orders routes by
- * creation time, so only claims added by an update are recorded.
+ * Returns the time at which each host name was added to a Gateway API route by an update. Hosts that the
+ * route has had since its creation need no entry, because the Gateway API already orders routes by creation
+ * time.
  */
 function routeTimes({ backend: { clock } }: Call, object: AnyObject, old: AnyObject): Times {
   const claimsOf = (route: AnyObject): string[] => routeClaims(route as ClaimingRoute);

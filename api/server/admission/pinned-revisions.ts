@@ -45,8 +45,8 @@ function pinned(kind: string, object: AnyObject): Set<string> {
   const templates = jobSpecsOf(kind, object).flatMap(({ spec }) => templatesOf(spec));
   const annotated = kind === kindId(names.Task) ? [object] : templates.map(({ template }) => template);
   const pins = annotated.flatMap(({ metadata }) => [...parseConfigPins(metadata)]);
-  // A job also records, in an annotation, the ConfigMap and Secret revisions that it most recently picked up.
-  // Treat them as pinned, because the job keeps using them if the ConfigMap or Secret is deleted.
+  // A job has an annotation that lists the ConfigMap and Secret revisions it used most recently. Treat those
+  // revisions as pinned, because the job keeps using them if the ConfigMap or Secret is deleted.
   if (kind === kindId(names.Job)) pins.push(...parseConfigPins(object.metadata, followedAnnotation));
   return new Set(pins.map(([name, { revision }]) => `${name}@${revision}`));
 }

@@ -60,8 +60,8 @@ export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): v
 }
 
 /**
- * Returns the spec of a task for the security check. Returns nothing for a Reservation's placeholder task,
- * which nodes never start.
+ * Returns the task spec that the security check examines. Returns nothing for a placeholder task of a
+ * Reservation, because such a task only holds capacity and is never started.
  */
 function taskPlaces(task: AnyObject, isStored: boolean): TaskSpecLocation[] {
   const spec = task.spec as TaskSpec;

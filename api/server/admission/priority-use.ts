@@ -43,9 +43,9 @@ export function admitPriority(call: Call, object: AnyObject, old?: AnyObject): v
     const { className, content } = use;
     if (className === undefined) continue;
     const isGuarded = backend.cache.kind(names.PriorityClass).get(className)?.fact(isGuardedClass);
-    // If the PriorityClass does not exist, a task template still needs the `use` permission, because the
-    // class could later be created with any priority. A Task needs no check here, because it is rejected
-    // elsewhere if its class is missing.
+    // Require the `use` permission for a task template even if its PriorityClass does not exist, because the
+    // class could later be created with any priority. A Task with a missing class needs no check here,
+    // because it is rejected elsewhere.
     if (!(isGuarded ?? !isTask) || mayUse(call, className)) continue;
     const isSame = (one: ClassUse): boolean =>
       one.className === className && isDeepStrictEqual(one.content, content);
@@ -72,8 +72,8 @@ function usesOf(kind: string, object: AnyObject): ClassUse[] {
       return [useIn(unit, 'spec')];
     }
     case kindId(names.ControllerRevision): {
-      // ControllerRevisions are checked too, because a StatefulSet creates the pods below its partition from
-      // an earlier revision.
+      // Check ControllerRevisions too. During a partitioned rollout, a StatefulSet creates some of its pods
+      // from the template in an earlier ControllerRevision.
       const { data } = object as { data?: { spec?: { template?: { spec?: object } } } };
       return [useIn(data?.spec?.template?.spec ?? {}, 'data.spec.template.spec')];
     }

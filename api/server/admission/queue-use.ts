@@ -147,8 +147,8 @@ export function admitResizeInQueue({ backend, served }: Call, next: Task, before
 }
 
 /**
- * Returns the resources that the queue accounts for per task of a job: the template's requests, capped at the
- * amounts in `status.admission.requests`.
+ * Returns the resources that each task of a job is charged to the job's queue. These are the requests in the
+ * task template, capped at the amounts in `status.admission.requests`.
  */
 function countedOf(object: AnyObject): ResourceAmounts {
   const { spec, status } = object as Job;

@@ -31,10 +31,10 @@ export function admitSigningRequest(call: Call, object: AnyObject): void {
 }
 
 /**
- * Returns the host names and addresses that the API server confirms as belonging to a node that requests a
- * certificate: its node name and the request's source address. Hosts in the API server's own certificate are
- * excluded, because a certificate for them would let the node impersonate the API server. Behind a proxy, the
- * source address can be such a host.
+ * Returns the host names and addresses that a node may have in its certificate: its node name and the source
+ * address of its request. Hosts that appear in the API server's own certificate are excluded, so that the
+ * node cannot impersonate the API server. The source address can be such a host if the request came through a
+ * proxy.
  */
 function hostsOf({ user, request, backend }: Call): string[] {
   const node = nodeNameOf(user);

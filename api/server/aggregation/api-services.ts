@@ -107,9 +107,9 @@ export class ApiServices {
     const { name } = metadata;
     if (this.#documents.isOwn(spec.group, spec.version)) return this.#report(service, localCondition);
     if (!spec.service) {
-      // This server does not serve the API version. Delete its APIService only if it was created for custom
-      // resources: a built-in API version may still be served by an API server that runs another Gantry
-      // release.
+      // This API server does not serve the APIService's API version. Delete the APIService only if it was
+      // created for custom resources. Another API server, running a different Gantry release, may still serve
+      // a built-in version.
       if (metadata.labels?.[automanaged] === ofCustomKinds)
         await this.#change(name, () => ({ type: 'remove' }));
       return;

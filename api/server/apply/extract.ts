@@ -62,8 +62,8 @@ function specNode(schema: JsonSchema, spec: unknown): FieldSet {
 }
 
 /**
- * Blanks `nodeName` for use in the memo key. Its value does not affect the field set, so tasks on different
- * nodes can share an entry.
+ * Returns the spec with an empty `nodeName`, for use as a cache key. The node name does not affect which
+ * fields the spec has, so tasks on different nodes can share one cache entry.
  */
 function withoutNode(spec: unknown): unknown {
   const { nodeName } = (spec ?? {}) as { nodeName?: unknown };

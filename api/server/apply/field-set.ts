@@ -44,8 +44,8 @@ export function elementsIn(node: FieldSet): string[] {
 interface Combination {
   keep: (left: boolean, right: boolean) => boolean;
   /**
-   * Whether subtrees that exist only in the left operand are copied to the result. `rightOnly` is the same
-   * for the right operand.
+   * Whether a set operation, such as union or difference, keeps the fields that exist only in its left
+   * operand. `rightOnly` is the same for the right operand.
    */
   leftOnly: boolean;
   rightOnly: boolean;

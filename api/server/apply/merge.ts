@@ -100,8 +100,8 @@ function remaining({ schema, value, item }: Child, element: string, { before, ow
   const is = owned[element];
   if (!childrenOf(schema, value)) return is ? value : undefined;
   if (hasSelf(is)) return withoutFields(schema, value, { before: was, owned: is ?? noFields });
-  // Remove a whole item once it has no owner, even if other managers own fields inside it; those fields are
-  // meaningless without the item.
+  // Remove a whole list item once no field manager owns the item itself. Do so even if other managers own
+  // fields inside it, because those fields are meaningless without the item.
   if (hasSelf(was) && (item || isEmpty(value))) return undefined;
   const rest = withoutFields(schema, value, { before: was, owned: is ?? noFields });
   return isEmpty(rest) && !isEmpty(value) ? undefined : rest;

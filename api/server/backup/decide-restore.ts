@@ -33,8 +33,8 @@ export interface Step {
   /** The value to write, or undefined to delete the key. */
   value: Buffer | undefined;
   /**
-   * The change to list in the restore's report to the user. Unset for internal writes that merely follow from
-   * a reported change.
+   * The change that the restore reports to the user for this write. Unset for internal writes that are only a
+   * side effect of another reported change.
    */
   told?: { effect: Effect; object: AnyObject };
 }
@@ -148,7 +148,8 @@ class SameClusterRestore {
   #stays(item: Item): boolean {
     const known = this.#staying.get(item);
     if (known !== undefined) return known;
-    // Record `false` before recursing, so that an ownership cycle terminates and its objects do not survive.
+    // Record the object as not surviving before checking its owner. The recursion then terminates on an
+    // ownership cycle, and the objects in the cycle do not survive the restore.
     this.#staying.set(item, false);
     const stays = this.#hasReason(item);
     this.#staying.set(item, stays);
@@ -315,8 +316,8 @@ function isFinished({ object }: Item): boolean {
 }
 
 /**
- * Resets a standalone task, which no controller would recreate, to Pending so that it is scheduled again. Its
- * former node may no longer have capacity for it.
+ * Resets a task that has no controller to Pending and unbinds it, so that it is scheduled again. No
+ * controller would recreate the task, and its former node may no longer have capacity for it.
  */
 function unscheduled({ status: _status, spec, ...rest }: AnyObject): AnyObject {
   const { nodeName: _node, ...desired } = spec ?? {};

@@ -28,7 +28,7 @@ const keys = new Set([
  */
 export function isMachineRecord(key: string, exists: boolean): boolean {
   if (keys.has(key) || key.startsWith(secret(bootstrapSecretName('')))) return true;
-  // Leave the record of a removed node unchanged. Deleting it, or restoring an older removal time, would make
-  // the node's revoked certificates valid again.
+  // Do not restore or delete the ConfigMap that records when a node was removed from the cluster. Deleting
+  // it, or restoring an older removal time, would make the node's revoked certificates valid again.
   return exists && key.startsWith(configMap(removalPrefix));
 }

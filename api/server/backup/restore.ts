@@ -138,8 +138,8 @@ async function acquireRestoreLock({
 }
 
 /**
- * Writes a batch of steps. A step whose revision check fails is skipped, and is planned again in the next
- * round.
+ * Performs a batch of the restore's writes. A write is skipped if its key has changed since the restore was
+ * planned. The next planning round computes that write again.
  */
 async function write(store: Store, steps: readonly Step[]): Promise<void> {
   const { succeeded } = await store.transact({

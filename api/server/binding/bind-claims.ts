@@ -155,8 +155,9 @@ export class ClaimPlan {
   }
 
   /**
-   * The transaction's preconditions. Those for PersistentVolumeClaims come before those for volumes, because
-   * `learn` reads the results of a failed transaction in that order.
+   * The preconditions of the transaction: first those for PersistentVolumeClaims, then those for
+   * PersistentVolumes. The order matters, because `learn` reads the results of a failed transaction in the
+   * same order.
    */
   get compares(): Compare[] {
     return [

@@ -264,8 +264,9 @@ export class BindTransaction {
       this.#tasks.set(task.key, kv && CachedObject.fromStore(task.key, kv));
     }
     await claims.learn(current.slice(2 * count + accepted.length));
-    // The known state is up to date only if the failed transaction included every task. Tasks that were
-    // rejected based on cached state were left out, and must still be read from the store.
+    // A failed transaction returns current values only for the tasks that it included. Tasks that were
+    // rejected based on cached state were not included. If there are any, they must still be read from the
+    // store.
     this.#fresh = accepted.length === this.#open.length;
   }
 
@@ -357,7 +358,7 @@ interface Fit {
   placed: Task;
   wanted: TaskAllocation;
   claimed: TaskClaims;
-  /** The amounts charged to the node's own capacity, keyed by resource name. */
+  /** The resources that the task takes directly from the node's capacity, keyed by resource name. */
   taken: ResourceAmounts;
 }
 

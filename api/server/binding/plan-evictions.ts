@@ -64,8 +64,8 @@ export async function evictAndNominate(backend: BindBackend, requests: Requests)
     commitWithRetries(guard, backend, requests),
   );
   const victims = written.filter(({ metadata }) => metadata.deletionTimestamp !== undefined);
-  // Use the scheduler name of the first written task as the source of the eviction Events. That task is the
-  // preempting task, if there is one, because nominated tasks are written first.
+  // Report the eviction Events as coming from the scheduler of the first updated task. Preempting tasks are
+  // listed before victims, so this is the preempting task's scheduler if there is such a task.
   const component = written[0]?.spec.schedulerName ?? '';
   await reportEvictions(backend, victims, { component, type: 'Warning' });
 }

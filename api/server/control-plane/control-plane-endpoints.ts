@@ -91,8 +91,8 @@ async function reportApiServers(backend: Backend): Promise<ApiServerReport[]> {
       ...(problem ? { problem } : {}),
     };
   });
-  // Omit unreachable servers that are not recorded members: the registration of a server that has left or
-  // changed address lingers for a few seconds.
+  // Omit a server that is unreachable and is not in the list of cluster members. Such a server has left or
+  // changed its address, and its registration stays in the store for a few more seconds.
   const present = (await Promise.all(running)).filter(
     ({ name, problem }) => name !== undefined || problem !== unresponsive || recorded.length === 0,
   );

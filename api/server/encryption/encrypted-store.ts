@@ -176,9 +176,9 @@ export class EncryptedStore implements Store {
   #encrypt(operation: Operation): Operation {
     if (operation.type !== 'put' || !isSecretStoreKey(operation.key)) return operation;
     if (!this.isSealing) {
-      // Encryption is not enabled yet. Write the Secret itself as plaintext, but replace an entry of its
-      // history with a placeholder: history entries are never re-encrypted, so the plaintext would stay in
-      // the store for 30 days.
+      // Encryption is not enabled yet, so Secrets are written as plaintext. For an entry in a Secret's
+      // history, write a placeholder instead of the contents. History entries are never re-encrypted, so
+      // their plaintext would stay in the store for 30 days.
       const isPast = isVersionKey(operation.key);
       return isPast ? { ...operation, value: unreadableVersion('it was not encrypted yet') } : operation;
     }

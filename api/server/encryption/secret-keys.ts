@@ -213,8 +213,8 @@ export class SecretKeys {
 
   async #rewrite(): Promise<void> {
     const { store, keys, logger } = this.#parts;
-    // Secrets that were served as unreadable are rewritten as soon as they can be decrypted, which makes the
-    // watch caches reload them.
+    // Rewrite each Secret that could not be decrypted earlier, as soon as its key is available. The write
+    // makes the watch caches replace their placeholder with the real Secret.
     const closed = [...store.closed];
     const lost = new Set<string>();
     for await (const kv of scanPrefix(store.stored, secretPrefixes.objects)) {

@@ -10,8 +10,8 @@ export class SharedChunks {
   #chunk: Buffer = Buffer.alloc(0);
 
   /**
-   * Returns `piece` as an encoded chunk. Responses that share a piece are written consecutively, so caching
-   * the last chunk is enough.
+   * Returns `piece` in chunked encoding. Only the most recent result is cached. That is enough, because the
+   * same buffer is written to all responses that need it before the next buffer is encoded.
    */
   chunkOf(piece: Buffer): Buffer {
     if (piece === this.#piece) return this.#chunk;

@@ -1,7 +1,8 @@
 /**
  * Limits the number of in-flight requests, so that overload results in status 429 instead of a crash. Each
- * class of request has its own pool of slots, called a lane. access/request-limits.ts chooses a request's
- * lane and its owner, which is the client that the request counts against.
+ * class of request has its own limit, called a lane. Each in-flight request occupies one slot of its lane.
+ * access/request-limits.ts chooses a request's lane and its owner, which is the client that the request
+ * counts against.
  *
  * Invariant: an owner gets another slot only while it holds fewer slots than the lane has free (dynamic
  * thresholds: Choudhury and Hahne, 1998). A single owner can therefore take half of a lane. With n busy
@@ -34,8 +35,8 @@ function laneCapacities({ reads, writes, longRunning, streams }: Capacities) {
     read: reads,
     write: writes,
     'long-running': longRunning,
-    // Tenants get two thirds of the listener's stream limit, or five sixths with the extra slots for clients
-    // that hold few. The rest stays available to administrators.
+    // Tenants may use two thirds of the listener's limit on open streams. Clients with few open streams may
+    // exceed that, up to a total of five sixths. The rest stays available to administrators.
     stream: Math.ceil((streams * 2) / 3),
     dashboard: 2000,
     'admin-read': 400,
@@ -49,13 +50,16 @@ function laneCapacities({ reads, writes, longRunning, streams }: Capacities) {
 
 export type Lane = keyof ReturnType<typeof laneCapacities>;
 
-/** Request classes that are mostly idle. As in Kubernetes, the in-flight requests gauge excludes them. */
+/**
+ * The request classes whose requests spend most of their time waiting, such as watches. As in Kubernetes, the
+ * metric for in-flight requests excludes them.
+ */
 const waitingLanes: readonly string[] = ['long-running', 'stream', 'dashboard'] satisfies Lane[];
 
 const guaranteedSlots = 2;
 /**
- * The number of slots beyond a request class's capacity, as a fraction of that capacity. Only clients that
- * hold fewer than `guaranteedSlots` slots may use them.
+ * The fraction by which the in-flight requests of a class may exceed the limit of that class. Only clients
+ * with fewer than `guaranteedSlots` requests in flight may use this extra capacity.
  */
 const reserve = 0.25;
 const retryAfterSeconds = 1;
@@ -84,9 +88,9 @@ export class InFlightLimits {
   }
 
   /**
-   * Takes a slot and returns a function that releases it, which must be called exactly once. `owner` appears
-   * in the error, for example `user "ann"`. Throws ApiError TooManyRequests if the lane is full or the owner
-   * has used its share.
+   * Counts a request as in flight. Returns a function that must be called exactly once, when the request
+   * ends. `owner` names the client in the error, for example `user "ann"`. Throws ApiError TooManyRequests if
+   * the request class is at its limit, or if the client has reached its own limit within that class.
    */
   enter(lane: Lane, owner: string): () => void {
     const use = this.#lanes[lane];
@@ -115,8 +119,8 @@ class LaneUse {
   }
 
   /**
-   * The number of free request slots. It is negative while clients use the extra slots that are allowed
-   * beyond the capacity.
+   * The number of additional requests that fit within the concurrency limit. It can be negative, because
+   * clients with few requests in flight may exceed the limit.
    */
   get free(): number {
     return this.capacity - this.total;

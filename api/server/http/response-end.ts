@@ -26,8 +26,8 @@ export function onResponseEnd(request: ApiRequest, response: ApiResponse, listen
       onStreamEnd?.();
       end();
     };
-  // Wrap a streamed body to detect its end, except for watches. They use only the abort signal, because the
-  // wrapper would add overhead to every event of every watcher.
+  // Wrap a streamed body to detect its end. Do not wrap the body of a watch, because the wrapper would add
+  // overhead to every event. The abort signal alone detects the end of a watch.
   else if (messages !== 'lines') response.body = followedBy(body, end);
 }
 

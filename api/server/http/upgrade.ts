@@ -65,8 +65,9 @@ export class UpgradeHandler {
   readonly #webSockets: WebSocketServer;
   readonly #open = new Set<Duplex>();
   /**
-   * The number of upgrade requests being served. Unlike `#open`, it excludes rejected sockets, so that a
-   * client cannot use up the limit by keeping them open.
+   * The number of upgrade requests being served, which is what the stream limit applies to. Unlike `#open`,
+   * it excludes the sockets of rejected requests, so that a client cannot reach the limit by keeping such
+   * sockets open.
    */
   #serving = 0;
 

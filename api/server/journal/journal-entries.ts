@@ -112,8 +112,8 @@ function ofTask(
 }
 
 /**
- * Returns the message of the task's leaving condition, which says why the task was removed. A task has this
- * condition if its replacement was started before its removal.
+ * Returns the reason why the task was removed, if its status records one. The reason is the message of the
+ * `leavingCondition` condition, which a task gets when a replacement is started before the task is removed.
  */
 function removalReason({ status }: Task): string[] {
   const { message } = conditionOf(status.conditions, leavingCondition) ?? {};

@@ -182,7 +182,8 @@ export async function boundJournal(store: Store, mostBytes: number = defaultMaxB
       else if (size - bytes > share) tooLarge.set(namespace, size - bytes);
       else tooLarge.delete(namespace);
     }
-    // Stop on a conflict: another API server is trimming the same excess, and it must be removed only once.
+    // Stop on a write conflict. It means that another API server is trimming the journal too, and together
+    // the two servers would remove too many entries.
     if (kept.length < entries.length && !(await replaceBundle(store, bundle, kept))) return;
   }
 }

@@ -45,7 +45,10 @@ export interface Period {
 
 interface Query extends Period {
   isWanted: (key: string) => boolean;
-  /** Excludes all samples before this time, including aggregates that start earlier and end later. */
+  /**
+   * Excludes all samples before this time. An aggregated sample is also excluded if its interval starts
+   * before this time and ends after it.
+   */
   notBeforeMs?: number;
 }
 

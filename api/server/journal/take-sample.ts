@@ -33,8 +33,8 @@ interface TaskFacts {
   uid: string;
   node: string | undefined;
   /**
-   * The totals, other than the cluster's, that include this task. Each is a pair of an object type (such as
-   * `job`) and the object's key.
+   * The objects, other than the cluster, whose metric totals include this task. Each entry is an object type
+   * (such as `job`) and the object's key.
    */
   groups: [MeasurementScope, string][];
   state: 'pending' | 'running' | 'succeeded' | 'failed' | 'unknown';

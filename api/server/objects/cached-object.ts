@@ -42,9 +42,9 @@ export class CachedObject {
   /** The serialized JSON, including the resourceVersion. */
   readonly bytes: Buffer;
   /**
-   * The object's labels and selectable fields, cached once per kind under which it was requested, newest
-   * first. The fields can differ between API versions, between kinds that expose the same object (Pod and
-   * Task), and after a CRD update.
+   * A cache of the labels and fields that selectors match on, newest entry first. There is one entry for each
+   * kind as which the object was requested. The fields can differ between API versions, between Pod and Task
+   * (which are the same object), and after a CRD update.
    */
   #metas: readonly SelectableMeta[] = [];
   #facts: Map<Reader<unknown>, unknown> | undefined;

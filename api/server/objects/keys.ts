@@ -33,8 +33,8 @@ export const versionPrefix = '/versions/';
 export const journalPrefix = '/journal/';
 export const measurementPrefix = '/measurements/';
 /**
- * A key with no content. Writing it together with a key outside `/registry/` lets the watch caches observe
- * the new store revision.
+ * A store key with no content. The watch caches watch only `/registry/`. A transaction that writes outside
+ * that prefix writes this key too, so that the caches observe the new store revision.
  */
 export const progressKey = '/registry/progress';
 
@@ -99,8 +99,9 @@ export function tokenKeyKey(address: string): string {
 }
 
 /**
- * Returns whether the key may be written by more than one of the writes that are combined into a transaction.
- * This is true for a node's allocation record and a namespace's quota key.
+ * Returns whether several writes that are combined into one transaction may all write this key. Two kinds of
+ * key qualify: the record of the resources allocated on a node, and the key that guards a namespace's
+ * ResourceQuotas.
  */
 export function isSharedKey(key: string): boolean {
   return isAllocationKey(key) || key.startsWith(quotaPrefix);

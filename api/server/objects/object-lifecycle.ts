@@ -178,7 +178,8 @@ function deadlineAfter(
     };
   }
   // Keep the existing deletion deadline unless this request shortens it. A request without gracePeriodSeconds
-  // shortens it only if the object's default grace period has since become 0.
+  // normally leaves the deadline unchanged. The exception is an object whose default grace period has become
+  // 0 since the first delete.
   if (wanted >= granted || (gracePeriodSeconds === undefined && usual > 0)) return {};
   const deadlineMs = Date.parse(deletionTimestamp) - (granted - wanted) * 1000;
   return { deletionTimestamp: timestamp(deadlineMs), deletionGracePeriodSeconds: wanted };

@@ -155,8 +155,8 @@ export class TokenKeyExchange {
   }
 
   /**
-   * Publishes this server's public keys for at least two hours, and renews the entry when one hour remains.
-   * Most tokens are valid for one hour.
+   * Publishes this server's public keys in a store entry that is valid for at least two hours. Renews the
+   * entry when one hour remains, because most tokens are valid for one hour.
    */
   async #publish(written: KeyValue | undefined, keys: TokenKeys): Promise<void> {
     const { store, tokens, clock } = this.#backend;

@@ -65,8 +65,9 @@ const typeChecks: Readonly<Record<string, TypeCheck>> = {
   string: {
     keywords: ['minLength', 'maxLength', 'pattern', 'format'],
     make({ format, minLength = 0, maxLength = Number.POSITIVE_INFINITY, pattern }) {
-      // minLength and maxLength count Unicode code points, but `length` counts UTF-16 units, of which a code
-      // point has one or two. Use bounds that accept only strings that are certainly valid.
+      // minLength and maxLength count Unicode code points, but `length` counts UTF-16 code units. A code
+      // point takes one or two units. Use conservative bounds, so that this fast check accepts only strings
+      // that are certainly valid.
       const [least, most] = [2 * Number(minLength) - 1, Number(maxLength)];
       const expression = typeof pattern === 'string' ? new RE2JS(pattern) : undefined;
       const isInForm = formCheck('string', format);

@@ -66,8 +66,8 @@ interface Member {
   /** The field's schema, if its value may need defaulting or normalization. */
   inner: JsonSchema | undefined;
   /**
-   * The empty value ('' or 0), if any, that is treated as if the field were unset. It would otherwise fail
-   * validation.
+   * The empty value ('' or 0) that counts as "unset" for this field, if any. Without this rule, the empty
+   * value would fail validation.
    */
   absentAs: '' | 0 | undefined;
   initial: unknown;

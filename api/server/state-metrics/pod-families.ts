@@ -41,8 +41,8 @@ function* resourceSamples({ spec }: Task, part: 'requests' | 'limits'): Generato
 }
 
 /**
- * Returns the owner as shown in the Pod view: the Kubernetes workload on whose behalf the Gantry job runs the
- * task.
+ * Returns the owner that the task has when it is read as a Pod. If a Gantry job runs the task for a
+ * Kubernetes workload, that workload is the owner.
  */
 function ownerOf(task: Task): OwnerReference | undefined {
   return controllerOf({ ...task, metadata: { ...task.metadata, ...shownOwners(task.metadata) } });

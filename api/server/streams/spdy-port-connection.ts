@@ -54,8 +54,8 @@ export class SpdyPortConnection implements MessageStream {
   }
 
   close(code: number = closeCode.normal, reason = ''): void {
-    // Newer kubectl versions reset the stream of a finished connection. Do not report that as an error, or
-    // kubectl stops all forwarding.
+    // Newer kubectl versions reset the stream when a forwarded connection has finished. Do not report that
+    // reset as an error, because kubectl would then stop forwarding all ports.
     if (code !== closeCode.normal && !this.isClosed)
       this.#error.send(Buffer.from(reason || 'the connection was lost'), () => {});
     this.#error.end();

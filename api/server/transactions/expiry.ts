@@ -10,8 +10,8 @@ import type { WriteStore } from './transaction-batcher.ts';
 
 const bucketMs = 60_000;
 /**
- * Objects that are created within one thousandth of their TTL of each other share a store lease, if that
- * period is longer than one minute. This constant is the divisor.
+ * Objects that are created in the same time window share a store lease. The window is the objects' TTL
+ * divided by this constant, but at least one minute.
  */
 const bucketsPerLife = 1000;
 

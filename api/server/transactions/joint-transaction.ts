@@ -85,9 +85,9 @@ export class JointTransaction implements WriteStore {
 }
 
 /**
- * Removes all but the last write to each key that several writers share. This loses nothing: the last write
- * to a node's allocation record includes all earlier changes (allocation-records.ts), and the other shared
- * keys have no content.
+ * Removes all but the last write to each store key that several requests in the transaction write. No data is
+ * lost. The last write to a node's allocation record includes all earlier changes (allocation-records.ts),
+ * and the other such keys have no content.
  */
 function withoutOverwritten(operations: readonly Operation[]): Operation[] {
   const last = new Map(operations.map((operation) => [operation.key, operation]));

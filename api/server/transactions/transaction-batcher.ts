@@ -29,8 +29,8 @@ const maxBytes = 512 * 1024;
 /** After this many failed batches, a transaction is sent on its own. */
 const maxBatchAttempts = 3;
 /**
- * Errors that mean nothing was written and that a single member can cause, such as an expired lease or a put
- * to a full store.
+ * The errors that one transaction can cause for its whole batch, such as an expired lease or a put to a full
+ * store. After such an error, nothing was written.
  */
 const rejectionReasons: Reason[] = ['BadRequest', 'NotFound', 'RequestEntityTooLarge', 'InsufficientStorage'];
 
@@ -111,7 +111,10 @@ export class TransactionBatcher {
 
 type Failed = Extract<TransactionResult, { succeeded: false }>;
 
-/** Returns the failure result for one member of a failed batch, or undefined if its own compares all hold. */
+/**
+ * Returns the failure result for one transaction of a failed batch. Returns undefined if all preconditions
+ * (compares) of that transaction hold.
+ */
 export function ownFailure(
   { compares }: Transaction,
   found: ReadonlyMap<string, KeyValue | undefined>,
@@ -124,13 +127,19 @@ export function ownFailure(
 
 class Batch {
   readonly members: Member[] = [];
-  /** The batch's compares by key. Members may share a compare but must not expect different revisions. */
+  /**
+   * The preconditions (compares) of the batch, by store key. Several transactions in the batch may check the
+   * same key, but they must all expect the same revision.
+   */
   readonly compares = new Map<string, Compare>();
   readonly operations: Operation[] = [];
   readonly #written = new Set<string>();
   #bytes = 0;
 
-  /** Adds a transaction to the batch. Returns false if it conflicts with a member or exceeds the limits. */
+  /**
+   * Adds a transaction to the batch. Returns false if it conflicts with a transaction already in the batch,
+   * or if the batch would exceed its size limits.
+   */
   add(member: Member): boolean {
     if (this.members.length > 0 && !this.#takes(member)) return false;
     const { compares, operations } = member.transaction;

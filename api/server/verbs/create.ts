@@ -97,8 +97,9 @@ async function create(
   if (generated) call.audit.name = object.metadata.name;
   const more = review && object.metadata.annotations?.[podAnnotation];
   validateObject(served, object);
-  // A mutating webhook receives a task as a Pod, and may set fields that only Pods have. A task stores those
-  // fields in an annotation, so put that annotation back after validation.
+  // A mutating webhook receives a task as a Pod, and may set fields that only Pods have. Those fields are
+  // stored in an annotation on the task. Restore that annotation after validation, so that the fields are not
+  // lost.
   if (more !== undefined)
     object.metadata.annotations = { ...object.metadata.annotations, [podAnnotation]: more };
   admit(call, object);

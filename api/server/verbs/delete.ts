@@ -104,8 +104,8 @@ function decideDelete(call: Call, current: CachedObject, parameters: DeleteParam
 }
 
 /**
- * Raises a zero grace period to one second, except for node agents and the controllers. Only they can know
- * that a task has stopped or that its node no longer exists.
+ * Raises a task's deletion grace period from zero to one second, unless the caller is a node agent or a
+ * controller. Only those callers can know that the task has stopped or that its node no longer exists.
  */
 function withGrace({ user }: Call, parameters: DeleteParameters): DeleteParameters {
   const knows = nodeNameOf(user) !== undefined || user.name === componentNames.controllers;

@@ -2,9 +2,10 @@
  * Handles POST {name}/eviction, which deletes a task only if its disruption budgets allow it. Drain clients
  * retry on 429.
  *
- * If the eviction or the task has the annotation `gantry.dev/stand-in: first` and the job can run an extra
- * replica, a serving task is only marked as leaving. It terminates after its replacement is ready, so
- * availability does not drop and budgets are not checked.
+ * The annotation `gantry.dev/stand-in: first`, on the eviction or the task, requests that a replacement is
+ * started first. This applies if the task is serving traffic and its job can run an extra replica. The task
+ * is then only marked for removal, and terminates after its replacement is ready. Availability does not drop,
+ * so budgets are not checked.
  */
 
 import { isJsonObject } from '../../../lib/json.ts';
@@ -114,8 +115,9 @@ function jobForReplacement({ backend: { cache }, path }: Call, { metadata }: Evi
 const taskKind = anyKind(taskDefinition);
 
 /**
- * Sets the leaving condition on a task that is serving traffic, so that it terminates only after its
- * replacement is ready. Returns false if the task is not serving and can be deleted immediately.
+ * Marks a task that is serving traffic for removal, by setting a status condition. The task then terminates
+ * only after its replacement is ready. Returns false if the task is not serving and can be deleted
+ * immediately.
  */
 async function markLeaving(
   call: Call,
@@ -140,8 +142,8 @@ async function markLeaving(
 }
 
 /**
- * Returns the task with a new leaving condition, which marks it as waiting for a replacement. Renewing the
- * condition restarts the timeout of that wait.
+ * Returns the task with a new status condition that marks it as waiting for a replacement. If the task was
+ * already waiting, the new condition restarts the timeout of the wait.
  */
 function marked(task: Task, message: string, nowMs: number): AnyObject {
   const others = (task.status.conditions ?? []).filter(({ type }) => type !== leavingCondition);

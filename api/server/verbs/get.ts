@@ -47,7 +47,8 @@ export async function readObject(call: Call): Promise<CachedObject> {
     found && kind.conversion
       ? await call.backend.converter.read(kind, found, call.request.signal)
       : found?.inVersion(kind);
-  // For these kinds, check access first, so that a node or proxy cannot learn whether an object exists.
+  // For ConfigMaps, Namespaces and Secrets, check access before reporting NotFound, so that a node or an
+  // ingress proxy cannot learn whether an object exists.
   const mayTell = kind.group !== '' || !['configmaps', 'namespaces', 'secrets'].includes(kind.plural);
   if (!object && mayTell) throw notFound(kind, path.name ?? '');
   if (nodeNameOf(user) !== undefined) {
@@ -72,8 +73,8 @@ export async function readObject(call: Call): Promise<CachedObject> {
 }
 
 /**
- * Returns whether the ingress proxy may read a Secret: its metrics Secret, one referenced by an Ingress or
- * Gateway, or one that an RBAC role grants to its service account.
+ * Returns whether the ingress proxy may read a Secret. It may read its own metrics Secret, Secrets that an
+ * Ingress or Gateway references, and Secrets that RBAC allows its service account to read.
  */
 function mayProxyRead({ user, path: { namespace, name = '' }, backend: { cache, grants } }: Call): boolean {
   const place = namespace === undefined ? {} : { namespace };

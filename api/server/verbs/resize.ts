@@ -1,11 +1,11 @@
 /**
- * Handles PUT and PATCH tasks/{name}/resize, which changes the CPU and memory of a running task. The task and
- * its node's allocation record are written in one transaction, so allocations never exceed the node's
- * capacity. When a task shrinks, the released resources become free only after the node agent has applied the
- * change.
+ * Handles PUT and PATCH tasks/{name}/resize, which changes the CPU and memory of a running task. The task is
+ * written in one transaction with the record of its node's allocated resources, so allocations never exceed
+ * the node's capacity. When a task shrinks, the released resources become free only after the node agent has
+ * applied the change.
  *
- * A request without changes retries a deferred resize. The placeholder task of a Reservation runs no process,
- * so its resize succeeds or fails immediately.
+ * A request without changes retries a resize that was deferred. A Reservation holds capacity through
+ * placeholder tasks, which run no process. Resizing such a task succeeds or fails immediately.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { names } from '../../kinds/names.ts';

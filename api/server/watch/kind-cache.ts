@@ -167,8 +167,8 @@ export class KindCache {
     [this.#ring, this.#ringStart, this.#ringBytes] = [[], 0, 0];
     this.oldestRevision = revision;
     this.#facts = undefined;
-    // Increment the change counter without adding an event to the ring buffer. `keysChangedAfter` then
-    // returns undefined, and its callers rescan all objects.
+    // Increment the change counter without adding an event to the ring buffer. This deliberately makes
+    // `keysChangedAfter` return undefined, so that its callers rescan all objects.
     this.#changes++;
     for (const listener of this.#listeners) listener.onReset();
   }
@@ -187,8 +187,8 @@ export class KindCache {
     const event = this.#ring[this.#ringStart++]!;
     this.#ringBytes -= event.object.bytes.length;
     this.oldestRevision = event.revision;
-    // Compact the ring occasionally, which keeps drops cheap on average without retaining many dropped
-    // events.
+    // Remove dropped events from the ring buffer's array only occasionally. This keeps the average cost low,
+    // without keeping many dropped events in memory.
     if (this.#ringStart > 1024 && this.#ringStart * 8 > this.#ring.length) {
       this.#ring = this.#ring.slice(this.#ringStart);
       this.#ringStart = 0;

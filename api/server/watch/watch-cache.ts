@@ -176,9 +176,10 @@ export class WatchCache {
   }
 
   /**
-   * Returns whether a client's resourceVersion was issued before the store was restored. A revision above
-   * that of the cache's last full list must have been issued after the list. If the client has held it (for
-   * `heldMs`) since before the list, it therefore predates a restore.
+   * Returns whether a client's resourceVersion was issued before the store was restored from a backup.
+   * `heldMs` is how long the client has had that resourceVersion. Suppose that the client received it before
+   * the cache last listed the store, yet it is higher than the revision of that list. The store's revision
+   * must then have gone back, which indicates a restore.
    */
   isOfAnotherHistory(revision: Revision, heldMs: number): boolean {
     return revision > this.#fillRevision && heldMs > this.#clock.monotonicMs() - this.#fillMs;

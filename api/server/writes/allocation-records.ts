@@ -44,7 +44,10 @@ export class AllocationRecords {
     return written.value && { value: written.value, modRevision: written.revision };
   }
 
-  /** Returns the record to retry with after a conflict, given the record found in the store. */
+  /**
+   * Returns the node's allocation record on which a retry should be based after a write conflict. `stored` is
+   * the record that was found in the store.
+   */
   after(_node: string, stored: AllocationRecord | undefined): AllocationRecord | PlannedRecord | undefined {
     return stored;
   }
@@ -70,8 +73,9 @@ export class AllocationRecords {
 }
 
 /**
- * Allocation records for the writers of one joint transaction. Each writer builds on the planned changes of
- * the earlier ones, and only the final value is stored (joint-transaction.ts).
+ * Tracks node allocation records for several requests whose writes are committed in one transaction. Each
+ * request sees the uncommitted changes of the earlier requests. Only the final value of each record is stored
+ * (joint-transaction.ts).
  */
 export class JointAllocationRecords extends AllocationRecords {
   readonly #planned = new Map<string, PlannedRecord>();
@@ -96,6 +100,8 @@ export class JointAllocationRecords extends AllocationRecords {
     this.#planned.set(node, { allocation: next, modRevision });
   }
 
-  /** Does nothing, because these records are discarded with their transaction. */
+  /**
+   * Does nothing: this object is discarded when its transaction ends, so it has no need to remember writes.
+   */
   override wrote(): void {}
 }

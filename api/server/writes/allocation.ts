@@ -91,9 +91,9 @@ export function readAllocation(record: AllocationRecord | PlannedRecord | undefi
 
 function writtenAllocation({ tasks, ...rest }: Allocation): WrittenAllocation {
   /**
-   * The groups of tasks that have equal allocations. Each group is indexed by the allocation object, which is
-   * fast for decoded tasks that share one object, and by its JSON text, which finds new tasks with an equal
-   * value.
+   * Groups tasks that have equal resource allocations. Each group has two keys. The first is the allocation
+   * object itself, a fast lookup for tasks decoded from the store, which share one object. The second is the
+   * allocation's JSON text, which matches newly added tasks.
    */
   const groups = new Map<TaskAllocation | string, Alike>();
   for (const [key, held] of Object.entries(tasks)) {
@@ -139,8 +139,8 @@ export function sumOf({ tasks, volumes = {} }: Allocation): ResourceAmounts {
   for (const task of Object.values(tasks)) {
     if (task.unit === undefined) addAmounts(sum, takenBy(task));
     else if (Object.hasOwn(tasks, task.unit)) insiders.push(task);
-    // The Reservation placeholder whose capacity this task used has been deleted, so the task's requests
-    // count directly against the node.
+    // This task ran on capacity held by a placeholder task of a Reservation. The placeholder has been
+    // deleted, so count this task's requests directly against the node.
     else addAmounts(sum, task.requests);
   }
   if (insiders.length > 0) addTasksInUnits(sum, tasks, insiders);
@@ -157,7 +157,10 @@ export interface NodeSpace {
   devices: readonly string[];
   /** The node's directory for local volumes, or undefined if it does not support them. */
   volumeDirectory: string | undefined;
-  /** Whether tasks run as plain processes, and so share host ports with other nodes on the same machine. */
+  /**
+   * Whether the node runs tasks as plain processes. If so, its tasks share host ports with the tasks of other
+   * nodes that run on the same machine.
+   */
   sharesPorts: boolean;
 }
 

@@ -19,8 +19,8 @@ export interface ConfigHistoryQuery {
 }
 
 /**
- * Returns the object as of `asOf`. Its resourceVersion is 0 if the exact version is known to be lost and a
- * later one is returned instead.
+ * Returns the ConfigMap or Secret as it was at revision `asOf`. If that version is known to be lost, returns
+ * a later version with its resourceVersion set to 0.
  */
 export async function configAtRevision(
   { cache, store }: { cache: WatchCache; store: Store },

@@ -28,7 +28,10 @@ export interface GuardedWrite {
  */
 export type Guard = () => Promise<GuardedWrite>;
 
-/** The TTL of a disruption record. It only has to outlive the transactions that compare against it. */
+/**
+ * The TTL of the store key that records the last disruption under a budget. The key only has to outlive the
+ * in-flight transactions that check it.
+ */
 const recordSeconds = 60;
 
 const nothing: Guard = async () => ({ compares: [], operations: [] });

@@ -41,8 +41,8 @@ export async function historyStartTime(sources: Sources, read: NamespacedRead): 
   const namespace = confinedTo(sources, read);
   if (!namespace) return undefined;
   const { creationTimestamp: created = '', uid } = namespace.parse().metadata;
-  // Timestamps have one-second resolution. If an earlier namespace with this name was deleted in the second
-  // in which this one was created, start the readable history one second later.
+  // Timestamps have one-second resolution. An earlier namespace with this name may have been deleted in the
+  // same second in which this one was created. In that case, start the readable history one second later.
   for await (const kv of scanPrefix(sources.store, versionsKey(names.Namespace, namespace.key))) {
     const { before, time } = readVersion(kv);
     if (before && before.metadata.uid !== uid && time >= created) return timestamp(Date.parse(time) + 1000);

@@ -57,7 +57,8 @@ export function withAllocatedPorts(task: Task, { tasks }: Allocation, apart?: st
 function candidates({ metadata, spec }: Task, apart = ''): number[] {
   const { first, count } = dynamicHostPorts;
   const owner = `${metadata.namespace}/${spec.job ?? metadata.name}${apart}`;
-  // Jump far between attempts, because a process that holds one port often holds adjacent ones too.
+  // Start from a distant port on each new attempt to run the task. The previous port may have been in use,
+  // and a process that holds one port often holds adjacent ones too.
   const start = createHash('sha256').update(owner).digest().readUInt32BE(0) + (spec.attempt ?? 0) * 97;
   return Array.from({ length: count }, (_, step) => first + ((start + step) % count));
 }

@@ -36,7 +36,10 @@ export interface Changed {
   object: CachedObject;
 }
 
-/** The result of an attempt that wrote nothing. It carries the currently stored object for the retry. */
+/**
+ * The result of a write attempt that stored nothing. It includes the currently stored object, which the retry
+ * starts from.
+ */
 interface Undecided {
   type: 'undecided';
   object: CachedObject;
@@ -288,8 +291,8 @@ export class ObjectStore {
   }
 
   /**
-   * Commits a proposal. A full store accepts only transactions that add no data, so a deletion is then
-   * retried without its history record.
+   * Writes a proposed change to the store. A full store accepts only transactions that add no data. If a
+   * deletion fails because the store is full, it is retried without adding an entry to the object's history.
    */
   async #write(kind: AnyKind, proposal: Proposal, options: ChangeOptions): Promise<Changed | Undecided> {
     try {
@@ -340,8 +343,9 @@ export class ObjectStore {
   }
 
   /**
-   * Checks the storage limits for a create. If the object exists, throws AlreadyExists instead, which
-   * create-if-missing clients rely on even in a full namespace.
+   * Checks the namespace's storage limits for a create. If the object already exists, throws AlreadyExists
+   * instead of a limit error. Clients that create an object only if it is missing rely on that error, even in
+   * a full namespace.
    */
   #checkCreation(write: SizedWrite): void {
     try {

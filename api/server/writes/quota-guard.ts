@@ -34,7 +34,10 @@ import type { WatchCache } from '../watch/watch-cache.ts';
 import type { Guard, GuardedWrite } from './disruption-guard.ts';
 import type { QuotaUsage } from './quota-usage.ts';
 
-/** The TTL of a quota record. It only has to outlive the transactions that compare against it. */
+/**
+ * The TTL of the store key that records the last create under a namespace's ResourceQuotas. The key only has
+ * to outlive the in-flight transactions that check it.
+ */
 const recordSeconds = 60;
 
 interface QuotaGuardParts {
@@ -69,7 +72,7 @@ export class QuotaGuard {
     this.#planned = planned;
   }
 
-  /** Returns a QuotaGuard for the writers of one joint transaction. */
+  /** Returns a QuotaGuard for several requests whose writes are committed in one transaction. */
   within(store: WriteStore): QuotaGuard {
     return new QuotaGuard({ ...this.#parts, store, lock: noLock }, new Map());
   }

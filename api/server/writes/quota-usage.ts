@@ -52,7 +52,8 @@ export class QuotaUsage {
     const parsed = quota.parse<ResourceQuota>();
     const used: ResourceAmounts = {};
     const ends = this.#kindsOf(parsed).map((kind) => {
-      // Create this function once per quota, because each object caches its result by function identity.
+      // Create this function only once per quota. Cached objects memoize its result by function identity, so
+      // a new function would recompute every result.
       const usage = (object: AnyObject): ResourceAmounts => usageIn(parsed, kind, object);
       // Also count Services in kube-system, because the Services that expose a namespace's Gateways are
       // created there but count against that namespace's quota.

@@ -25,9 +25,9 @@ interface Held {
 type Tasks = Readonly<Record<string, Held>>;
 
 /**
- * Adds to `sum` the node resources used by tasks that run on reserved capacity. Each such task counts toward
- * the node's pod limit, and any requests beyond the size of the Reservation's placeholder task count against
- * the node.
+ * Adds to `sum` the node resources used by tasks that run on a Reservation's capacity. Each such task counts
+ * toward the node's pod limit. If the tasks request more than the Reservation's placeholder task holds, the
+ * excess counts against the node.
  */
 export function addTasksInUnits(sum: ResourceAmounts, tasks: Tasks, insiders: readonly Held[]): void {
   for (const { requests } of insiders) addAmounts(sum, requestsOutsideUnit(requests));
@@ -42,8 +42,9 @@ export function unitCapacityOf(tasks: Tasks, key: string): UnitCapacity {
 }
 
 /**
- * Returns the key of the Reservation placeholder task on this node whose capacity the task should use. The
- * task must fit in the placeholder's free capacity, unless it has the annotation that accepts a partial fit.
+ * Chooses the reserved capacity that a task should use on this node. Returns the key of the placeholder task
+ * that holds that capacity for a Reservation. The task must fit in the placeholder's free capacity, unless an
+ * annotation on the task allows a partial fit.
  */
 export function unitFor(task: Task, tasks: Tasks, requests: ResourceAmounts): string | undefined {
   const reservation = reservationFor(task);

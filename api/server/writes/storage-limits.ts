@@ -78,8 +78,8 @@ export class StorageLimits {
   readonly #grants: Pick<Grants, 'of'>;
   readonly #clock: Clock;
   /**
-   * The state of each namespace's write rate limiter: the monotonic time at which all of its past writes will
-   * be paid off at the sustained rate.
+   * The state of each namespace's write rate limiter. It is the monotonic time at which the namespace's past
+   * writes would have finished if they had been made at the allowed rate.
    */
   readonly #busyUntilMs = new Map<string, number>();
   #sweptMs = 0;
@@ -126,9 +126,9 @@ export class StorageLimits {
     const { namespace = '' } = splitKey(key);
     const nowMs = this.#clock.monotonicMs();
     const fromMs = Math.max(nowMs, this.#busyUntilMs.get(namespace) ?? 0);
-    // Stop counting writes once the namespace has used up its whole burst. Writes by users with a
-    // cluster-admin role are counted but never rejected, so without this cap they could block the namespace's
-    // other users for a long time.
+    // Stop counting writes once the namespace has used up its burst allowance. Writes by cluster
+    // administrators are counted but never rejected. Without this cap, those writes could block the
+    // namespace's other users for a long time.
     if (fromMs - nowMs > shrinkingBurstSeconds * 1000) return;
     this.#busyUntilMs.set(namespace, fromMs + (bytes / this.settings.writeBytesPerSecond) * 1000);
     if (nowMs - this.#sweptMs < burstSeconds * 1000) return;

@@ -103,8 +103,8 @@ export function versionOperation(
   const object = next ?? before;
   if (before && whyUnreadable(before) !== undefined) return undefined;
   if (kind.plural === names.Secret.plural && revocable.has(object?.['type'])) return undefined;
-  // Record no history for an object that is owned by a controller, because the controller can recreate it, or
-  // for a change to only the status, labels or annotations.
+  // Record no history in two cases: a controller owns the object and can recreate it, or the change affects
+  // only the status, labels or annotations.
   if (!object || controllerOf(object) || (before && next && !isOtherVersion(before, next))) return undefined;
   const { namespace, name, uid } = object.metadata;
   const prefix = versionsKey(kind, namespace === undefined ? name : `${namespace}/${name}`);

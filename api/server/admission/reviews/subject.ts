@@ -58,7 +58,10 @@ export interface Subject {
   namespace: string | undefined;
   options: object | null;
   dryRun: boolean;
-  /** Whether the request lacks an object that a mutating webhook could change. */
+  /**
+   * Whether mutating webhooks have nothing to change, because the request carries no object that they may
+   * modify.
+   */
   isFixed: boolean;
 }
 
@@ -82,8 +85,9 @@ export function formsOf(call: Call, part: GroupVersionKind | undefined): Subject
 const identityForm: Pick<Form, 'show' | 'take'> = { show: (object) => object, take: (changed) => changed };
 
 /**
- * Returns the kind that a subresource's request body has when the request is presented as one for the kind
- * `other`. For example, `TaskExecOptions` becomes `PodExecOptions` for pods, while Eviction never changes.
+ * Returns the kind of a subresource's request body as a webhook for the kind `other` sees it. For example, a
+ * webhook for pods sees `TaskExecOptions` as `PodExecOptions`. A kind such as Eviction is the same for pods
+ * and tasks.
  */
 function partKind(part: GroupVersionKind, own: AnyKind, other: AnyKind): GroupVersionKind {
   if (part.group !== own.group || !part.kind.startsWith(own.kind)) return part;
@@ -123,8 +127,9 @@ function viewForm({ served: { kind: own }, verb }: Call, served: ServedKind): Pi
     show: (object) => shownAs(other, stored(object)),
     take(changed, before) {
       if (!other.view) return shownAs(own, changed);
-      // Validate the mutated object before converting it back to the request's kind. The webhook may have set
-      // fields that only its own kind has, and later validation would not check those.
+      // Validate the mutated object while it still has the kind that the webhook received, such as Pod. The
+      // webhook may have set fields that exist only in that kind. Validation after the conversion back would
+      // not check those fields.
       if (verb === 'create') validateObject(served, changed);
       return shownAs(own, other.view.store(changed, stored(before)));
     },
