@@ -168,8 +168,8 @@ class ShareAllocator {
   }
 
   /**
-   * Returns `count`, or 0 if `count` is below the job's minMember, the fewest tasks that a gang-scheduled job
-   * can run with.
+   * Returns `count`, or 0 if the job would still be below its minMember with `count` more tasks. A gang
+   * cannot run with fewer than minMember tasks.
    */
   #wholePortion(job: Applicant, count: number): number {
     return this.#countOf(job) + count < job.minMember ? 0 : count;
