@@ -44,8 +44,8 @@ export function processOf(
     name,
     command: node,
     args: [
-      // Keep the young generation small for the node agent. It forks for every tool it runs, and the cost of
-      // a fork grows with the memory in use.
+      // Limit the size of V8's young generation heap for the node agent. The agent forks for every tool that
+      // it runs, and forking is slower the more memory the process uses.
       `--max-semi-space-size=${memoryMb >= 1024 ? 16 : 2}`,
       `--max-old-space-size=${memoryMb}`,
       join(dist, entry),

@@ -61,8 +61,8 @@ export async function waitForApiServer(
 export interface ExpectedAgent {
   address: string;
   /**
-   * The old node agent process, if the supervisor is about to restart the agent. The node does not count as
-   * ready while this process is the agent.
+   * The node agent process that the supervisor is about to replace, if any. The node does not count as ready
+   * until a new agent process has started.
    */
   replaces: RunningComponent | undefined;
 }
@@ -78,8 +78,8 @@ export function isReadyNow(
 ): boolean {
   const ready = conditionOf(status.conditions, 'Ready');
   if (ready?.status !== 'True') return false;
-  // A simulated node has no agent process, so its Ready condition is enough, unless the caller expects an
-  // agent.
+  // Without a local agent process, the node is assumed to be simulated, and its Ready condition is enough. If
+  // the caller expects an agent (`expected`), the node is not ready yet.
   if (!agent) return expected === undefined;
   if (!isAlive(agent) || agent.pid === expected?.replaces?.pid) return false;
   if (expected && !status.addresses?.some(({ address }) => address === expected.address)) return false;

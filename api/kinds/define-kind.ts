@@ -98,8 +98,8 @@ export interface Strategy<T> {
 
 /**
  * Converts between a kind that is served but not stored, such as Pod, and the stored kind behind it, such as
- * Task. The served kind has `viewOf` in its names. Both functions are pure, and each undoes the other:
- * show(store(x)) is x, and store(show(y), y) is y.
+ * Task. The served kind sets `viewOf` in names.ts. `show` converts a stored object to the served kind, and
+ * `store` converts it back. Both functions are pure, and a round trip loses nothing.
  */
 export interface View {
   show: (stored: AnyObject) => AnyObject;

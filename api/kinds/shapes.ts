@@ -63,9 +63,10 @@ export const count = (description: string, options: { minimum?: number; maximum?
 export const flag = (description: string) => Type.Boolean({ description });
 
 /**
- * A schema key that specifies what an unset field means. With `empty`, unset is equivalent to false, '', or
- * an empty list or map. With `other`, unset has a meaning of its own. The default is `other` for numbers and
- * `empty` for all other types. Many typed clients cannot distinguish unset from empty.
+ * A schema key that specifies what an unset field means. It is needed because many typed clients cannot
+ * distinguish unset from empty. The value `empty` means that unset is the same as false, '', or an empty list
+ * or map. The value `other` means that unset differs from empty. Numbers default to `other`, and all other
+ * types to `empty`.
  */
 export const absentMeans = Symbol('meaning of an unset field');
 

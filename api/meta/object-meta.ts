@@ -48,7 +48,8 @@ export interface ObjectMeta {
   managedFields?: ManagedFieldsEntry[];
 }
 
-// A type alias, because an interface has no implicit index signature and is not assignable to AnyObject.
+// KubeObject must be a type alias, not an interface. An interface has no implicit index signature, so it
+// would not be assignable to AnyObject.
 export type KubeObject = {
   apiVersion: string;
   kind: string;

@@ -212,8 +212,8 @@ export function smallerAmounts(one: ResourceAmounts, other: ResourceAmounts): Re
 }
 
 /**
- * Formats an amount in the unit of its resource. Only the last word of the resource name determines the unit,
- * so `lent cpu` (reclaimed CPU) is formatted like `cpu`.
+ * Formats an amount in the unit of its resource. Only the last word of the resource name determines the unit.
+ * For example, the resource named "lent cpu" (reclaimed CPU, used for overcommit) is formatted like "cpu".
  */
 export function formatAmount(resource: string, amount: number): string {
   const unit = resource.slice(resource.lastIndexOf(' ') + 1);

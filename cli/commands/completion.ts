@@ -6,7 +6,8 @@ import { UsageError } from '../../lib/usage-error.ts';
 import type { CommandFunction } from '../command.ts';
 
 /**
- * Each script invokes the program by the name that the user typed, so completion also works for `./gantry`.
+ * The completion script for each shell. A script runs gantry by the name that the user typed, so completion
+ * also works for `./gantry`.
  */
 const scripts: Record<string, string> = {
   bash: `_gantry() {

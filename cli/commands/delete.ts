@@ -119,8 +119,8 @@ interface PendingDeletion {
   uid: string;
   options: DeleteOptions;
   /**
-   * The names of the objects whose deletion is still awaited. The wait removes this object's name from the
-   * set once the object is deleted.
+   * The names of all objects that the command is still waiting for. `waitUntilDeleted` removes an object's
+   * name once that object is deleted.
    */
   left: Set<string>;
 }

@@ -174,8 +174,9 @@ async function printNoResourcesFound({ context, session, targets, options }: Get
 }
 
 /**
- * Jobs and CronJobs exist in two API groups, gantry.dev and batch. If the user asked for the gantry.dev kind
- * and objects of the batch kind exist, returns the batch resource's qualified name, to suggest to the user.
+ * Returns the qualified name of the batch/v1 resource that the user may have meant, for use in a hint. Job
+ * and CronJob exist in both the gantry.dev and batch API groups. The hint applies if the user asked for the
+ * gantry.dev kind while objects of the batch kind exist.
  */
 async function batchResourceWithObjects(
   { kind, group }: Target['resource'],

@@ -47,8 +47,8 @@ export const revoke: CommandFunction<RevokeOptions> = async (context, files, { u
   const nowMs = await serverTimeMs(client);
   const added: Revocation[] = [
     ...certificates.map((pem) => revocationOf(pem, nowMs)),
-    // Certificate times have one-second resolution. Adding a second also covers certificates issued while
-    // this command runs.
+    // Set the revocation time one second ahead. Certificate times have one-second resolution, and this also
+    // revokes certificates that are issued while this command runs.
     ...users.map((user) => ({ user, revokedAt: timestamp(nowMs + secondMs) })),
   ];
   if (!force) refuseLockout(added, clientCertificate);

@@ -59,8 +59,8 @@ type Owned = Map<string, TreeNode[]>;
 /** Returns all objects that have owners, in one namespace or in all namespaces. */
 async function ownedObjects(session: Session, namespace: string | undefined): Promise<Owned> {
   const scope = namespace === undefined ? {} : { namespace };
-  // List only resources that support watch, which is how stored resources are recognized. Skip Pods, which
-  // duplicate Tasks, and Events, which have no owners.
+  // List only resources that support watch, because the others are computed rather than stored. Skip Pods,
+  // which duplicate Tasks, and Events, which have no owners.
   const isAsked = ({ kind, namespaced, verbs }: ApiResource): boolean =>
     verbs.includes('watch') && (namespaced || !namespace) && ![names.Pod.kind, Event.kind].includes(kind);
   const resources = (await session.discovery.all()).filter(isAsked);

@@ -92,8 +92,8 @@ function outcomeNotes(object: AnyObject): string[] {
     conditions?: Condition[];
     observedGeneration?: number;
   };
-  // The version was replaced before its controller observed it, so the conditions describe the previous
-  // version.
+  // The object was changed again before its controller observed this generation. The conditions therefore
+  // describe an earlier generation, so report no rollout outcome.
   if (observedGeneration && observedGeneration !== generation) return [];
   if (isConditionTrue(conditions, 'Failed')) return ['which failed'];
   if (isConditionTrue(conditions, 'Stalled')) return ['which stalled'];
@@ -103,9 +103,9 @@ function outcomeNotes(object: AnyObject): string[] {
 }
 
 /**
- * Returns the managedFields entry of the write that changed `before` into `after`: the newly added entry, or
- * else the latest entry. Gantry's own components add no managedFields entries, so a write by a component is
- * recognized by fields disappearing from the existing entries.
+ * Returns the managedFields entry of the write that changed `before` into `after`. This is the newly added
+ * entry if there is one, and otherwise the latest entry. Gantry's own components add no entries. Their writes
+ * are recognized because the existing entries lose fields.
  */
 function editOf(
   after: AnyObject,

@@ -66,8 +66,8 @@ async function exposeOne(
 }
 
 /**
- * Returns whether the Secret exists. A Secret named "auto" may predate `--tls auto`, and then takes
- * precedence.
+ * Returns whether the Secret exists. This is needed for `--tls auto`: if a Secret named "auto" exists, the
+ * flag refers to that Secret and does not request an automatic certificate.
  */
 async function isSecret(key: ObjectKey, client: Client): Promise<boolean> {
   const found = await client.get(Secret, key).catch((error: unknown) => {

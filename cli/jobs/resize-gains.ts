@@ -51,8 +51,8 @@ export function resizeGains(jobs: readonly Job[], cell: ResourceAmounts): Resize
 export const isMeasured = ({ status }: Job): boolean => status.recommendation !== undefined;
 
 /**
- * Returns the resources whose utilization drives the job's horizontal autoscaling. Lowering the requests for
- * these resources frees no capacity, because the autoscaler would add tasks.
+ * Returns the resources, such as cpu, whose utilization the job's horizontal autoscaler tracks. Lowering the
+ * requests for such a resource frees no capacity: utilization would rise, and the autoscaler would add tasks.
  */
 export const scaledBy = ({ status }: Job): readonly string[] => status.recommendation?.scaledBy ?? [];
 

@@ -179,7 +179,10 @@ function readyAgentNodes(nodes: readonly Node[], { io }: CommandContext): Node[]
   return real.filter(isReady);
 }
 
-/** Merges the tasks that use each image, because each agent reports only its own tasks. */
+/**
+ * Combines two nodes' image lists, so that each image lists the tasks that use it on either node. Each node
+ * agent reports only its own tasks.
+ */
 function merged(items: ImageItem[], others: ImageItem[]): ImageItem[] {
   return items.map((item) => {
     const users = others.find(({ digest }) => digest === item.digest)?.users ?? [];

@@ -28,8 +28,8 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
     });
     if (!node) return;
     const { status } = node;
-    // Skip the drain for a node that is not ready, because its agent would never report that the tasks
-    // terminated.
+    // Do not drain a node that is not ready. The drain would hang, because the node's agent would never
+    // report that the tasks terminated.
     const isDrained =
       !isConditionTrue(status.conditions, 'Ready') || (await drain(context, [name], options)) === 0;
     if (!isDrained) return void failed.push(name);
@@ -61,8 +61,8 @@ async function removeDeadServer(client: Client, name: string): Promise<'removed'
     return 'removed';
   } catch (error) {
     if (error instanceof ApiError && error.reason === 'Conflict') return error;
-    // Treat Forbidden as "not a server": only administrators may remove etcd members, but other users may be
-    // allowed to remove nodes.
+    // If removing the etcd member is forbidden, continue as if the machine were not a server. Only
+    // administrators may remove etcd members, but other users may still be allowed to remove nodes.
     if (hasReason(error, 'NotFound', 'Forbidden', 'MethodNotAllowed')) return undefined;
     throw error;
   }

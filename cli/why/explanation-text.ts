@@ -34,8 +34,9 @@ export function explanationText(explanation: Explanation | Note, nowMs: number):
 }
 
 /**
- * Formats a note (a partial finding about a workload), followed by a blank line. A note about autoscaling
- * (JobScale) gets no blank line, because the explanation of the job's pending task continues it.
+ * Formats a note, which is a finding that `gantry why` prints before its main explanation. A blank line
+ * follows the note, except for an autoscaling note (JobScale), which leads directly into the main
+ * explanation.
  */
 export function noteText(note: Note, nowMs: number): string {
   return `${explanationText(note, nowMs)}${note.type === 'JobScale' ? '' : '\n'}`;

@@ -139,8 +139,8 @@ export async function followOnce(
 const nextKeyIn = ({ pki }: MachineHome): string => join(pki, 'next-authority.key');
 
 async function prepare(home: MachineHome, { name }: Server, { id }: CaRotation): Promise<string> {
-  // Include the rotation ID in the CA's name. The chain also contains the previous intermediate CA, and
-  // verifiers look up issuers by name.
+  // Include the rotation ID in the name of the new intermediate CA, to make the name unique. The certificate
+  // chain also contains the previous intermediate CA, and TLS libraries look up issuers by name.
   const { keyPem, requestPem } = await createRequest(serverCaSpec(`${name}-${id}`));
   await replaceFile(nextKeyIn(home), keyPem, 0o600);
   return requestPem;

@@ -1,15 +1,15 @@
 /**
- * Decides which etcd members to add, remove and promote. Pure functions.
- *
- * A new member starts as a non-voting learner, because until it has caught up it would only raise the quorum
- * size. With an even number of members, one stays a learner: two voters tolerate no failure, whereas one
- * voter and a learner tolerate the loss of the learner.
+ * Decides which etcd members to add, remove and promote. Pure functions. A new member starts as a non-voting
+ * learner, because it cannot help form a quorum until it has caught up. If the number of members is even, one
+ * member stays a learner. For example, two voting members tolerate no failure, but one voter and one learner
+ * tolerate the loss of the learner.
  */
 import type { KnownMember } from '../../api/store/etcd-members.ts';
 
 export interface JoinChanges {
   /**
-   * The members that the new member replaces: the same machine after losing its data or changing its address.
+   * The existing etcd members that the new member replaces. They belong to the same machine, which has since
+   * lost its data or changed its address.
    */
   remove: readonly KnownMember[];
   /** The existing learners to promote first, because etcd allows only one learner at a time. */

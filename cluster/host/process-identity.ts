@@ -2,8 +2,8 @@
  * Identifies a process by PID and start time, because PIDs are reused. This module never signals a process by
  * name, or without first checking its start time.
  */
-// This module uses node:child_process instead of execa. Its call is synchronous, so execa would need a static
-// import instead of a lazy one.
+// This module uses node:child_process instead of the execa library. It runs a command synchronously, so it
+// could not import execa lazily.
 import { execFileSync } from 'node:child_process';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { procStatSync } from '../../lib/proc-stat.ts';

@@ -26,10 +26,7 @@ export async function restartClients({ parts }: ComponentsRecord, clock: Clock):
 }
 
 export interface PreviousMachineState {
-  /**
-   * The contents of machine.json when the command started. `before` holds the components that were running
-   * then (parts.json).
-   */
+  /** The contents of machine.json when the command started. */
   known: MachineRecord | undefined;
   before: ComponentsRecord;
   home: MachineHome;

@@ -70,9 +70,9 @@ export async function joinCredentialsFor(
 }
 
 /**
- * Returns whether the join token belongs to this machine's cluster. A node that missed a CA rotation trusts
- * only the previous CA, so the token is also checked against the server's current CA, provided that the
- * previous CA cross-signed it.
+ * Returns whether the join token belongs to this machine's cluster, by comparing the CA hash in the token
+ * with the local CA certificate. If this node missed a CA rotation, the local certificate is outdated. The
+ * hash is then compared with the server's current CA, provided that the outdated CA cross-signed it.
  */
 async function isForOwnCluster(home: MachineHome, token: JoinToken, server?: string): Promise<boolean> {
   const ca = await readFile(join(home.pki, 'ca.crt'), 'utf8');
@@ -96,8 +96,8 @@ function explainConnectionError(error: unknown, clock: Clock): never {
 }
 
 /**
- * Reads the cluster name from the cluster-info ConfigMap. The request is anonymous, because anonymous clients
- * may read the ConfigMap, whereas a client that authenticates with the join token is not allowed to.
+ * Reads the cluster name from the cluster-info ConfigMap. The request is sent without credentials: anonymous
+ * clients may read that ConfigMap, but the join token does not grant access to it.
  */
 async function clusterNameAt({ token: _token, ...config }: ClusterConfig): Promise<string> {
   const client = connect(config);

@@ -28,8 +28,8 @@ export async function otherMembers(
   }
   return asAdmin(home, async (client) => {
     const { members } = await storeDirectory(client).catch((error: unknown) => {
-      // Conflict means that this is the only server, and its setup was interrupted before it published the
-      // member list.
+      // A Conflict error means that the list of etcd members was never published. That happens if this is the
+      // only server and its setup was interrupted.
       if (hasReason(error, 'Conflict')) return { members: [] };
       throw error;
     });

@@ -157,7 +157,8 @@ export function agentArgs(home: MachineHome, machine: MachineRecord, isRoot: boo
   return [
     ...['--kubeconfig', kubeconfigIn(home, 'node')],
     ...['--pki-dir', home.pki],
-    // A server issues its own node's certificates, so only other nodes rotate them through the API.
+    // Pass --rotate-certificates only on machines that are not servers. A server renews the certificates of
+    // its own node agent locally, without the API.
     ...(server ? [] : ['--rotate-certificates']),
     ...['--name', name],
     ...['--address', allAddresses(machine).join(','), '--port', '10250'],

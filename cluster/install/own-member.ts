@@ -16,8 +16,8 @@ import { endpointsOf, readSavedMembers, saveMembers } from './saved-members.ts';
 import { forgetMember, publishMember, storeDirectory } from './store-directory.ts';
 
 /**
- * Updates the store URL to the saved etcd peers, but only if the URL lists an endpoint that is no longer a
- * member. Changing the URL restarts the API server.
+ * Replaces the etcd endpoints in the API server's `--store` URL with the saved list of etcd members. Changing
+ * the URL restarts the API server, so this is done only if the URL lists a member that was removed.
  */
 export async function withCurrentPeers(machine: MachineRecord, home: MachineHome): Promise<MachineRecord> {
   const { server } = machine;
@@ -42,8 +42,9 @@ export async function announceMember(
   if (!machine.server?.member) return;
   const endpoints = endpointsInUrl(machine.server.store);
   await publishMember(client, machine, await readFile(join(context.home.storePki, 'ca.crt'), 'utf8'));
-  // Read the published server list before querying etcd's members. A joining server becomes an etcd member
-  // before it is added to the list, so in this order it is never mistaken for a stale list entry.
+  // Read the published server list first, and etcd's members second. A joining server becomes an etcd member
+  // before it is added to the list. In the opposite order, such a server could appear only in the list, and
+  // be removed from it as stale.
   const listed = (await storeDirectory(client)).members;
   const members = await withEtcd(context, endpoints, async (etcd) => {
     await updatePeerUrl(etcd, machine, context.clock);

@@ -53,8 +53,8 @@ const connectMs = 2000;
 /** The timeout for etcd to start. It is long because etcd replays its log before it serves requests. */
 const startMs = 300_000;
 /**
- * The number of store revisions to skip after a recovery. It is larger than the number of writes by which the
- * lost etcd members could have been ahead of this member.
+ * How far the store revision jumps ahead after a recovery. The lost etcd members may have had newer writes
+ * than this member, and the jump exceeds any such lead.
  */
 const revisionGap = 1_000_000_000;
 
@@ -111,8 +111,8 @@ async function checkQuorumIsLost(
     examine(local, context),
     Promise.all(members.map((member) => examinePeer(member, context))),
   ]);
-  // An interrupted recovery may already have changed the data, so continue it unless this member is part of a
-  // working cluster again.
+  // If an earlier recovery was interrupted, it may already have changed etcd's data, so resume it. The
+  // exception is when this member has a quorum together with other members again.
   if (begun && !(own.hasQuorum && peers.length > 0)) return begun.lost;
   const refusal = recoveryRefusal(own, peers);
   if (refusal === undefined) return peers.map(({ name }) => name);
@@ -123,8 +123,8 @@ async function checkQuorumIsLost(
 type Candidate = Omit<KnownMember, 'id'>;
 
 /**
- * Infers the etcd peers from the store URL and a kubeconfig, because earlier versions did not save the member
- * list.
+ * Infers the other etcd members from the API server's `--store` URL and from the servers in the controllers'
+ * kubeconfig. This is needed because earlier Gantry versions did not save the member list.
  */
 async function guessPeers({ address, server }: MachineRecord, home: MachineHome): Promise<Candidate[]> {
   const { servers = [] } = await loadClusterConfig([kubeconfigIn(home, 'controllers')]);

@@ -108,8 +108,8 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
   const caRotation = followCaRotation({ home, reload, clock, logger });
   const handOver = async (): Promise<void> => {
     await caRotation.stop();
-    // Do not wait for the etcd membership loop to stop. Without a quorum its current iteration takes seconds,
-    // and waiting is unnecessary because the loop starts no processes.
+    // Do not wait for the loop that tracks etcd membership to stop. Without a quorum, one iteration of the
+    // loop takes seconds. Skipping the wait is safe, because the loop starts no processes.
     void membership.stop();
     await renewals.stop();
     await supervisor.stop();

@@ -46,7 +46,10 @@ export async function down(
   return downCluster({ ...flags, name: home.name }, { home, clock: caller.clock, output: caller.io });
 }
 
-/** Shows a local cluster. If there is none, or `--context` selects another cluster, shows the one that `connect` reaches. */
+/**
+ * Prints the status of a local cluster. If no local cluster exists, or `--context` selects a cluster that is
+ * not local, prints the control plane health of the cluster that `connect` returns a client for.
+ */
 export async function status(
   choice: ClusterChoice,
   caller: Caller,

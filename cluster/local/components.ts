@@ -184,8 +184,8 @@ export function agentArgs(home: ClusterHome, record: ClusterRecord, node: NodeRe
     ...['--driver', record.driver],
     '--shared-machine',
     ...['--network-bandwidth', nominalBandwidth.network, '--disk-bandwidth', nominalBandwidth.disk],
-    // Do not taint nodes that cannot run containers. All local nodes are identical, so the taint would leave
-    // tasks with no node.
+    // Do not taint a node for being unable to run containers. All nodes of a local cluster are identical, so
+    // all would be tainted and no task could be scheduled.
     '--plain-for-all',
     ...(record.mounts?.length ? ['--mount', record.mounts.join(',')] : []),
     ...[...(record.agentFlags ?? []), ...(node.machine?.agentFlags ?? [])].map((flag) => `--${flag}`),

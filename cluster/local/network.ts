@@ -143,9 +143,9 @@ export async function ensureNamespace(
   try {
     await ip('link', 'add', peer, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', namespace);
     await ip('link', 'set', peer, 'master', bridge.device, 'up');
-    // Enable forwarding, because the host's connections to Services enter through one node and may continue
-    // to another. Allow unprivileged ping, as most distributions do. For IPv6, skip duplicate address
-    // detection (it takes a second) and keep addresses while the link is down.
+    // Enable IP forwarding: a connection from the host to a Service enters through one node, and may have to
+    // be forwarded to another. Allow ping without privileges, as most distributions do. For IPv6, skip
+    // duplicate address detection, which takes a second, and keep addresses while the link is down.
     const settings = ['net.ipv4.ip_forward=1', 'net.ipv4.ping_group_range=0 2147483647'];
     const ofLink = ['accept_dad=0', 'keep_addr_on_down=1'].map((each) => `net.ipv6.conf.eth0.${each}`);
     if (second) settings.push('net.ipv6.conf.all.forwarding=1', ...ofLink);

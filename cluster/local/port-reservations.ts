@@ -49,8 +49,8 @@ export function machinePorts({
 }
 
 /**
- * Returns whether the named component listens on the port, or the port is free but still reserved for that
- * component.
+ * Returns whether the port belongs to the named component. It does if the component listens on it. A free
+ * port also does, as long as the component or its supervisor is running.
  */
 export async function componentHasPort(
   { supervisor, parts }: ComponentsRecord,

@@ -94,8 +94,8 @@ function manifestOf({ name, path, node, spec }: NodeVolume): object | undefined 
       apiVersion: 'v1',
       kind: 'PersistentVolumeClaim',
       metadata: claim,
-      // Omit storageClassName if it is the default class, so that the user's original claim, which may name
-      // no class, can be applied again without changing this claim.
+      // Omit storageClassName if it is the default class. The user's original manifest may name no class, and
+      // applying that manifest again must not change this claim.
       spec: {
         accessModes,
         resources: { requests: capacity },

@@ -27,7 +27,10 @@ import { upgradeMachine } from './upgrade-machine.ts';
 import { type UpgradeOrder, upgradeOrder } from './upgrade-order.ts';
 
 export interface UpgradeFlags extends DirectoryFlags {
-  /** The build to upgrade to, as a directory or an archive. Defaults to the build of this command. */
+  /**
+   * The Gantry build to upgrade to, as a directory or an archive. Defaults to the build that is running
+   * `gantry upgrade`.
+   */
   to?: string;
   /** The number of nodes to upgrade concurrently. Servers are always upgraded one at a time. */
   atOnce: string;

@@ -32,8 +32,8 @@ export async function actionResponse(run: (observer: ActionObserver) => Promise<
     void run(observer)
       .then(observer.onProgress, (error: unknown) => {
         const { reason, message, details } = asApiError(error);
-        // Report the error in both ways. If the HTTP response has already begun, the browser gets the
-        // `error:` line; otherwise the rejection becomes an HTTP error.
+        // Write an `error:` line and also reject. If the HTTP response has already begun, the browser sees
+        // the line. Otherwise the rejection becomes an HTTP error response.
         write(`error: ${message}`);
         reject(new ApiError(reason, [message, ...warnings].join('\n'), details, error));
       })

@@ -22,7 +22,7 @@ const { server, caFile, socket } = new Command('gantry-dashboard')
 
 const logger = processLogger('dashboard');
 const stop = new AbortController();
-// Every request in progress adds a listener to this signal.
+// Lift the limit on listeners, because every request in progress adds a listener to this abort signal.
 setMaxListeners(0, stop.signal);
 
 try {

@@ -77,8 +77,8 @@ const readable = [
   ...['jobs', 'frameworks', 'tasks'].map((kind) => `${own}/namespaces/:namespace/${kind}/:name`),
 ];
 /**
- * Query parameters that read past state. Responses to such requests are not shared between users, because
- * they may include objects of a deleted namespace of the same name, which not every user may see.
+ * The query parameters that read past state. Responses to such requests are cached per user. They may contain
+ * objects from an earlier, deleted namespace with the same name, which not every user may see.
  */
 const pastParameters = ['at', 'versions', 'resourceVersion', 'continue'];
 const logPath = `${own}/namespaces/:namespace/tasks/:name/log`;
@@ -144,8 +144,8 @@ function admit(request: IncomingMessage, { door, open = [] }: DashboardServerOpt
 function servePages(server: HttpServer, files: string, cache: ResponseCache): void {
   for (const [path, [file, type]] of pages)
     server.get(path, async (_request, reply) => {
-      // Allow inline styles only on the shell page, because its terminal emulator needs them. That page
-      // contains nothing but the terminal.
+      // Allow inline styles in the Content Security Policy of the shell page only, because its terminal
+      // emulator needs them. That page contains nothing but the terminal.
       if (file === 'shell.html')
         reply.header('content-security-policy', `${policy}; style-src 'self' 'unsafe-inline'`);
       reply.type(type).header('cache-control', 'no-cache');

@@ -72,8 +72,9 @@ export interface Utilization {
 }
 
 /**
- * Returns a bar for each resource that the queue guarantees or limits. A bar ends at the limit or, without
- * one, at the larger of guarantee and usage.
+ * Returns a usage bar for each resource that the queue guarantees or limits. The full width of a bar
+ * represents the queue's limit. Without a limit, it represents the guaranteed amount or the usage, whichever
+ * is larger.
  */
 export function queueUtilization({ spec, status }: Pick<Queue, 'spec' | 'status'>): Utilization[] {
   const used = resourceAmounts(status.used);

@@ -17,7 +17,10 @@ export interface PollOptions {
   everyMs?: number;
 }
 
-/** Large responses are polled less often, because their cost to the cluster grows with their size. */
+/**
+ * The polling rate limit, in response characters per millisecond. Large responses cost the cluster more, so
+ * they are polled less often.
+ */
 const mostCharactersPerMs = 10;
 const longestPauseMs = 60_000;
 

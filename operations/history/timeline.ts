@@ -122,8 +122,8 @@ async function changesOf(
     for await (const version of versionsOf(access.client, located)) {
       const edit = after?.edit;
       const entry =
-        // Versions are read newest first. If several journal entries have the same timestamp and user, pair
-        // this version with the newest entry that is not paired yet.
+        // Match this version of the object to its journal entry, by timestamp and user. If several entries
+        // match, take the newest one that has no version yet, because versions are read newest first.
         edit && group.findLast((one) => one.time === edit.time && one.user === edit.user && !texts.has(one));
       if (edit && entry)
         texts.set(entry, [changeBetween(version.object, after?.object), authorOf(edit).by].join('  by '));

@@ -59,8 +59,8 @@ export async function undoChange(client: Client, located: Located, toRevision?: 
   const settings = back?.told ?? [];
   const { resource } = located;
   if (!now) {
-    // Do not restore finalizers; their controllers add them again. The last version may have been recorded
-    // while the object was being deleted.
+    // Do not restore finalizers, because the saved version may date from when the object was being deleted.
+    // Controllers add their finalizers again.
     const own = { name, namespace, labels, annotations, ownerReferences };
     await write(client, { verb: 'create', resource, draft: { ...content, metadata: own } }, back);
     return { outcome: 'recreated', revision: metadata.resourceVersion, settings };
@@ -99,9 +99,9 @@ function refuseReclaim(
 }
 
 /**
- * Returns the version of the job that actually ran. After a user changes a job, the job controller records
- * the ConfigMap and Secret revisions in the template with a second write. If `job` lacks those revisions, the
- * version that ran may be the following one.
+ * Returns the version of the job that actually ran. When a user changes a job, the job controller then writes
+ * the current ConfigMap and Secret revisions into its template, which creates a second version. If `job` is
+ * the first of two such versions, this returns the second.
  */
 async function asItRan(client: Client, located: Located, job: AnyObject): Promise<AnyObject> {
   if (!awaitsSettings(job)) return job;

@@ -1,9 +1,9 @@
 /**
- * Drains a node: cordons it and evicts its tasks, one priority band at a time, lowest first.
- *
- * Evictions respect disruption budgets and are retried until they are granted. A service that may surge gets a replacement
- * task elsewhere before its task ends. A deadline is divided among the bands; tasks that remain when their band's share ends
- * are deleted regardless of their budgets. Tasks of PerNode jobs stay, because they serve the node itself.
+ * Drains a node: cordons it and evicts its tasks, one priority band at a time, lowest first. Evictions
+ * respect disruption budgets and are retried until they are granted. If a service allows surge, a replacement
+ * task starts on another node before the evicted task terminates. If the drain has a deadline, each band gets
+ * a part of the time. Tasks that outlast their band's time are deleted regardless of disruption budgets.
+ * Tasks of PerNode jobs stay, because they serve the node itself.
  */
 import { Job, Node, Task } from '../../api/kinds/resources.ts';
 import { nextBandToEvict } from '../../api/kinds/scheduling/priority-bands.ts';
@@ -189,9 +189,9 @@ class Drain {
   }
 
   /**
-   * Returns whether the drain deadline requires deleting the task now. That is the case once the time left
-   * for the task's priority band is down to the task's grace period, or to half of the band's total time if
-   * that is shorter.
+   * Returns whether the task must be deleted now to meet the drain's deadline. Each priority band gets a part
+   * of the drain's time. A task is deleted when its band has only the task's grace period left, but never in
+   * the first half of the band's time.
    */
   #isUrgent({ spec }: Task): boolean {
     const { startMs, endMs } = this.#band;

@@ -44,8 +44,8 @@ function isSameKind(left: ApiResource, right: ApiResource): boolean {
 }
 
 /**
- * Returns whether the API server serves this resource by converting another kind, as it serves Pods from
- * Tasks. Categories such as `all` omit these resources, so that no object is listed twice.
+ * Returns whether the resource is Pod, which the API server serves by converting Tasks. Categories such as
+ * `all` omit Pods, so that no task is listed twice.
  */
 function isView({ group, plural }: ApiResource): boolean {
   return group === names.Pod.group && plural === names.Pod.plural;

@@ -97,8 +97,9 @@ export async function forecastDrain(
 }
 
 /**
- * Lists the services that would have downtime, because they run only on these nodes and cannot surge.
- * Services that fit on no other node are omitted, because that is reported separately.
+ * Lists the services that would have downtime: all their tasks run on these nodes, and replacements cannot
+ * start before those tasks terminate. Services that fit on no other node are omitted, because they are
+ * reported separately.
  */
 function downtimeWarnings(
   { jobs, tasks }: ClusterSnapshot,

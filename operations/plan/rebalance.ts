@@ -79,7 +79,9 @@ async function movesNow(
 export interface SkippedJob {
   job: string;
   why: string;
-  /** A description of how the first skipped move of this job would improve placement. */
+  /**
+   * Describes how moving a task of this job would improve placement, using the first move that was skipped.
+   */
   gain: string;
 }
 

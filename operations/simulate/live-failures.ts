@@ -1,6 +1,6 @@
 /**
- * Injects machine failures while a trace is replayed. Only node pool machines fail, because their pool
- * replaces them and the cluster loses nothing permanently.
+ * Injects machine failures while a trace is replayed. Failures are limited to machines of node pools, because
+ * a pool replaces its machines, so the cluster loses nothing permanently.
  */
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { Node } from '../../api/kinds/resources.ts';
@@ -14,7 +14,7 @@ interface Failing {
   client: Client;
   clock: Clock;
   signal: AbortSignal;
-  /** The number of trace seconds per real second. */
+  /** The replay speed: how many seconds of the trace are replayed in one real second. */
   speed: number;
   seed: number;
 }

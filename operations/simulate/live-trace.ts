@@ -28,7 +28,7 @@ export interface LiveTraceOptions extends LoadChoice {
   nodesFile?: string;
   /** Whether to inject failures of node pool machines. */
   fails?: boolean;
-  /** The number of trace seconds per real second. */
+  /** The replay speed: how many seconds of the trace are replayed in one real second. */
   speed: number;
   /** Called before the first task is submitted. */
   onStart: (run: { tasks: number; seconds: number; namespace: string }) => void;

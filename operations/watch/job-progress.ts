@@ -43,8 +43,8 @@ export function progressOf(
 }
 
 /**
- * Summarizes a service's task counts. If `nowMs` is set (during an update), also names the new ConfigMap and
- * Secret revisions.
+ * Summarizes the task counts of a Service job. During an update the caller passes `nowMs`, and the summary
+ * then also names the ConfigMap and Secret revisions being rolled out.
  */
 function serviceText(job: Job, nowMs: number | undefined): string {
   const { replicas = 0, updatedReplicas = 0, readyReplicas = 0 } = job.status;

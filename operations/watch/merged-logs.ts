@@ -91,7 +91,8 @@ function selectedTasks(
     switchMap(({ items, metadata }) => concat(of(items), watch(metadata.resourceVersion))),
   );
   const ended = job === undefined ? NEVER : jobEnded(context, { namespace, name: job });
-  // The end of the job can arrive before the events of its last tasks, so list them once more.
+  // The watch may report that the job has finished before it reports the job's last tasks. List the tasks
+  // once more, so that no log is missed.
   const remaining = retried(list.pipe(map(({ items }) => items))).pipe(take(1));
   return concat(retried(live).pipe(takeUntil(ended)), remaining).pipe(
     mergeMap((tasks) => tasks.toSorted(byName)),
@@ -102,7 +103,8 @@ function selectedTasks(
 function jobEnded(context: WatchContext, key: { namespace: string; name: string }): Observable<unknown> {
   return objectStates(context, { resource: Job, key }).pipe(
     filter((state) => state.type === 'state' && (state.object === undefined || isFinished(state.object))),
-    // A user who may not watch the job can still follow its tasks.
+    // Continue without watching the job if that is forbidden. The user can still follow the logs of its
+    // tasks.
     catchError(() => NEVER),
   );
 }

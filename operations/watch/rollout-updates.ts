@@ -96,8 +96,8 @@ export function rolloutUpdates(context: WatchContext, rollout: Rollout): Observa
       );
       const stalls = steps.pipe(
         switchMap(() => stalled),
-        // Seed the comparison below with an empty list of reasons, so that a stalled rollout is reported only
-        // when there is a reason to show.
+        // Start with an update that has no reasons, as the baseline for `distinctUntilChanged`. A stalled
+        // rollout is then reported only once there is a reason to show.
         startWith<RolloutUpdate>({ summary: '', reasons: [] }),
         distinctUntilChanged((left, right) => left.reasons.join('\n') === right.reasons.join('\n')),
         skip(1),

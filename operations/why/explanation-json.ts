@@ -7,8 +7,8 @@ import type { Explanation } from './explain.ts';
  * it is omitted if empty.
  */
 export function explanationJson(explanation: Explanation, warnings: readonly string[] = []): string {
-  // Omit the `assumptions` fields, which hold functions and cannot be serialized. The text next to each field
-  // describes the same hypothetical changes.
+  // Omit the `assumptions` fields, because they hold functions, which cannot be serialized. No information is
+  // lost: the explanation also describes each assumption as text.
   const withoutAssumptions = (key: string, value: unknown): unknown =>
     key === 'assumptions' ? undefined : value;
   const fields = { ...fieldsOf(explanation), ...(warnings.length > 0 ? { warnings } : {}) };

@@ -25,8 +25,8 @@ export interface Revocation {
 export interface PresentedCertificate {
   commonName: string;
   /**
-   * Revocation uses the serial number because a certificate's holder can change its fingerprint by
-   * re-encoding the signature.
+   * The certificate's serial number, which identifies it in a revocation. A fingerprint would be unsafe,
+   * because the holder can change it by re-encoding the certificate's signature.
    */
   serialNumber?: string;
   validFromMs?: number;
@@ -37,8 +37,8 @@ export function revocationKey({ user, serial = '' }: Pick<Revocation, 'user' | '
 }
 
 /**
- * Reports whether a certificate was issued at or before `timeMs`, allowing for the backdating that Gantry's
- * signers apply.
+ * Reports whether a certificate was issued at or before `timeMs`. Gantry's signers set a certificate's start
+ * time slightly in the past, so that offset is added back first.
  */
 export function wasIssuedBy(validFromMs: number, timeMs: number): boolean {
   return validFromMs + backdateMs <= timeMs;

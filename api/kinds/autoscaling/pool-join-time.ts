@@ -9,8 +9,8 @@
  */
 const marginSeconds = 30;
 /**
- * When a machine joins faster than the estimate, the estimate moves towards its join time by this fraction of
- * the difference.
+ * The decay rate of the join time estimate. If a machine joins faster than estimated, the estimate is lowered
+ * by this fraction of the difference.
  */
 const decayRate = 0.05;
 
@@ -44,9 +44,8 @@ interface PendingMachines {
 }
 
 /**
- * Returns how many more machines to request, including replacements for machines that are overdue to join.
- * The number of machines requested but not yet joined never exceeds twice the number of missing nodes,
- * because machines that never join still cost money.
+ * Returns how many more machines to request, including replacements for machines that are overdue to join. At
+ * most two machines are outstanding for each missing node, because machines that never join still cost money.
  */
 export function machinesToRequest({ missing, awaitedSeconds, arrivalSeconds }: PendingMachines): number {
   const overdue = awaitedSeconds.filter((seconds) => seconds >= overdueAfterSeconds(arrivalSeconds)).length;

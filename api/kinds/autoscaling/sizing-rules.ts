@@ -33,7 +33,7 @@ export function sizingCauses({ resources, template }: Sized): Cause[] {
             message: `the template has no container named ${JSON.stringify(container.name)}`,
           },
         ];
-    // A container inherits the job-wide bounds that it does not override.
+    // A container's minimum and maximum requests default to the values that are set for the whole job.
     const effective = {
       min: { ...resources.min, ...container.min },
       max: { ...resources.max, ...container.max },

@@ -15,9 +15,9 @@ export const automatic = 'auto';
 export const certificateStatusAnnotation = 'gantry.dev/certificate-status';
 
 /**
- * Annotation that holds the thumbprint of the ACME account (RFC 8555, 8.1) during an ACME challenge. With the
- * thumbprint, any ingress proxy can respond to any challenge token. Setting it grants no extra privilege,
- * since a user who can write the object already controls the routing of its hosts.
+ * Annotation that holds the thumbprint of the ACME account key (RFC 8555, 8.1) while a certificate is being
+ * requested. Ingress proxies need the thumbprint to respond to ACME challenges. The annotation needs no
+ * protection: a user who can write the object already controls the routing of its hosts.
  */
 export const challengeAnnotation = 'gantry.dev/acme-thumbprint';
 
@@ -25,8 +25,8 @@ export const challengeAnnotation = 'gantry.dev/acme-thumbprint';
 export const isThumbprint = (text: string | undefined): text is string => /^[\w-]{43}$/.test(text ?? '');
 
 /**
- * The name of both the ConfigMap in which the operator configures ACME and the Secret with the key that
- * identifies the account to the CA.
+ * The name shared by two objects that configure ACME. The ConfigMap holds the operator's settings. The Secret
+ * holds the key of the ACME account.
  */
 export const acmeRecord = { namespace: systemNamespace, name: 'gantry-acme' } as const;
 

@@ -87,7 +87,8 @@ export const apiServiceKind = defineKind<APIService>({
     },
     ageColumn,
   ],
-  // Names are not DNS names: the core group's APIService ("v1.") ends with a dot.
+  // Validate the name only as a URL path segment. It need not be a DNS name: the APIService of the core group
+  // is named "v1.", with a trailing dot.
   strategy: { nameError: pathSegmentError, validate: specCauses },
 });
 

@@ -128,8 +128,8 @@ interface Shape {
   /** The length of the longest list or map literal. */
   literal: number;
   /**
-   * The number of `+` operators. Each concatenation can produce a list or string longer than any in the
-   * input.
+   * The number of `+` operators in the expression. They affect its cost, because each concatenation can
+   * produce a list or string longer than any in the input.
    */
   additions: number;
   /** Whether the expression calls `split`, which can produce a list as long as a string. */

@@ -41,8 +41,8 @@ export const customResourceDefinitionKind = defineKind<CustomResourceDefinition>
 });
 
 /**
- * Adds the storage version to `status.storedVersions` in the same write that changes it, so that no object is
- * stored in an unlisted version.
+ * Adds the CRD's storage version to `status.storedVersions`. This happens in the write that changes the
+ * storage version, so no custom resource is ever stored in an unlisted version.
  */
 function recordStorageVersion(definition: CustomResourceDefinition): void {
   const { spec, status } = definition;

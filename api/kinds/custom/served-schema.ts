@@ -102,7 +102,8 @@ function condition(schema: CustomSchema): Schema {
     bound('minimum', minimum, exclusiveMinimum),
     bound('maximum', maximum, exclusiveMaximum),
   );
-  // Drop the format `quantity`: the API server gives it a special meaning that a CRD author does not intend.
+  // Remove `format: quantity` from the CRD's schema. Gantry's API server would treat such a field as a
+  // resource quantity, which the CRD's author does not intend.
   if (format !== undefined && format !== 'quantity') node['format'] = format;
   if (nullable === true)
     Object.assign(node, { nullable }, schema.enum ? { enum: [...schema.enum, null] } : {});

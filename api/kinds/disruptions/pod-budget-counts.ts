@@ -37,8 +37,8 @@ export function coversLabels(
 
 /**
  * Computes the status counts of a budget from the `tasks` that it selects. Unless the budget is an integer
- * `minAvailable`, the counts depend on how many tasks the tasks' controllers desire. Returns undefined if
- * that number is needed and some task has no controller that provides it.
+ * `minAvailable`, this needs the desired task count of each task's controller. Returns undefined if such a
+ * count is needed but not available.
  */
 export function podBudgetCounts(
   { spec: { minAvailable, maxUnavailable } }: PodDisruptionBudget,

@@ -31,7 +31,8 @@ export interface JournalEntry {
 }
 
 /**
- * Matches a task to a job by name (`web-0-0` belongs to `web`), because task events do not record the job.
+ * Returns whether a task belongs to a job, judging by their names (`web-0-0` belongs to `web`). Task events
+ * do not record the job.
  */
 function isTaskOf(task: string, job: string): boolean {
   return task.startsWith(`${job}-`) && /^\d+(-\d+)?$/.test(task.slice(job.length + 1));

@@ -8,8 +8,9 @@ export const measurementScopes = ['cluster', 'node', 'queue', 'namespace', 'job'
 export type MeasurementScope = (typeof measurementScopes)[number];
 
 /**
- * A metric name. CPU is in millicores and memory in bytes. The plain name is the mean over a time step,
- * `Least` and `Most` are its minimum and maximum, and `Room` is capacity.
+ * The name of a metric. CPU is in millicores and memory in bytes. `cpu` is the mean usage over one sampling
+ * interval. `cpuLeast` and `cpuMost` are the minimum and maximum usage, and `cpuRoom` is the capacity. The
+ * memory metrics are named in the same way.
  */
 export type Measure =
   | `${'cpu' | 'memory'}${'' | 'Least' | 'Most' | 'Requests' | 'Limits' | 'Room'}`

@@ -64,7 +64,8 @@ export function desiredTaskCount({ spec, status }: { spec: DesiredCounts; status
   if (spec.type === 'PerNode') return status?.nodes ?? 0;
   if (spec.type === 'Service') {
     const { replicas = 1, scale } = spec;
-    // Clamp here, so that a change of min or max takes effect without waiting for the autoscaler.
+    // Limit the replica count to the range from `scale.min` to `scale.max`. A change of that range then takes
+    // effect without waiting for the autoscaler.
     return scale ? Math.min(scale.max, Math.max(scale.min, status?.scale?.replicas ?? replicas)) : replicas;
   }
   return spec.completions ?? (isWorkQueue(spec) ? spec.parallelism : undefined) ?? 1;

@@ -304,8 +304,8 @@ export const jobKind = defineKind<Job>({
       // When `spec.scale` is removed, the job keeps its current size unless the update sets `replicas`.
       if (old?.spec.scale && !job.spec.scale) job.spec.replicas ??= desiredTaskCount(old);
       defaultJob(job);
-      // A template change always goes through the canary phase again, even if that template was promoted
-      // earlier.
+      // When the template changes, remove the annotation that records a promoted canary. The rollout then
+      // starts with canary tasks again, even if the same template was promoted earlier.
       if (old && !isDeepStrictEqual(job.spec.template, old.spec.template))
         delete job.metadata.annotations?.[promotedTemplateAnnotation];
     },

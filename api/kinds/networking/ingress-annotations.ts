@@ -15,7 +15,10 @@ export const ignoreAnnotationsAnnotation = 'gantry.dev/ignore-annotations';
 const controllerDomain =
   /(?:^|\.)(?:ingress\.kubernetes\.io|nginx\.(?:org|com)|appprotect\.f5\.com|haproxy\.(?:org|com)|haproxy-ingress\.github\.io|konghq\.com|projectcontour\.io|apisix\.apache\.org|ingress\.pomerium\.io|higress\.io|ingress\.citrix\.com|zalando\.org|ingress\.appscode\.com|k8s\.ngrok\.com|ingress\.cilium\.io)$/;
 
-/** Annotation names that restrict access. Controllers use similar names, so the prefix is ignored. */
+/**
+ * The names of annotations that restrict access, without their prefix. The prefix is ignored because
+ * different ingress controllers use similar names.
+ */
 const accessNames: readonly RegExp[] = [
   /(?:^|[-_.])(?:white|black|allow|deny|block)[-_]?list/,
   /^(?:auth|basic-auth|jwt|oauth|oidc)(?:$|[-_.])/,
@@ -23,8 +26,8 @@ const accessNames: readonly RegExp[] = [
   /^(?:inbound-cidrs|security-groups|security-group-prefix-lists|mutual-authentication)$/,
   /^(?:policy|allowed_(?:users|groups|domains|idp_claims)|allow_any_authenticated_user)$/,
   /^(?:waf|modsecurity|enable-modsecurity|enable-owasp|app-protect|web-acl)/,
-  // These annotations reference separate configuration objects, in which other ingress controllers configure
-  // authentication.
+  // These annotations point to separate configuration objects of other ingress controllers. Such an object
+  // may configure authentication, so the annotations count as restricting access.
   /^(?:router\.middlewares|router\.tls\.options|plugins|plugin-config-name|policies|modules|traffic-policy)$/,
 ];
 

@@ -10,7 +10,8 @@ const containerFields = ['initContainers', 'containers', 'ephemeralContainers'];
 
 function defaultsOf({ image }: Json): Json {
   const name = typeof image === 'string' ? parseReference(image) : undefined;
-  // For the `latest` tag, the default pull policy depends on where the node got the image, so none is shown.
+  // Do not show a default imagePullPolicy for the `latest` tag. For that tag, the default depends on where
+  // the node got the image.
   const isFixed = name !== undefined && name.tag !== 'latest';
   return {
     terminationMessagePath: '/dev/termination-log',

@@ -46,8 +46,8 @@ const flag = (description: string): Schema => ({ type: 'boolean', description })
 const count = (description: string): Schema => ({ type: 'integer', minimum: 0, description });
 const texts = (description: string): Schema => ({ type: 'array', items: { type: 'string' }, description });
 /**
- * Marks a field so that leaving it unset means its zero value, as in Kubernetes, even if a Task treats it
- * differently.
+ * Marks a Pod field so that unset is equivalent to empty or false, as in Kubernetes. This overrides any other
+ * meaning that the Task schema gives to the unset field.
  */
 const emptyWhenAbsent = (schema: Schema): Schema => ({ ...schema, [absentMeans]: 'empty' });
 /**

@@ -35,8 +35,8 @@ export function recordCheckResult(history: History, isGood: boolean, nowMs: numb
       const known = (history[name] ?? []).filter((bucket) => bucket.from <= from);
       const current = known.find((bucket) => bucket.from === from) ?? { from, good: 0, bad: 0 };
       const next = { from, good: current.good + (isGood ? 1 : 0), bad: current.bad + (isGood ? 0 : 1) };
-      // Trim by count, not by age. Otherwise a clock that briefly jumps ahead would discard the whole
-      // history.
+      // Limit the history to a number of buckets, rather than dropping buckets by age. Otherwise a clock that
+      // briefly jumps ahead would discard the whole history.
       return [name, [...known.filter((bucket) => bucket !== current), next].slice(-count)];
     }),
   );

@@ -47,7 +47,7 @@ export interface FieldRule {
   keys?: string[];
 }
 
-/** Message → field number → rule. */
+/** The parsed protobuf field definitions, keyed by message name and then by field number. */
 export type MessageTable = ReadonlyMap<string, ReadonlyMap<number, FieldRule>>;
 
 export function readMessages(notation: string): MessageTable {

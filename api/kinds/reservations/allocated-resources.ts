@@ -1,6 +1,6 @@
 /**
- * Sums the resources that tasks take from their node, in the same way as the API server's record of that
- * node's allocations.
+ * Sums the resources that tasks use on their node. The API server counts in the same way when it tracks how
+ * much of a node is allocated.
  */
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
 import { accountedRequests } from '../scheduling/reclaimed-resources.ts';

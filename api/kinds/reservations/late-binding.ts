@@ -1,6 +1,6 @@
 /**
- * Identifies tasks that cannot be created with `spec.nodeName` already set. They need more than capacity,
- * such as volumes, devices or ports, and those are assigned only during binding. Pure functions.
+ * Identifies tasks that cannot be created with `spec.nodeName` already set. Examples are tasks that use
+ * volumes, devices or ports, because those are assigned only when a task is bound to a node. Pure functions.
  */
 
 import { gpuMilli } from '../tasks/devices.ts';
@@ -10,8 +10,8 @@ import type { Task } from '../tasks/task-schema.ts';
 import { reservationFor } from './reservation-units.ts';
 
 /**
- * Returns why the task must be created unbound and then bound separately, or undefined if it can be created
- * directly on a node.
+ * Returns the reason why the task must be created without a node and bound to one in a second step. Returns
+ * undefined if the task can be created with `spec.nodeName` set.
  */
 export function whyBoundLater(task: Pick<Task, 'metadata' | 'spec'>): string | undefined {
   const { containers, initContainers = [], schedulingGates = [] } = task.spec;

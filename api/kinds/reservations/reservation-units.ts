@@ -15,8 +15,8 @@ import { taskRequests } from '../tasks/task-request.ts';
 export const nonPreemptingAnnotation = 'gantry.dev/patient';
 
 /**
- * Annotation on a task: it uses whatever capacity remains in a Reservation's placeholder task, and takes the
- * rest from the node.
+ * Annotation on a task that need not fit entirely in its Reservation. The task uses whatever reserved
+ * capacity is left, and takes the rest of its requests from the node's free capacity.
  */
 export const partlyReservedAnnotation = 'gantry.dev/partly-reserved';
 
@@ -72,8 +72,8 @@ export function unitCapacities(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]
 }
 
 /**
- * Returns the reserved capacity (a Reservation's placeholder task) that the task is bound to, if it is in
- * `units`.
+ * Returns the entry of `units` for the Reservation placeholder task whose capacity this task uses, or
+ * undefined if there is none.
  */
 export function unitIn(
   units: ReadonlyMap<string, UnitCapacity>,
@@ -83,8 +83,8 @@ export function unitIn(
 }
 
 /**
- * Returns the resources that a task in reserved capacity still takes from the node itself. This is only its
- * `pods` slot, which Reservations do not hold.
+ * Returns the requests that count against the node even though the task runs in a Reservation's capacity. The
+ * only such request is `pods`, the task's place in the node's pod count, which Reservations do not reserve.
  */
 export function requestsOutsideUnit({ pods = 0 }: ResourceAmounts): ResourceAmounts {
   return pods === 0 ? {} : { pods };

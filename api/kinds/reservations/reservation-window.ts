@@ -42,7 +42,8 @@ function dailyWindow({ from = '', until = '', timeZone }: WindowSpec, nowMs: num
     Daily,
     Daily,
   ];
-  // Search two days back, because a day can have 25 hours at a daylight saving change.
+  // Start the search for a daily window two days before now. One day is not enough, because a day can have 25
+  // hours at a daylight saving change.
   const begunMs = lastTime(begin, { afterMs: nowMs - 2 * dayMs, untilMs: nowMs });
   const endMs = begunMs === undefined ? undefined : nextTime(end, begunMs);
   if (begunMs !== undefined && endMs !== undefined && endMs > nowMs)

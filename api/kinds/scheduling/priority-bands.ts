@@ -59,8 +59,8 @@ export function bandRank(priority: number): number {
 }
 
 /**
- * Returns the priority below which a task of this priority may preempt others. Production tasks never preempt
- * other production tasks.
+ * Returns the preemption threshold for a task with this priority: the task may preempt only tasks whose
+ * priority is below the threshold. Production tasks never preempt other production tasks.
  */
 export function victimLimit(priority: number): number {
   const band = bands.find(({ name }) => name === bandOf(priority));
@@ -68,8 +68,8 @@ export function victimLimit(priority: number): number {
 }
 
 /**
- * When all tasks on a node must stop within a deadline, the time is divided among the bands present according
- * to these weights.
+ * The weight of each priority band when all tasks on a node must stop before a deadline. The bands are
+ * stopped one after another, and each gets a part of the time in proportion to its weight.
  */
 const deadlineWeights: Readonly<Record<Band, number>> = {
   monitoring: 3,
@@ -79,8 +79,8 @@ const deadlineWeights: Readonly<Record<Band, number>> = {
 };
 
 /**
- * Returns the tasks to stop first, which are those of the lowest band present, and their share (0 to 1) of
- * the remaining time. Returns undefined if there are no tasks.
+ * Returns the tasks to stop first, which are the tasks in the lowest priority band. `share` is the fraction
+ * (0 to 1) of the remaining time that they get for stopping. Returns undefined if there are no tasks.
  */
 export function nextBandToEvict<T>(
   tasks: readonly T[],

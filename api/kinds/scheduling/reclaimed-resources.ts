@@ -79,8 +79,8 @@ export function accountedRequests({ spec }: Pick<Task, 'spec'>): ResourceAmounts
 }
 
 /**
- * Returns the expected cpu and memory usage of a node: the allocated amounts `taken`, minus what its agent
- * reports as reclaimable.
+ * Returns the expected cpu and memory usage of a node. This is the amount allocated to tasks (`taken`), minus
+ * the amount that the node agent reports as allocated but unused.
  */
 export function expectedNodeUsage(taken: ResourceAmounts, { reclaimable }: NodeStatus): ResourceAmounts {
   const idle = resourceAmounts(reclaimable);

@@ -1,7 +1,7 @@
 /**
- * The resource usage of a Gateway's proxies. The proxies run in kube-system but count against the quotas of
- * the Gateway's namespace. The usage is charged to the proxies' Service, which is created before the proxies
- * and deleted with them. Pure functions.
+ * Computes the resource usage of a Gateway's proxies. The proxies run in kube-system, but count against the
+ * quotas of the Gateway's namespace. Quota accounting attributes their usage to the Service in front of them,
+ * because that Service exists for as long as the proxies do. Pure functions.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import { splitKey } from '../../meta/object-meta.ts';

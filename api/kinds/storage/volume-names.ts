@@ -79,8 +79,8 @@ interface PlacedVolume {
 }
 
 /**
- * Returns the node that must not be deprovisioned because it holds this volume's data: the volume is or was
- * bound, and is not deleted. Returns undefined for a volume that was never used.
+ * Returns the name of the node that holds this volume's data and therefore must not be deprovisioned. Returns
+ * undefined if the volume was never bound to a claim, or is being deleted.
  */
 export function nodeWithDataOf(volume: PlacedVolume): string | undefined {
   const { metadata, spec, status } = volume;

@@ -25,7 +25,10 @@ export const rateAnnotations = {
 /** A task's ingress and egress limits, in bits per second. An unset direction is unlimited. */
 export type NetworkRates = Partial<Record<keyof typeof rateAnnotations, number>>;
 
-/** The range of rates that Kubernetes accepts. A value outside it was probably given in the wrong unit. */
+/**
+ * The range of bandwidth limits that Kubernetes accepts. A value outside it was probably given in the wrong
+ * unit.
+ */
 const [minRate, maxRate] = ['1k', '1P'].map(wholeUnits) as [number, number];
 
 interface BandwidthSpec extends NetworkChoice {

@@ -13,8 +13,8 @@ type Changeable = Pick<
 >;
 
 /**
- * Returns the immutable part of a task spec. An image may change, but whether a container has an image may
- * not.
+ * Returns the immutable part of a task spec. The value of a container's `image` may change, but the field may
+ * not be added or removed.
  */
 export function immutableSpec(spec: Changeable): unknown {
   const { containers, initContainers, ...others } = spec;
@@ -47,8 +47,8 @@ function since({ lastTransitionTime = '' }: { lastTransitionTime?: string }): st
 }
 
 /**
- * Returns the part of the spec that all tasks of a job share. Use it as a cache key for results derived from
- * the spec.
+ * Returns the task spec without the fields that differ between the tasks of one job, such as the index and
+ * the node name. The result can serve as a cache key that all of those tasks share.
  */
 export function commonSpec(spec: TaskSpec): object {
   return { ...spec, index: undefined, attempt: undefined, nodeName: undefined, executor: undefined };

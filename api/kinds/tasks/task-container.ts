@@ -68,8 +68,8 @@ export const resourcesShape = closedObject(
 
 const containerFields = {
   name: text('The name of the container. Must be a DNS label and unique within the task.'),
-  // An empty image is a mistake. It must not be treated as unset, which would run the container on the host's
-  // filesystem.
+  // Reject an empty `image`. It must not be treated as unset, because a container without an image runs on
+  // the host's filesystem.
   image: optional(
     unsetDiffersFromEmpty(
       text(

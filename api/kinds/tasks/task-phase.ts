@@ -50,8 +50,8 @@ interface ContainerWait {
 }
 
 /**
- * Returns why a task is not running: the scheduler's message, or else the node's, or else that of the first
- * waiting container.
+ * Returns a message that explains why a task is not running. Prefers the scheduler's message, then the node's
+ * message, then the message of the first waiting container.
  */
 export function whyNotRunning(status: WaitingState): string | undefined {
   const containers = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])];
@@ -60,9 +60,9 @@ export function whyNotRunning(status: WaitingState): string | undefined {
 }
 
 /**
- * The condition that the node lifecycle controller sets on a task in the Unknown phase. When it becomes True,
- * a countdown starts, after which the task is declared lost. If all nodes became unreachable at once,
- * declaring tasks lost is unsafe, so the condition is False and the countdown stops.
+ * The condition that the node lifecycle controller sets on a task in the Unknown phase. While it is True, a
+ * countdown runs, after which the task is declared lost. If all nodes become unreachable at once, declaring
+ * tasks lost is unsafe. The controller then sets the condition to False, which stops the countdown.
  */
 export const disconnectedCondition = 'Disconnected';
 

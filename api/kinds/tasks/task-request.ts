@@ -23,8 +23,8 @@ export const dynamicHostPorts = { first: 20_000, count: 10_000 };
 const allAddresses: ReadonlySet<string> = new Set(['', '0.0.0.0', '::']);
 
 /**
- * Returns the key for a host port in allocation records: `TCP/8080`, or `TCP/8080@10.0.0.7` if it is bound to
- * one address.
+ * Returns the key under which a host port is recorded as allocated on a node, such as `TCP/8080`. A port that
+ * listens on only one address has a key such as `TCP/8080@10.0.0.7`.
  */
 export function hostPortKey({ protocol, hostPort, containerPort, hostIP = '' }: ContainerPort): string {
   const port = `${protocol}/${hostPort || containerPort}`;
@@ -73,9 +73,10 @@ export function isDynamicHostPort(number: number): boolean {
 }
 
 /**
- * Returns a task's effective requests, plus one `pods` slot. For each resource, this is the larger of two
- * sums (KEP-753): all regular containers and sidecars, or any init container and the sidecars started before
- * it. cpu is in millicores, and all other resources are in whole units.
+ * Returns a task's effective requests, including `pods: 1`, which counts against the node's pod limit. cpu is
+ * in millicores, and all other resources are in whole units. As in KEP-753, each request is the larger of two
+ * amounts. The first is the sum over all regular containers and sidecars. The second is the highest sum of
+ * one init container and the sidecars that start before it.
  */
 export function taskRequests({ containers, initContainers = [] }: RequestSpec): ResourceAmounts {
   const sidecars: ResourceAmounts = {};

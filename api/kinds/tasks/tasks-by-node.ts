@@ -1,6 +1,6 @@
 /**
- * The informer index of tasks by node name. Controllers share their caches, and an index replaces any earlier
- * one of the same name, so every controller that uses this index must register this definition.
+ * Defines the informer index of tasks by node name. Every controller that needs this index must use this
+ * definition. Controllers share their caches, so a different index with the same name would replace this one.
  */
 import type { Task } from './task.ts';
 

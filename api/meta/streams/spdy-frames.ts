@@ -114,7 +114,8 @@ function decodeHead(bytes: Buffer): FrameHead {
 function decodeControl(head: FrameHead, payload: Buffer): SpdyFrame | undefined {
   switch (head.number) {
     case frameType.synStream:
-      // The headers follow the stream ID, associated stream ID, priority and slot.
+      // In a SYN_STREAM frame, the header block comes after four fixed fields: stream ID, associated stream
+      // ID, priority and credential slot.
       need(payload, 10);
       return {
         type: 'syn-stream',
@@ -182,7 +183,7 @@ export function spdyProtocolError(why: string): ApiError {
 
 /** Encodes a SYN_STREAM frame. `headerBlock` must already be compressed. */
 export function encodeSynStream(streamId: number, headerBlock: Buffer): Buffer {
-  // The associated stream, priority and slot are all zero.
+  // Leave the frame's associated stream ID, priority and credential slot fields at zero.
   return control(frameType.synStream, Buffer.concat([numbers(streamId, 0), Buffer.alloc(2), headerBlock]));
 }
 

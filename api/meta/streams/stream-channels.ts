@@ -35,8 +35,8 @@ export const maxFrameBytes = 1024 * 1024;
 export const chunkBytes = 64 * 1024;
 
 /**
- * The WebSocket options for both ends. The library's 30-second close timeout is lifted so that a sender waits
- * for a slow reader when it closes a stream.
+ * The WebSocket options for both the client and the server. They disable the WebSocket library's 30-second
+ * close timeout, so that a sender that closes a stream waits for a slow reader.
  */
 export const socketOptions = {
   maxPayload: maxFrameBytes,
@@ -129,7 +129,7 @@ function parsed(payload: Buffer): object {
     const value: unknown = JSON.parse(payload.toString());
     if (typeof value === 'object' && value !== null) return value;
   } catch {
-    // Fall through to the error below.
+    // Ignore the failure here. The code below throws the error for an invalid status.
   }
   throw new ApiError('BadRequest', 'the frame payload is not a JSON object');
 }

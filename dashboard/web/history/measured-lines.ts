@@ -65,8 +65,8 @@ function resourceChart(
     lines: [
       ...line('used', '--running', used),
       ...line('requested', '--succeeded', scaled(`${resource}Requests`)),
-      // If the chart has a capacity line, omit the line for the sum of the tasks' limits, because nothing
-      // enforces that sum.
+      // Draw the total of the tasks' limits only if the chart has no capacity line. A chart with a capacity
+      // line omits that total, because nothing enforces it.
       ...(room ? [] : line('limit', '--pending', scaled(`${resource}Limits`), true)),
       ...line('capacity', '--quiet', room, true),
     ],

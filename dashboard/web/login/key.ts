@@ -25,8 +25,8 @@ export function storeKey(key: string): void {
 
 function takeKey(): void {
   const [, key] = /^#key=(.+)$/.exec(location.hash) ?? [];
-  // Where users log in, ignore a key in the URL: a crafted link could otherwise log the user in to another
-  // account.
+  // If the dashboard requires a login, ignore a key in the URL. Otherwise a crafted link could log the user
+  // in to another account.
   if (key === undefined || hasLogin) return;
   storeKey(key);
   history.replaceState(null, '', '#/');

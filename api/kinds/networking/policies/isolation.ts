@@ -26,8 +26,8 @@ export interface Allowance {
   /** The allowed peers. If unset, all peers are allowed. */
   peers?: Peer[];
   /**
-   * The allowed ports. If unset, all ports of all protocols are allowed. The exception is a peer (a group of
-   * pods) that specifies a named port: only that port is allowed for it.
+   * The allowed ports. If unset, all ports of all protocols are allowed. However, an entry of `peers` that
+   * has a named port allows only that port.
    */
   ports?: PortRange[];
 }
@@ -113,8 +113,9 @@ function rangeOf({ protocol = 'TCP', port, endPort }: PolicyPort, task?: Selecte
 }
 
 /**
- * Returns the peer groups for a named egress port. Its number differs for each destination pod, and ipBlocks
- * are skipped because they have no port names.
+ * Returns the destinations of an egress rule that refers to a port by name. Each destination is a group of
+ * pods, because the port number can differ from pod to pod. ipBlock destinations are skipped, because they
+ * have no named ports.
  */
 function namedPeers(
   { protocol = 'TCP', port }: PolicyPort,

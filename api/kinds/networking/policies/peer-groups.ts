@@ -60,8 +60,8 @@ export function peerGroup(
 export function ownAddresses({ spec, status }: Pick<Task, 'spec' | 'status'>): string[] {
   const { hostNetwork = true, offline = false } = spec;
   if (hostNetwork || offline || isTerminal(status.phase)) return [];
-  // Until a task's network is set up, the agent reports the node's addresses. Allowing those would allow
-  // everything on that node.
+  // Until a task's network is set up, the node agent reports the node's addresses as the task's. Ignore them,
+  // because a network policy that allowed them would allow everything on that node.
   const ofNode = hostAddresses({ status });
   return (status.addresses ?? []).filter((address) => !ofNode.includes(address));
 }
