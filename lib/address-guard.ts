@@ -37,7 +37,9 @@ export interface AddressGuardOptions {
   allowed?: BlockList | undefined;
   /** Returns additional addresses to block. */
   own?: () => Iterable<string>;
-  /** Returns whether an address listed by `own` is allowed anyway. */
+  /**
+   * Returns whether requests may reach an address even though the `own` option lists that address as blocked.
+   */
   isOffered?: (address: string) => boolean;
   /** The DNS resolver. Defaults to the system's resolver. */
   lookup?: Lookup;

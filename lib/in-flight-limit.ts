@@ -13,7 +13,8 @@ export class InFlightLimit {
     try {
       return await call();
     } finally {
-      // Pass the slot directly to the next waiter, so that a new caller cannot jump the queue.
+      // If a call is waiting, start it now without incrementing the free count. Otherwise a new caller could
+      // overtake the waiting call.
       const next = this.#waiting.shift();
       if (next) next();
       else this.#free++;

@@ -7,9 +7,9 @@ import type { Clock } from './clock.ts';
 const pingMs = 5000;
 
 /**
- * Pings the peer until the socket closes. The interval doubles while pings go unanswered, because `ws` treats
- * a backlog of pings at a slow reader as an attack and drops the connection. A single ping is not enough: the
- * first write to a dead peer only triggers the error that the next write receives.
+ * Pings the peer until the socket closes. The interval doubles while pings go unanswered. Otherwise pings
+ * would pile up at a slow reader, and the `ws` library would treat them as an attack and drop the connection.
+ * Pings must be repeated, because the first write to a dead peer succeeds and only the next write fails.
  */
 export function keepAlive(socket: WebSocket, clock: Clock): void {
   let pauseMs = pingMs;

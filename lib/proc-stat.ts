@@ -9,8 +9,8 @@ export interface ProcStat {
   group: number;
   session: number;
   /**
-   * The process's user and system CPU time in clock ticks, including the time of the children that it has
-   * waited for.
+   * The user and system CPU time of the process, in clock ticks. Includes the CPU time of child processes
+   * that have exited and been reaped.
    */
   cpuTicks: number;
   /** Clock ticks from boot to the start of the process. */

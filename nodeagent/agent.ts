@@ -140,8 +140,8 @@ export class NodeAgent {
   }
 
   /**
-   * Deletes every container after another agent has taken over this node. Reports no status, because the
-   * tasks now run under that agent.
+   * Deletes every container after another agent has taken over this node. Sends no task status updates,
+   * because the other agent now runs the tasks.
    */
   async endTasks(): Promise<void> {
     await this.#halt();
@@ -174,7 +174,7 @@ export class NodeAgent {
     this.#runners.get(uid)?.evict(eviction, graceSeconds);
   }
 
-  /** Makes every task that arrives from now on fail with the given reason. */
+  /** Rejects new tasks: each task that is bound to this node from now on fails with the given reason. */
   refuseTasks(refusal: Eviction): void {
     this.#refusal = refusal;
   }

@@ -11,7 +11,9 @@ export type Action =
   /** The Task object changed, so the runner must use the new version. */
   | { do: 'update'; task: Task }
   | { do: 'stop'; uid: string; graceSeconds: number }
-  /** Nothing of the task remains on the node, so the API server can finish deleting it. */
+  /**
+   * The task has been fully cleaned up on the node, so the API server can finish deleting the Task object.
+   */
   | { do: 'confirm'; task: Task }
   | { do: 'forget'; uid: string };
 

@@ -51,8 +51,8 @@ import { TaskRecords } from './task/task-records.ts';
 import { LocalVolumes } from './volumes/local-volumes.ts';
 
 /**
- * The paths needed to run Gantry's helper programs: the Node.js binary, and the root directory of this Gantry
- * build.
+ * The paths needed to run helper programs such as `gantry-fetch`: the Node.js binary, and the directory in
+ * which this Gantry build is installed.
  */
 const programs = { node: process.execPath, directory: fileURLToPath(new URL('..', import.meta.url)) };
 
@@ -314,8 +314,9 @@ async function createRegistration(
 }
 
 /**
- * Records the time before a lease renewal is sent, and returns a callback that extends the fencing deadline
- * from that time.
+ * Notes the current time, just before a renewal of the node's lease is sent. Returns a callback to run when
+ * the renewal succeeds. The callback extends the deadline after which tasks with runPolicy AtMostOnce are
+ * killed, counting from the noted time.
  */
 function renewal(fence: Fence, agent: NodeAgent): () => Promise<void> {
   const sentAtSeconds = fence.now();

@@ -123,8 +123,8 @@ function pointsOutside(linkPath: string, path: string): boolean {
   const words = linkPath.split('/').filter((word) => word !== '' && word !== '.');
   const climbs = words.findIndex((word) => word !== '..');
   const climbed = climbs < 0 ? words.length : climbs;
-  // Reject `..` after a path component: that component could be a symlink, and `..` would then resolve
-  // anywhere.
+  // Reject a symlink target in which `..` follows a name, such as `a/../b`. That name could itself be a
+  // symlink, so `..` could resolve to any directory.
   return path === '' || linkPath.startsWith('/') || climbed > depth || words.includes('..', climbed);
 }
 

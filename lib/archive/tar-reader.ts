@@ -58,7 +58,8 @@ export async function* readTar(source: AsyncIterable<Buffer>): AsyncGenerator<Ar
   } catch (error) {
     if (input.errored || error instanceof ArchiveError) throw error;
     if (isPastEnd(parser)) {
-      // Like tar, ignore what follows the archive. Read it anyway, because the source may still fail.
+      // Like tar, ignore any data after the end of the archive. Still read that data, so that a late error
+      // from the source stream is not missed.
       await finished(input.unpipe().resume());
       return;
     }
@@ -76,7 +77,8 @@ export async function* readTar(source: AsyncIterable<Buffer>): AsyncGenerator<Ar
  */
 function isPastEnd(parser: Extract): boolean {
   const { _header: header, _offset: offset = 0 } = parser as { _header?: Header | null; _offset?: number };
-  // Zeros that are not at a block boundary are no marker: the parser has lost its position (see `checkHeader`).
+  // A block of zeros marks the end of the archive only if it is aligned to a block boundary. Misaligned zeros
+  // mean that the parser has lost its position (see `checkHeader`).
   return header === null && offset > 0 && offset % blockBytes === 0;
 }
 

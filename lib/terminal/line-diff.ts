@@ -3,8 +3,8 @@
 /** The number of unchanged lines to show before and after each change. */
 const contextLines = 3;
 /**
- * The limit on the product of the two line counts. Above it, the diff would be too slow, so all compared
- * lines are reported as changed.
+ * The size limit for computing a diff, as the number of old lines multiplied by the number of new lines. A
+ * larger diff would be too slow, so all compared lines are reported as changed instead.
  */
 const maxPairs = 10_000_000;
 const noLineFeed = '\\ No newline at end of file';

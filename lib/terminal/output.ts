@@ -12,8 +12,8 @@ export interface Output {
   /** Writes to standard error; no line feed is added. */
   err(text: string): void;
   /**
-   * Variants of `out` and `err` that do not escape control characters; access them with `styled()`. Unset if
-   * `out` and `err` do no escaping.
+   * Variants of `out` and `err` that do not escape control characters. Access them with `styled()`. This
+   * field is unset if `out` and `err` already write text unescaped.
    */
   readonly unescaped?: Pick<Output, 'out' | 'err'>;
   /** Whether standard output is a terminal. */

@@ -49,8 +49,9 @@ export function readIfExists(path: string): string {
 }
 
 /**
- * Adds cpu.idle (Linux 5.15 and later), which lets any other cgroup preempt this one immediately. The kernel
- * rejects weight changes on an idle cgroup, so the flag is cleared while the weight is written.
+ * Extends a cgroup's CPU weight settings with cpu.idle (Linux 5.15 and later). Any other cgroup can preempt
+ * an idle cgroup immediately. The kernel rejects weight changes on an idle cgroup, so the settings clear
+ * cpu.idle, write the weight, and then set cpu.idle.
  */
 export function withIdle(weight: GroupSettings, isIdle = false): GroupSettings {
   if (!isIdle) return weight;

@@ -48,8 +48,8 @@ export class CgroupsV1 extends GroupTree implements Cgroups {
   }
 
   /**
-   * Limits disk bandwidth. In cgroup v1 the limit is not inherited, so it is also set on any child cgroups
-   * that the container runtime created.
+   * Limits disk bandwidth. In cgroup v1, child cgroups do not inherit the limit. This method therefore also
+   * sets the limit on the child cgroups that the container runtime created.
    */
   async limitDisk(path: string, disk: string, bytesPerSecond: number): Promise<void> {
     const groups = await groupTree(join(this.root, 'blkio', path));
@@ -92,8 +92,8 @@ export class CgroupsV1 extends GroupTree implements Cgroups {
   }
 
   /**
-   * Removes the cgroup from all hierarchies, because the runtime also creates it in those where Gantry sets
-   * no limits (systemd, unified, blkio, …).
+   * Removes the cgroup from all hierarchies. The container runtime also creates the cgroup in hierarchies
+   * where Gantry sets no limits, such as systemd, unified and blkio.
    */
   async remove(path: string): Promise<void> {
     for (const hierarchy of await this.#hierarchies()) await removeTree(join(hierarchy, path), this.clock);

@@ -47,8 +47,8 @@ export interface Cgroups {
   createBelow(path: string): Promise<void>;
   limit(path: string, limits: GroupLimits): Promise<void>;
   /**
-   * Limits the cgroup's reads from and writes to a disk (such as `254:0`), in bytes per second each. Throws
-   * the kernel's error.
+   * Limits the cgroup's bandwidth to a disk (such as `254:0`), in bytes per second. Reads and writes are
+   * limited separately. Throws if the kernel rejects the limit.
    */
   limitDisk(path: string, disk: string, bytesPerSecond: number): Promise<void>;
   /**

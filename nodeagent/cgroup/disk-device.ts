@@ -36,8 +36,8 @@ export function deviceNumber(dev: number): string {
 }
 
 /**
- * Splits a device number from `stat`. In Linux's encoding, 12 bits of the major number lie between the low 8
- * and the next 12 bits of the minor number.
+ * Splits a device number from `stat` into its major and minor numbers. From the lowest bit up, Linux stores 8
+ * bits of the minor number, 12 bits of the major number, and 12 more bits of the minor number.
  */
 export function majorAndMinor(dev: number): { major: number; minor: number } {
   return {

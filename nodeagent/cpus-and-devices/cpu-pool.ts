@@ -17,8 +17,8 @@ export interface CpuPoolOptions {
   /** Maps each logical CPU of the machine to its physical core. */
   cpus: ReadonlyMap<number, string>;
   /**
-   * How many of the first CPUs are reserved, which means that they are never assigned exclusively to a
-   * container.
+   * The number of CPUs that are never assigned exclusively to a container. They are taken from the start of
+   * the machine's CPU list.
    */
   reserved: number;
   records: () => readonly TaskRecord[];

@@ -1,8 +1,9 @@
 /**
- * Assigns devices to containers. For whole devices, the scheduler only counts how many a node has, and the
- * agent picks the specific devices. The choice is stored in the task's on-disk record, so a container gets
- * the same devices after a restart. Shared devices (GPUs allocated in thousandths) are listed by name in the
- * node's status, and are chosen and written into the task's spec when the task is bound to the node.
+ * Assigns devices to containers. There are two cases:
+ * - Whole devices: the scheduler only counts them, and the agent picks the specific devices. The agent saves
+ *   its choice on disk, so a container gets the same devices after a restart.
+ * - Shared GPUs, which tasks request in thousandths: the node's status lists them by name. The GPU is chosen
+ *   when the task is bound to the node, and its name is written into the task's spec.
  */
 
 import type { NodeStatus } from '../../api/kinds/nodes/node.ts';

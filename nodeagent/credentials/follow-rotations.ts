@@ -42,8 +42,8 @@ export interface NodeFiles {
 }
 
 /**
- * The resync interval. A change in a rotation's state wakes the loop immediately, so the resync is needed
- * only to put the annotation that reports this node's progress back on a recreated Node.
+ * The interval at which the rotation loop runs when nothing has changed. The periodic run matters only if the
+ * Node object was recreated: it restores the annotation that reports this node's progress in the rotation.
  */
 const intervalMs = 5 * 60_000;
 
@@ -72,9 +72,9 @@ export function followCaRotation(follower: NodeFollower, { caFile, certificates 
 }
 
 /**
- * Returns the loop that renews tasks' service account tokens while the signing key is rotated. The caller
- * starts and stops the loop. Tokens are renewed in the rotation's Reissue phase or, if the node missed that
- * phase, in the later Retire phase.
+ * Returns the loop that renews the tasks' service account tokens during a rotation of the signing key. The
+ * caller starts and stops the loop. A rotation has several phases. Tokens are normally renewed in the phase
+ * named Reissue. A node that missed that phase renews them in the later phase named Retire.
  */
 export function followTokenKeyRotation(follower: NodeFollower, access: Pick<ApiAccess, 'renewTokens'>): Loop {
   let renewedFor: number | undefined;
@@ -87,9 +87,9 @@ export function followTokenKeyRotation(follower: NodeFollower, access: Pick<ApiA
 }
 
 /**
- * Returns a loop that runs `act` for each step of a rotation, retrying until it succeeds. `act` returns true
- * if the node must then acknowledge the step in an annotation, which the CLI command that drives the rotation
- * waits for.
+ * Returns a loop that calls `act` for each step of a CA or key rotation, and retries until the call succeeds.
+ * If `act` returns true, the loop acknowledges the step in an annotation on the Node. The CLI command that
+ * performs the rotation waits for this annotation.
  */
 function follow<T extends Rotation<string>>(
   { node, client, credentials, clock, logger }: NodeFollower,

@@ -1,4 +1,4 @@
-/** Parses the node's resolv.conf and generates the resolv.conf of tasks. */
+/** Parses the node's resolv.conf, and generates the resolv.conf file that each task gets. */
 import type { DnsConfig } from '../../api/kinds/tasks/task-dns.ts';
 import { kubernetesZone } from './zone.ts';
 

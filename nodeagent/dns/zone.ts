@@ -42,7 +42,8 @@ export interface ZoneOptions {
   /** The DNS zones, such as `dev` and `cluster.local`. PTR records use the first one. */
   zones: readonly string[];
   /**
-   * Whether cluster IPs are routed on this node. If not, Service names resolve directly to their endpoints.
+   * Whether this node forwards traffic for the cluster IPs of Services. If not, a Service's name resolves to
+   * the addresses of its endpoints.
    */
   hasVirtualIps: () => boolean;
   random: Random;
@@ -105,8 +106,9 @@ const isRoot = (label: string | undefined): label is Root =>
   label === 'svc' || label === 'task' || label === 'pod';
 
 /**
- * Returns whether a DNS name, split into labels, has the form of an in-cluster name. The check is needed
- * because in a cluster named `dev`, names such as `svc.dev` and `www.svc.dev` may be public domains.
+ * Returns whether a DNS name, split into labels, has the form of an in-cluster name. The cluster's name is
+ * also its DNS zone, and may be a public top-level domain. For example, in a cluster named `dev`,
+ * `www.svc.dev` may be a public name.
  */
 function isClusterName(names: ServiceNames, labels: readonly string[]): boolean {
   const [namespace = '', root] = labels.slice(-2);
@@ -307,8 +309,8 @@ function answerReverse(
 }
 
 /**
- * Returns the DNS names of an address. An endpoint is named under its Services, or under its job if it is in
- * no Service.
+ * Returns the DNS names of an endpoint's address. The names are based on the Services that include the
+ * endpoint. If no Service includes it, the name is based on the task's job.
  */
 function namesAt({ names, zones }: ZoneOptions, address: string): string[] {
   const service = names.serviceAt(address)?.metadata;

@@ -69,11 +69,13 @@ export interface EvictionView {
   thresholds: readonly Threshold[];
   tasks: readonly Candidate[];
   /**
-   * Set while the previously evicted task has not exited: 'at once' if it is being killed, 'in time' if it
-   * has a grace period.
+   * Set if the previously evicted task has not exited yet. The value is 'at once' if that task is being
+   * killed without a grace period, and 'in time' if it is terminating gracefully.
    */
   leaving?: 'at once' | 'in time' | undefined;
-  /** Whether disk cleanup has just run and the tasks' disk usage has been measured since. */
+  /**
+   * True if the agent has just tried to free disk space and has then measured the tasks' disk usage again.
+   */
   isDiskReclaimed: boolean;
   /** How long a pressure condition stays set after it was last observed, to prevent flapping. */
   transitionMs: number;

@@ -8,7 +8,10 @@ export interface Caller {
 }
 
 const uuidBytes = 16;
-/** The size of a status is limited because it is stored in the Task object. */
+/**
+ * The size limit for a status update from an executor. The limit is needed because the update is stored in
+ * the Task object.
+ */
 const maxStatusLength = 512 * 1024;
 
 /** Returns the reason to reject the call, or undefined if it is valid. */

@@ -26,7 +26,10 @@ export interface ExecutorsState {
   handed: readonly HandedTask[];
   /** The records of the tasks that run in containers, including the executors themselves. */
   records: readonly TaskRecord[];
-  /** Returns whether the executor with this uid has an open event stream from the agent (has subscribed). */
+  /**
+   * Returns whether the executor with this uid is subscribed, which means that it has an open connection for
+   * receiving events from the agent.
+   */
   isListening: (uid: string) => boolean;
   nowMs: number;
 }
@@ -66,7 +69,8 @@ function decideLaunch(handed: HandedTask, executor: TaskRecord, situation: Execu
   if (tasks.some(({ stopWithin, said }) => stopWithin !== undefined || said.length > 0))
     return { do: 'end', handed, verdict: killedBeforeLaunch };
   const { size = 1 } = handed.task.spec.executor?.group ?? {};
-  // Launch each group only once, when handling its first task.
+  // All tasks of a Mesos task group are launched together, so launch the group only when handling its first
+  // task.
   const isComplete = tasks.length >= size && tasks[0] === handed;
   const canRun = situation.isListening(executor.uid) && isResized(executor);
   return isComplete && canRun ? { do: 'launch', executor: executor.uid, tasks } : { do: 'wait' };
@@ -104,7 +108,10 @@ export function executorOf(
   );
 }
 
-/** Returns whether the executor's container has been resized to fit its tasks, or the resize has failed. */
+/**
+ * Returns whether the attempt to resize the executor's container has finished, successfully or not. The
+ * container is resized to fit the tasks that the executor runs.
+ */
 function isResized(executor: TaskRecord): boolean {
   return executor.containers.every(
     (container) =>

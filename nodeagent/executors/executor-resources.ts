@@ -27,8 +27,9 @@ export function withTaskResources(executor: Task, tasks: readonly Task[]): Task 
 
 function sumOf({ requests, limits }: Resources, added: readonly Resources[]): Resources {
   const asked = added.map((each) => resourceAmounts(each.requests));
-  // For a task without a limit, add its request to the executor's limit. The tasks share one container, so
-  // otherwise this task's usage could get the other tasks killed.
+  // If a task has no limit for a resource, add the task's request to the executor's limit instead. All of the
+  // executor's tasks share one container. If nothing were added, this task could push the container over its
+  // limit and get the other tasks killed.
   const limited = added.map((each) =>
     resourceAmounts({ pids: defaultPidLimit, ...each.requests, ...each.limits }),
   );

@@ -1,12 +1,10 @@
 /**
- * Manages the Mesos executors on a node and the tasks that they run. The agent passes in all of its tasks.
- * Tasks that name an executor are handed to that executor, and the rest are returned to the agent.
- *
- * The agent stores such a task on disk and then sends LAUNCH to the executor. It stores each UPDATE from the
- * executor on disk, replies with ACKNOWLEDGED, and then reports the update in the task's status.
- *
- * Invariant: a task that an executor may have received is never launched again, unless the executor reports
- * that it does not have the task.
+ * Manages the Mesos executors on a node and the tasks that they run. This module handles only tasks that name
+ * an executor; the agent runs all other tasks itself.
+ * To launch a task, the agent saves it on disk and then sends LAUNCH to the executor. When the executor sends
+ * an UPDATE, the agent saves the update, replies with ACKNOWLEDGED, and then updates the task's status.
+ * Invariant: if an executor may have received a task, the task is not launched again unless the executor
+ * reports that it does not have the task.
  */
 import { randomBytes } from 'node:crypto';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -59,8 +57,8 @@ export class Executors {
   readonly #tasks: HandedTasks;
   readonly #running = new Map<string, RunningExecutor>();
   /**
-   * Caches, for each executor, a copy of its Task whose resources include those of the tasks it runs. With
-   * the cache, unchanged input yields the same object.
+   * A cache of each executor's Task object, with its resources increased by those of the tasks that the
+   * executor runs. The cache ensures that the same object is returned as long as nothing has changed.
    */
   readonly #grown = new Map<string, { from: Task; tasks: string; to: Task }>();
   readonly #loop: Loop;
@@ -93,8 +91,9 @@ export class Executors {
   }
 
   /**
-   * Takes the complete list of the node's tasks and manages those that executors run. Returns the rest, with
-   * each executor's resources increased to fit its tasks.
+   * Accepts the complete list of the node's tasks, and takes over the tasks that Mesos executors run. Returns
+   * the remaining tasks, which include the executors themselves. Each returned executor has its resources
+   * increased to fit the tasks that it runs.
    */
   follow(tasks: readonly Task[]): Task[] {
     const handed = tasks.filter(({ spec }) => spec.executor);

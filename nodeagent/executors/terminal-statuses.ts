@@ -54,8 +54,8 @@ export function afterExecutor(executor: TaskRecord, { said }: Pick<HandedTask, '
       reason: 'REASON_CONTAINER_LAUNCH_FAILED',
       message: end.message ?? "the task's executor never started",
     };
-  // Report a shutdown only if the stop was requested before the executor exited. An executor that exits on
-  // its own also gets a stop request, but only afterwards.
+  // Report an executor shutdown only if the agent asked the executor to stop before it exited. The order
+  // matters, because a stop request is also recorded after an executor exits on its own.
   if (stop && ends.some(({ finishedAtMs }) => finishedAtMs >= stop.sinceMs))
     return { state: 'TASK_LOST', reason, message: "the task's executor was shut down" };
   const message = end?.message ?? `the task's executor exited with code ${end?.exitCode ?? 'unknown'}`;

@@ -1,10 +1,10 @@
 /**
- * The deadline until which tasks with runPolicy AtMostOnce may run on this node. It counts from just before
- * the last lease renewal was sent, on a clock that keeps running during suspend (/proc/uptime).
- *
- * Invariant: if clocks drift by at most 10%, the guard process (guard.ts) kills these tasks before the
- * control plane declares the node lost, so a task never runs at the same time as its replacement. The control
- * plane waits a full lease duration from when it observed the renewal.
+ * Computes the time until which tasks with runPolicy AtMostOnce may keep running on this node. The deadline
+ * is measured from just before the last lease renewal was sent. It uses /proc/uptime, which keeps counting
+ * while the machine is suspended.
+ * Invariant: such a task never runs at the same time as its replacement, provided that clocks drift by at
+ * most 10%. The control plane waits a full lease duration after it observes a renewal before it declares the
+ * node lost. A separate process (guard.ts) kills the tasks before then.
  */
 
 export interface Deadline {
@@ -21,7 +21,10 @@ export interface Deadline {
  * control plane's clocks may each drift by 10%, and 0.9 / 1.1 is about 0.81.
  */
 const share = 0.8;
-/** A safety margin: the guard process checks once a second and needs time to kill the tasks. */
+/**
+ * A safety margin for the deadline. The process that kills AtMostOnce tasks after the lease expires
+ * (guard.ts) checks only once a second, and needs time to kill them.
+ */
 const guardSeconds = 2;
 
 export function deadlineSeconds(sentAtSeconds: number, leaseDurationSeconds: number): number {
@@ -35,7 +38,10 @@ export function hasPassed(
   return bootId !== now.bootId || now.seconds >= atSeconds;
 }
 
-/** Formats the deadline file as one line. The guard process reads only the first field. */
+/**
+ * Formats the contents of the deadline file as one line. The script that enforces the deadline (guard.ts)
+ * reads only the first field.
+ */
 export function formatDeadline({ atSeconds, bootId, heardAt }: Deadline): string {
   return `${atSeconds} ${bootId} ${heardAt}\n`;
 }

@@ -43,7 +43,10 @@ export class Fence {
   #deadline: Deadline;
   /** The number of lease renewals that succeeded only after the fencing deadline had passed. */
   #lapses = 0;
-  /** Serializes attempts to start the guard process. */
+  /**
+   * Serializes attempts to start the guard process, which kills AtMostOnce tasks when the node's lease
+   * expires.
+   */
   #guard: Promise<void> = Promise.resolve();
 
   private constructor(options: FenceOptions, deadline: Deadline) {
@@ -121,18 +124,24 @@ export class Fence {
     return lapses === this.#lapses && !this.hasPassed();
   }
 
-  /** Registers a task with the guard process. `group` is the task's cgroup directory. */
+  /**
+   * Registers a task with the guard process, which kills the task if the node's lease expires. `group` is the
+   * task's cgroup directory.
+   */
   async list(uid: string, group: string): Promise<void> {
     await this.#write(join('tasks', uid), `${group}\n`);
     await this.#ensureGuard();
   }
 
-  /** Unregisters a task from the guard process after it has been cleaned up. */
+  /** Removes a cleaned-up task from the list of tasks that are killed when the node's lease expires. */
   async unlist(uid: string): Promise<void> {
     await rm(join(this.#options.directory, 'tasks', uid), { force: true });
   }
 
-  /** Unregisters all tasks that are not in `uids`, such as those that a previous agent process left. */
+  /**
+   * Removes every task that is not in `uids` from the list of tasks that are killed when the node's lease
+   * expires. A previous agent process may have left such entries.
+   */
   async keepOnly(uids: Pick<ReadonlySet<string>, 'has'>): Promise<void> {
     for (const uid of await this.#listed()) if (!uids.has(uid)) await this.unlist(uid);
   }
@@ -148,8 +157,8 @@ export class Fence {
   }
 
   /**
-   * Writes a file atomically. The temporary file is outside the tasks directory, so the guard process never
-   * reads it.
+   * Writes a file atomically. The temporary file is created outside the directory that the guard script
+   * (guard.ts) scans, so that the script never reads a partly written file.
    */
   async #write(file: string, text: string): Promise<void> {
     const { directory } = this.#options;

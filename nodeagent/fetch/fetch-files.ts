@@ -24,7 +24,8 @@ export async function fetchFiles(
     const isExtracted = request.extract && !request.executable && isPacked(request.to);
     const copy = request.cache ? await cached?.(request.from) : undefined;
     if (copy === undefined) await download(request.from, path);
-    // As in Mesos, a cached archive is extracted without being copied into the directory.
+    // If an archive comes from the download cache, extract it directly from the cache, as Mesos does. The
+    // archive itself is not copied to the target directory.
     else if (!isExtracted) await place(copy, path);
     if (isExtracted) await unpack(copy ?? path, request.to, { directory, onSkip: tell });
     if (request.executable) await chmod(path, 0o755);

@@ -1,4 +1,7 @@
-/** For a Mesos executor, opens the agent endpoint that the executor finds in its environment variables. */
+/**
+ * A container start hook for Mesos executors. It starts listening on the address at which the executor
+ * connects to the agent. The executor reads that address from its environment variables.
+ */
 
 import { messageOf } from '../../lib/errors.ts';
 import type { StartHook } from './hook.ts';

@@ -12,7 +12,8 @@ import { isPlainProcess } from './hook.ts';
 const fetchName = 'gantry-fetch';
 const ownPrograms = new Map([
   [fetchName, 'nodeagent/fetch/main.js'],
-  // `gantry-ingress` runs alongside HAProxy in the job that serves the cluster's Ingresses.
+  // `gantry-ingress` is one of Gantry's helper programs. It runs next to HAProxy in the job that serves the
+  // cluster's Ingresses.
   ['gantry-ingress', 'controllers/ingress/proxy/main.js'],
 ]);
 const place = '/run/gantry-fetch';

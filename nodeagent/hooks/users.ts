@@ -15,7 +15,8 @@ export const usersHook: StartHook = async ({ node, record, container, root, spec
   // Joining another container's process namespace requires privileges over that container's users. So the
   // joining container must use either the same user namespace or the host's.
   if (spec.processesOf !== undefined && spec.networkNamespace?.users === undefined) return undefined;
-  // Devices belong to the host's users, so a container with devices stays in the host's user namespace.
+  // Do not give a container with devices its own user namespace, because the device files are owned by users
+  // of the host.
   if (spec.deviceEdits?.length) return undefined;
   const user = spec.user ?? { uid: 0, gid: 0 };
   if (!usesUserNamespace(record.task.spec, container, { root, user })) return undefined;

@@ -27,9 +27,9 @@ export function variablesOf(environment: readonly string[]): Map<string, string>
 }
 
 /**
- * Expands `$(NAME)` in the commands of probes and lifecycle hooks, and turns the escaped form `$$(NAME)` into
- * a literal `$(NAME)`. Both apply only if NAME is defined. Any other `$$` is left unchanged, because a shell
- * uses it for its PID.
+ * Expands variable references in the commands of probes and lifecycle hooks. If NAME is defined, `$(NAME)`
+ * becomes its value and `$$(NAME)` becomes the literal text `$(NAME)`. All other text is unchanged, including
+ * `$$`, which a shell expands to its PID.
  */
 export function withKnownVariables(text: string, variables: ReadonlyMap<string, string>): string {
   return text.replace(/(\$?)\$\(([^)]*)\)/g, (written, kept: string, name: string) => {

@@ -39,9 +39,10 @@ export const volumesHook: StartHook = async (start) => {
 };
 
 /**
- * Sets up the Mesos sandbox volume for a task that runs as a plain host process and so cannot have mounts.
- * Replaces the sandbox's mount path with its host path in the environment and working directory, and creates
- * a `stdout` link to the log file in the sandbox.
+ * Sets up the Mesos sandbox (working directory) volume for a task that runs as a plain host process. Such a
+ * task cannot have mounts. Its environment and working directory are therefore rewritten to use the volume's
+ * host path instead of the mount path. Also creates a `stdout` link in the sandbox that points to the log
+ * file.
  */
 async function showSandbox(
   { cid, spec, volumes }: Start,

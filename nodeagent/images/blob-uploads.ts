@@ -10,7 +10,10 @@ import { type HttpReply, type HttpServer, sendAll } from '../../client/transport
 import { readAccess } from './image-access.ts';
 import { blobPath, blobsOf, listImages } from './image-store.ts';
 
-/** Limits concurrent uploads to protect the node's own workloads. A rejected peer tries another source. */
+/**
+ * The maximum number of blobs that this node sends to other nodes at once, to protect its own workloads. A
+ * node whose request is rejected downloads the blob from elsewhere.
+ */
 const uploadsAtOnce = 4;
 
 export class BlobUploads {

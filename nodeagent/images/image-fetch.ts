@@ -31,7 +31,10 @@ export interface FetchOptions {
   fromPeers?: PeerFetch;
   /** Tries to free disk space for the image. */
   makeRoom?: FreeDiskSpace;
-  /** Blobs of other tenants' private images, which must be downloaded even though they are on the node. */
+  /**
+   * The blobs that are stored on this node only as part of other tenants' private images. This pull may not
+   * reuse them, and must download them itself.
+   */
   foreign: ReadonlySet<string>;
   /**
    * Identifies the credential used for this pull, so that a partial download made with one credential is

@@ -100,7 +100,10 @@ export function ociManifest(bytes: Buffer, others?: readonly Descriptor[]): Buff
   return Buffer.from(JSON.stringify({ ...manifest, layers: (others ?? layers).map(renamed) }));
 }
 
-/** Returns the index.json of an OCI layout that contains this one manifest under the name `image`. */
+/**
+ * Returns the index.json of an OCI layout that contains only this manifest. The manifest's reference name is
+ * the literal string `image`.
+ */
 export function layoutIndex(manifest: Buffer): { schemaVersion: 2; manifests: [Descriptor] } {
   const descriptor = {
     mediaType: ociManifestType,
@@ -126,7 +129,7 @@ function parsed(bytes: Buffer): object {
     const value: unknown = JSON.parse(bytes.toString('utf8'));
     if (typeof value === 'object' && value !== null) return value;
   } catch {
-    // Invalid JSON is reported by the error below.
+    // Ignore the JSON parse error here. The code below throws an error for it.
   }
   throw new ApiError('BadRequest', 'the image manifest is not a valid JSON object');
 }

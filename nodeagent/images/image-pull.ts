@@ -93,8 +93,8 @@ export class ImagePulls {
     const digest =
       (await this.#usable(pinToDigest(name, namedDigest), print)) ??
       (await this.#ensureLocal(resolved, { signal, report, print }));
-    // Grant access only after the download. Otherwise a registry that serves only a copy of the manifest
-    // could give its users access to another tenant's image on this node.
+    // Grant access to the image only after the download has succeeded. Otherwise a registry could serve just
+    // a copy of the manifest, and thereby give its users access to another tenant's image on this node.
     if (print === undefined) await makePublic(directory, digest);
     else await grantPrivateAccess(directory, digest, { fingerprint: print, isNew: false });
     for (const each of new Set([normal, pinToDigest(name, namedDigest), pinToDigest(name, digest)]))

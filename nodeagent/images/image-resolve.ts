@@ -24,8 +24,8 @@ export interface ResolveOptions {
   logins: readonly Credential[];
   signal: AbortSignal;
   /**
-   * Whether the image may already be on the node. If so, only its digest is requested, which is cheaper than
-   * the manifest.
+   * Whether the image may already be on the node. If so, the agent asks the registry only for the digest,
+   * which is cheaper than downloading the manifest.
    */
   mayBeHere: boolean;
 }

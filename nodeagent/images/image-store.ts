@@ -89,10 +89,11 @@ export async function imageAt(directory: string, digest: string): Promise<ReadyI
 
 async function digestNamed(directory: string, name: ImageName): Promise<string | undefined> {
   const normal = formatReference(name);
-  // A bare digest is the ID of an image that was loaded from an archive.
+  // If the reference is only a digest, with no name, treat it as the ID of an image that was loaded from an
+  // archive.
   if (isDigest(normal)) return normal;
-  // Look up the stored name before using a digest in the reference. That digest may be of a multi-platform
-  // index, which the stored name maps to this platform's image.
+  // Look up the reference in the stored image names first, even if it contains a digest. That digest may
+  // identify a multi-platform index, and only the stored name maps it to the image for this node's platform.
   const named = await lookUpImageName(directory, normal);
   return named?.digest ?? (isDigest(name.digest ?? '') ? name.digest : undefined);
 }

@@ -1,9 +1,8 @@
 /**
- * Reads a log from a byte offset in its formatted text, for dashboards that poll for new output. Mapping such
- * an offset to a file position requires reading the files, so positions ("marks") are cached for later
- * requests.
- *
- * Invariant: offsets stay stable while the log has cached marks, even after its oldest file is deleted.
+ * Reads a log starting at a byte offset, for dashboards that poll for new output. The offset counts bytes of
+ * the formatted output, not of the log files. Finding the matching file position requires reading the files,
+ * so such positions are cached for later requests. A cached position is called a mark.
+ * Invariant: while a log has cached marks, its offsets do not change, even if its oldest file is deleted.
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import { type LogEntry, LogLines, LogPrinter } from './log-lines.ts';
@@ -111,8 +110,8 @@ export class LogOffsets {
 }
 
 /**
- * Adds a file position (mark) to the cache. To limit the number of marks, the new mark replaces the last one
- * if it is less than `betweenMarks` bytes past the second-to-last one.
+ * Adds a position in a log file (a "mark") to the cache. To keep the cache small, first removes the last mark
+ * if the new mark is within `betweenMarks` bytes of the second-to-last mark.
  */
 function note(marks: Mark[], mark: Mark): void {
   const [before, last] = [marks.at(-2), marks.at(-1)];

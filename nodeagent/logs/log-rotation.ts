@@ -23,8 +23,9 @@ export interface LogRotationOptions {
 
 const tenMegabytes = 10 * 1024 ** 2;
 /**
- * When a log is rotated by copying and truncating, the maximum number of bytes written during the copy that
- * are also copied. A process that writes more is outpacing the agent, and the excess is lost.
+ * Applies when a log is rotated by copying and truncating it. Output that is written during the copy is
+ * copied too, up to this many bytes. Any further output is lost, because the process is writing faster than
+ * the agent can copy.
  */
 const longestTail = 16 * 1024 ** 2;
 
@@ -42,8 +43,8 @@ async function rotateAll(options: LogRotationOptions, left: WeakSet<ContainerLif
       if (life.state === 'starting' || left.has(life)) continue;
       const path = logPaths(logDirectory, record.uid, name).current(starts - 1);
       try {
-        // Trim the rotated file, because between two checks a container may write more than the size limit
-        // for all its log files together.
+        // Trim the file that was just rotated. Between two rotation checks, a container can write more than
+        // the combined size limit of all its log files.
         await trimToTail(`${path}.1`, maxBytes * maxLogFiles);
         if (life.state === 'running') await keepSmall(options, life.cid, path);
         else await trimToTail(path, maxBytes * maxLogFiles);
@@ -71,8 +72,8 @@ export async function rotateLog(runtime: Runtime, cid: string, path: string): Pr
     const copy = `${path}.part`;
     try {
       await copyFile(path, copy);
-      // Shift older logs only after the copy succeeds. Otherwise each attempt on a full disk would delete one
-      // of them.
+      // Rename the older log files (`.1` to `.2`, and so on) only after the copy succeeds. Otherwise, on a
+      // full disk, every failed attempt would delete one old file.
       await ageLogs(path);
       await rename(copy, `${path}.1`);
     } finally {

@@ -7,7 +7,10 @@ import { type LogFormat, parseEntry } from './log-lines.ts';
 
 const newline = 0x0a;
 const blockBytes = 64 * 1024;
-/** The number of leading bytes of an entry needed to read its full/partial tag. */
+/**
+ * The number of bytes to read from the start of a log entry to find its tag: `F` for a full line or `P` for a
+ * partial line.
+ */
 const headBytes = 64;
 
 export interface TailStart {

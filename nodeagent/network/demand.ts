@@ -1,7 +1,7 @@
 /**
- * Signals to the API server that a job that can scale to zero is needed. The agent does so while a connection
- * waits for the job to start, and while the job's Services receive traffic. Traffic is detected from nftables
- * packet counters.
+ * Tells the API server which scale-to-zero jobs must be running. The agent reports a job while a connection
+ * is waiting for the job to start, and while the job's Services receive traffic. The agent detects traffic
+ * from nftables packet counters.
  */
 import { Job } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -58,8 +58,7 @@ export class Demand {
   }
 
   /**
-   * Signals to the API server that each of these scale-to-zero jobs is needed. Ignores jobs that have been
-   * deleted.
+   * Tells the API server that these scale-to-zero jobs must be running. Ignores jobs that have been deleted.
    */
   async tell(jobs: readonly string[]): Promise<void> {
     for (const key of jobs) {

@@ -20,8 +20,8 @@ export interface FamilySyntax {
   /** The prefix length of a single address. */
   bits: 32 | 128;
   /**
-   * The ICMP protocol name, and the bit offset within an ICMP error of the original datagram's destination
-   * port.
+   * The name of the ICMP protocol, and a bit offset for matching ICMP errors. An ICMP error quotes the packet
+   * that caused it, and the offset locates the destination port of that packet.
    */
   icmp: { name: 'icmp' | 'icmpv6'; toPort: number };
   multicast: string;

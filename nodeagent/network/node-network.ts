@@ -139,8 +139,8 @@ export class NodeNetwork {
   }
 
   /**
-   * Whether a node-wide rule masquerades traffic that leaves the cluster, so that tasks need no individual
-   * rules.
+   * Whether one node-wide rule masquerades all task traffic that leaves the cluster. If so, no per-task
+   * masquerade rules are needed.
    */
   get masquerades(): boolean {
     const used = this.#routes.filter(({ range }) => range !== undefined);

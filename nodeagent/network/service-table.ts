@@ -92,8 +92,9 @@ export function serviceTable(
       'jump unreachable',
     ]),
     ...chain('postrouting', 'type nat hook postrouting priority srcnat; policy accept;', [
-      // Masquerade Service traffic between tasks on the bridge, including hairpin traffic, or replies would
-      // bypass NAT. Match by address, because with br_netfilter the packet has no input interface.
+      // Masquerade traffic that goes from one local task through a Service to another local task, or back to
+      // the same task. Otherwise the replies would bypass NAT. The rule matches the source address, because
+      // with br_netfilter the packet has no input interface.
       ...(taskRange
         ? [`oifname "${taskBridge}" ct status dnat ct original ${nft} saddr ${taskRange} masquerade`]
         : []),
@@ -155,8 +156,8 @@ function block(head: string, lines: readonly string[]): string[] {
 }
 
 /**
- * Returns, for each endpoint of a Service with session affinity, the nftables text of its chain and of the
- * set that holds its clients. The map is keyed by the ID in their names.
+ * Renders the nftables objects for session affinity. Each endpoint gets a chain, and a set that holds the
+ * endpoint's clients. The names of both contain an ID, which is the key of the returned map.
  */
 function affinityChains(rules: readonly ServicePortRule[]): Map<string, string[]> {
   const found = new Map<string, string[]>();

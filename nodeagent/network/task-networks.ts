@@ -63,8 +63,8 @@ interface Attachment extends Addresses {
   result: CniResult;
   mappings: PortMapping[];
   /**
-   * The bandwidth limits in effect, if any. `changing` means that an update is in progress or was
-   * interrupted.
+   * The bandwidth limits in effect, if any. The value `changing` means that an update of the limits is in
+   * progress or was interrupted.
    */
   rates?: NetworkRates | 'changing';
   /** Whether the namespace has only a loopback interface, so that no CNI plugin was run for it. */
@@ -241,7 +241,8 @@ export class TaskNetworks {
     const known = await this.#attachment(uid);
     if (!known || known.offline) return undefined;
     try {
-      // Do not check portmap, which wrongly reports IPv6 rules that it never created as missing.
+      // Skip CNI CHECK for the portmap plugin. Its check fails wrongly, because it looks for IPv6 rules that
+      // it never created.
       await this.#checks.run(() => runPlugin(callOf('CHECK', uid, path), this.#bridge(), known.result));
       return undefined;
     } catch (error) {
@@ -405,7 +406,8 @@ const forwardRules = ['--in-interface', '--out-interface'].map((interfaceOf) => 
 async function acceptForwarded({ iptables, family }: FamilySyntax): Promise<void> {
   for (const rule of forwardRules) {
     const { exitCode } = await tryCommand(iptables, ['--wait', '--check', ...rule]);
-    // Ignore IPv6 failures. A kernel without the ip6tables filter table drops nothing.
+    // Ignore ip6tables failures. If the kernel has no IPv6 filter table, it drops no forwarded packets, so
+    // the accept rules are not needed.
     const insert = family === 6 ? tryCommand : runCommand;
     if (exitCode !== 0) await insert(iptables, ['--wait', '--insert', ...rule]);
   }

@@ -50,7 +50,10 @@ export interface ServicePortRule {
   outside?: Target[];
   /** The client CIDRs that may connect, such as `10.0.0.0/8`. If unset, all clients may. */
   sources?: string[];
-  /** Whether the cluster itself allocated this load balancer IP, so that nothing else listens on it. */
+  /**
+   * Whether Gantry allocated this load balancer IP itself. If so, the IP is used only for Services, and no
+   * other program listens on it.
+   */
   isAllotted?: boolean;
   /**
    * The jobs behind the Service that can scale to zero, such as `default/web`. While they have no tasks,
@@ -202,8 +205,8 @@ interface TargetQuery {
 }
 
 /**
- * Returns the ready endpoints. If there are none, falls back to terminating endpoints that are still serving.
- * A Service whose job can scale up from zero gets no such fallback.
+ * Returns the ready endpoints. If there are none, returns the terminating endpoints that are still serving,
+ * unless the Service's job scales up from zero on demand.
  */
 function targetsOf(slices: readonly EndpointSlice[], wanted: TargetQuery): Target[] {
   const { family } = familySyntax(wanted.address);

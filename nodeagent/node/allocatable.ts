@@ -43,8 +43,8 @@ export function allocatable(
 }
 
 /**
- * Returns the limits for the parent cgroup of all tasks. The memory limit exceeds allocatable by the eviction
- * threshold, so that tasks are evicted before the OOM killer acts.
+ * Returns the limits for the parent cgroup of all tasks. The memory limit is the node's allocatable memory
+ * plus the eviction threshold. This lets the agent evict tasks before the OOM killer acts.
  */
 export function tasksLimits(capacity: ResourceList, reserves: Reserves, maxProcesses: number): GroupLimits {
   const open = resourceAmounts(allocatable(capacity, reserves, []));

@@ -101,8 +101,8 @@ export function checkCertificateMatchesNode(
 }
 
 /**
- * Returns the node's Certificate condition, which reports a problem with the serving certificate or its
- * expiry time.
+ * Returns the node's `Certificate` condition. The condition describes any problem with the agent's serving
+ * certificate. If there is no problem, it says when the certificate expires.
  */
 export function certificateCondition(
   { cert }: ServingFiles,

@@ -46,8 +46,8 @@ export interface NodeLeaseOptions {
 }
 
 /**
- * The lease renewal interval while the node announces load balancer IPs. It is a quarter of the time after
- * which an unrenewed IP expires from the node's interface.
+ * How often the node's lease is renewed while the node announces load balancer IPs. An announced IP expires
+ * from the node's interface after four times this interval, unless it is renewed.
  */
 const answeringMs = (announcerTimeoutSeconds * 1000) / 4;
 

@@ -99,8 +99,8 @@ export async function nodeResources(options: NodeResourcesOptions): Promise<Node
 }
 
 /**
- * The fraction of allocatable memory that overcommit leaves free above the eviction threshold, as headroom
- * for growing tasks.
+ * The fraction of allocatable memory to keep free in addition to the eviction threshold. This memory is not
+ * overcommitted, so that tasks have room to grow.
  */
 const lendingReserve = 0.05;
 

@@ -36,8 +36,8 @@ export interface NodeIdentity {
   devices?: NonNullable<NodeStatus['devices']>;
   driver: DriverName;
   /**
-   * Whether a node that runs tasks without isolation (the `unconfined` driver) accepts all tasks, not only
-   * those that tolerate the gantry.dev/unconfined taint.
+   * Applies to a node that runs tasks without isolation (the `unconfined` driver). If true, the node accepts
+   * all tasks. Otherwise it accepts only tasks that tolerate the gantry.dev/unconfined taint.
    */
   plainForAll?: boolean;
   /** A human-readable explanation of why this driver was chosen. */

@@ -1,15 +1,12 @@
 /**
- * Decides which overcommitted task to evict. Such a task runs on reclaimed resources: capacity that regular
- * tasks have requested but are not using. It is evicted when the regular tasks need that capacity back. Pure
- * functions.
- *
- * Memory must be freed in advance. Free memory, minus the regular tasks' expected growth while one eviction
- * completes, must stay above a configured reserve. Regular tasks get CPU back immediately through cgroup
- * weights, so an overcommitted task is evicted for CPU only after prolonged starvation, to let it run
- * elsewhere.
- *
- * Eviction order: the lowest priority band, then tasks above their request, then the task that frees enough
- * memory and loses the least work.
+ * Decides which overcommitted task to evict. An overcommitted task uses capacity that regular tasks have
+ * requested but are not using. It is evicted when the regular tasks need that capacity. Pure functions.
+ * Memory must be freed in advance, because an eviction takes time. A task is evicted if the expected growth
+ * of the regular tasks during that time would push free memory below a configured reserve.
+ * CPU need not be freed in advance, because cgroup weights favor the regular tasks. An overcommitted task is
+ * evicted only after a long period of CPU starvation, so that it can run on another node.
+ * Tasks in the lowest priority band are evicted first. Within a band, tasks that exceed their request come
+ * first. Among those, the agent prefers the task that frees enough memory and loses the least work.
  */
 import { bandRank } from '../../api/kinds/scheduling/priority-bands.ts';
 import { formatMebibytes, formatMilliCpu } from '../../api/meta/quantity.ts';
@@ -54,8 +51,8 @@ export function evictionForMemory(
   }: { before?: MemoryView; guests: readonly OvercommitTask[]; reserveBytes: number },
 ): ReclaimEviction | undefined {
   const coming = guests.filter(({ isEnding }) => isEnding).reduce((sum, one) => sum + one.memoryBytes, 0);
-  // Expect the regular (not overcommitted) tasks to grow only up to their memory requests. Growth beyond that
-  // must fit in the free memory reserve.
+  // Assume that the regular (not overcommitted) tasks grow only up to their memory requests. The memory that
+  // the node keeps free as a reserve must absorb any further growth.
   const owed = Math.max(0, now.requestedBytes - now.ownersBytes);
   const growing = Math.min(owed, growthOf(now, before) * endingSeconds);
   const lackBytes = reserveBytes + growing - now.leftBytes - coming;

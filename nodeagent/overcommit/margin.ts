@@ -1,8 +1,9 @@
 /**
- * Adapts the overcommit safety margin: the fraction of regular tasks that can spike to their full request at
- * once without forcing the eviction of an overcommitted task. The margin grows while the eviction rate
- * exceeds its target, and slowly shrinks otherwise. Google's Borg used three fixed settings instead
- * (EuroSys'15, section 5.5). Pure functions.
+ * Adjusts the safety margin for overcommit. Overcommit runs extra tasks on resources that regular tasks have
+ * requested but are not using. The margin is the fraction of regular tasks that can suddenly use their full
+ * request without causing an extra task to be evicted.
+ * The margin grows while evictions are more frequent than a target rate, and otherwise shrinks slowly. For
+ * comparison, Google's Borg tried three fixed margins (EuroSys'15, section 5.5). Pure functions.
  */
 
 export interface Margin {
@@ -22,13 +23,14 @@ export interface Margin {
 
 const dayMs = 24 * 3600_000;
 /**
- * The half-life of the eviction history, in days. At the target eviction rate, evictions are too rare to
- * measure over a shorter period.
+ * The half-life, in days, of the counters from which the eviction rate is computed. Evictions are normally so
+ * rare that a shorter period would not give a meaningful rate.
  */
 const memoryDays = 30;
 /**
- * The initial margin: the unused resources of half of the tasks are not overcommitted. More than half rarely
- * spike at once, and the remaining tasks still provide a useful amount to overcommit.
+ * The initial safety margin. 0.5 means that only half of the tasks have their unused resources offered to
+ * other tasks. It is rare for more than half of the tasks to spike at once, and the other half still provides
+ * a useful amount of resources.
  */
 const first = 0.5;
 const least = 0.1;
@@ -44,8 +46,8 @@ export function newMargin(atMs: number): Margin {
 }
 
 /**
- * Returns the safety margin, updated for the time that has passed. `budget` is the target eviction rate: the
- * allowed number of evictions per day that an overcommitted task runs.
+ * Returns the safety margin, adjusted for the time since its last update. `budget` is the target eviction
+ * rate, in evictions per day of run time of overcommitted tasks.
  */
 export function marginAfterTime(
   before: Margin,

@@ -47,7 +47,7 @@ import { unusedUnits } from './unused-reservations.ts';
 export interface OvercommitOptions {
   /** The half-life with which a task's forecast decays from a past peak towards its current usage. */
   halfLifeMs: number;
-  /** The target eviction rate: the allowed number of evictions per day that an overcommitted task runs. */
+  /** The target eviction rate for overcommitted tasks, in evictions per day of task run time. */
   endsPerDay: number;
   /** The node's allocatable CPU and memory. */
   allocatable: Amounts;
@@ -87,8 +87,8 @@ interface OvercommitState {
 }
 
 /**
- * The fraction added to each task's usage forecast to cover small fluctuations. For large spikes, some tasks'
- * unused resources are excluded from overcommit altogether (margin.ts).
+ * The fraction that is added to each task's forecast usage, to cover small fluctuations. Large usage spikes
+ * are covered by a separate safety margin (margin.ts).
  */
 const forecastMargin = 0.1;
 const watchMs = 1000;
@@ -267,8 +267,8 @@ async function loadState(directory: string): Promise<OvercommitState | undefined
     } = JSON.parse(await readFile(fileIn(directory), 'utf8')) as OvercommitState;
     const numbers = [margin.ends, margin.taskDays, margin.atMs, before.cpuMilli, before.memoryBytes];
     if (!forecasts || !numbers.every(Number.isFinite)) return undefined;
-    // Start with a new safety margin if the file is from an earlier agent version, which did not save the
-    // `surging` field.
+    // Reset the overcommit safety margin if the saved state has no value for it (the `surging` field).
+    // Earlier agent versions did not save that field.
     const known = Number.isFinite(margin.surging) ? margin : newMargin(margin.atMs);
     return { forecasts, margin: known, told: before };
   } catch {

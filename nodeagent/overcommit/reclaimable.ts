@@ -71,8 +71,8 @@ export function reclaimable(
 }
 
 /**
- * The reported overcommit capacity changes in steps of this fraction of the node's allocatable resources,
- * because each change is a status write that every scheduler receives.
+ * The step size, as a fraction of the node's allocatable resources, to which the reported overcommit capacity
+ * is rounded. Rounding avoids frequent status writes, each of which is sent to every scheduler.
  */
 const stepShare = 0.05;
 const grains: Amounts = { cpuMilli: 100, memoryBytes: 32 * 1024 ** 2 };
@@ -85,8 +85,8 @@ export function told(before: Amounts, now: Amounts, allocatable: Amounts): Amoun
   const next = { ...before };
   for (const part of parts) {
     const step = Math.ceil((allocatable[part] * stepShare) / grains[part]) * grains[part];
-    // Report an increase only once it reaches two steps, because a small gain is not worth a status write.
-    // Report a decrease as soon as it exceeds half a step.
+    // The reported amount is rounded to a multiple of `step`. Ignore an increase of less than two steps,
+    // because a small gain is not worth a status write. Report any decrease of more than half a step.
     const isOther = now[part] >= before[part] + 2 * step || now[part] < before[part] - step / 2;
     if (isOther) next[part] = Math.floor(now[part] / step) * step;
   }

@@ -63,8 +63,8 @@ export interface BindMount {
 export interface NetworkNamespace {
   path: string;
   /**
-   * The path of the user namespace that owns this network namespace, which user-namespaced containers join.
-   * Defaults to the host's.
+   * The path of the user namespace that owns this network namespace. Containers that need a user namespace
+   * join this one. If unset, the host's user namespace is the owner.
    */
   users?: string;
 }

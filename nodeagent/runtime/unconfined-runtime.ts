@@ -48,9 +48,10 @@ const killPollMs = 5;
 const killLimitMs = 10_000;
 
 /**
- * The wrapper script. It waits for a line on stdin, sent once the agent has recorded its PID. It traps
- * signals to its process group so that it can write the exit code; unlike SIG_IGN, a handler is not
- * inherited.
+ * The shell script that wraps a task's process and records its exit code. The script first waits for a line
+ * on stdin, which the agent sends after it has saved the script's PID. The script traps signals, so that it
+ * survives a signal to its process group. It uses a handler instead of SIG_IGN, because the task's process
+ * would inherit SIG_IGN.
  */
 const wrapper =
   'read -r exit || exit; exec </dev/null; trap : HUP INT QUIT USR1 USR2 TERM; exit=$1; shift; "$@"; code=$?; echo $code > "$exit.part"; mv "$exit.part" "$exit"';

@@ -98,7 +98,8 @@ function familyOf(leader: number, rows: readonly ProcessRow[]): ProcessRow[] {
 }
 
 function sumOf(rows: readonly ProcessRow[]): Counted {
-  // Report at least 1 ns for a running process, because the sampler treats zero CPU time as a deleted group.
+  // Report at least 1 ns of CPU time for a running process, because the usage sampler takes zero to mean that
+  // the cgroup was deleted.
   const sum = { cpuNanos: rows.length > 0 ? 1 : 0, memoryBytes: 0, pids: rows.length };
   for (const { cpuNanos, memoryBytes } of rows) {
     sum.cpuNanos += cpuNanos;

@@ -9,8 +9,9 @@ type Usage = NonNullable<TaskStatus['usage']>;
 type Percentiles = Pick<Usage, 'p50' | 'p95' | 'peak'>;
 
 /**
- * When to report changed usage: a 25% change one minute after the last report, and a 10% change after five
- * minutes. Changes smaller than the absolute amounts in `floors` are never reported.
+ * The rules for reporting changed usage. A change of 25% is reported if the last report is at least one
+ * minute old. A change of 10% is reported if the last report is at least five minutes old. Changes smaller
+ * than the absolute amounts in `floors` are never reported.
  */
 const rules = [
   { afterMs: 60_000, share: 0.25 },

@@ -35,8 +35,8 @@ export class ClockChanges {
 }
 
 /**
- * Shifts the timestamps in a task's record by `byMs`. Also limits how far in the future they can be, because
- * the clock may have changed by an unknown amount while the agent was down.
+ * Shifts the timestamps in the agent's saved state of a task by `byMs`. Also caps timestamps that are too far
+ * in the future, because the clock may have changed by an unknown amount while the agent was down.
  */
 function moveTimes({ stop, containers }: TaskRecord, byMs: number, nowMs: number): void {
   const past = (atMs: number): number => Math.min(atMs + byMs, nowMs);

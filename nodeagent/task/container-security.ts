@@ -25,8 +25,8 @@ export interface ContainerSecurity {
 }
 
 /**
- * Deliberately fewer than Docker's defaults: no MKNOD, SYS_CHROOT or AUDIT_WRITE, and NET_RAW only without
- * the host network.
+ * The default capabilities. They are deliberately fewer than Docker's: MKNOD, SYS_CHROOT and AUDIT_WRITE are
+ * omitted, and NET_RAW is granted only to tasks that do not use the host network.
  */
 const defaultCapabilities: readonly string[] = [
   'CHOWN',

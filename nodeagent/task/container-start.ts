@@ -132,8 +132,8 @@ export class ContainerStart {
   }
 
   /**
-   * Reports whether the task may no longer start because the node's lease expired, for example during
-   * container creation.
+   * Reports whether the task must not start because the node's lease has expired. The lease can expire while
+   * a container is being created.
    */
   #isTooLate(): boolean {
     const { isClaimed, fenced } = this.#record;

@@ -86,8 +86,8 @@ export class ContainerTerminator {
   /** Removes a container that the task's record no longer references, with its mounts and files. */
   async remove(cid: string): Promise<void> {
     const { runtime, node, volumes, save } = this.#options;
-    // `save` does not throw on a full disk, so the container is still deleted when its own files have filled
-    // the disk.
+    // Save the task's state before deleting the container. `save` does not throw on a full disk, so a
+    // container that has filled the disk is still deleted.
     await save();
     await runtime.delete(cid);
     await volumes.release(cid);

@@ -63,8 +63,8 @@ export function oomQosClass(spec: TaskSpec): QosClass {
 }
 
 /**
- * Computes the limits of the task's cgroup. They must fit the larger of two totals: all main containers plus
- * the sidecars, or any one init container plus the sidecars.
+ * Computes the limits of the task's cgroup. The limits must be large enough for each stage of the task: first
+ * each init container together with the sidecars, and then all main containers together with the sidecars.
  */
 export function wholeTaskLimits(
   { containers, initContainers = [], lent }: Pick<TaskSpec, 'containers' | 'initContainers' | 'lent'>,

@@ -25,8 +25,9 @@ export function restartPolicyOf(
 export type RestartDecision = { restart: false } | { restart: true; failures: number; delayMs: number };
 
 /**
- * Decides on a restart. The first is immediate; then the delay is 10 s, doubling up to 5 minutes (the
- * kubelet's CrashLoopBackOff). A stop caused by the node is not a failure and adds no delay.
+ * Decides whether and when to restart a container. The first restart is immediate. Later restarts wait 10 s,
+ * doubling up to 5 minutes, like the kubelet's CrashLoopBackOff. If the node caused the container to stop,
+ * the exit does not count as a failure and adds no delay.
  */
 export function decideRestart(
   restartPolicy: RestartPolicy,

@@ -1,7 +1,7 @@
 /**
- * Checks, once after the agent takes over a task, that its network and memory-backed volumes still exist. If
- * not, running containers are stopped and the task restarts from its init containers, as the kubelet does for
- * a lost sandbox.
+ * Checks that a running task's network and memory-backed volumes still exist. The check runs once, when a
+ * restarted agent resumes managing the task. If they are missing, the agent stops the containers and restarts
+ * the task from its init containers. The kubelet does the same for a lost pod sandbox.
  */
 
 import type { Happening } from '../../client/event-recorder.ts';

@@ -17,7 +17,7 @@ export const isEphemeral = ({ role }: ContainerRecord): boolean => role === 'eph
 
 export const isInit = ({ role }: ContainerRecord): boolean => role === 'init' || role === 'sidecar';
 
-/** Reports whether an init container or sidecar is far enough along for the next container to start. */
+/** Reports whether an init container or sidecar no longer blocks the start of the next container. */
 export function isInitialised({ role, life }: ContainerRecord): boolean {
   if (life.state === 'ended') return role === 'sidecar' || life.termination.exitCode === 0;
   return role === 'sidecar' && hasStarted({ life });
@@ -71,8 +71,8 @@ export function reinitializeTask(record: TaskRecord): void {
 }
 
 /**
- * Reports whether the container may be signalled now. When the whole task stops or restarts, a sidecar waits
- * for all containers after it.
+ * Reports whether the container may be sent its stop signal now. When the whole task stops or restarts, a
+ * sidecar is signalled only after all containers that start later than the sidecar have stopped.
  */
 export function mayStop(record: TaskRecord, container: ContainerRecord): boolean {
   const isAlone = !record.lost && !isEnding(record, container);

@@ -61,8 +61,9 @@ export type ContainerLife =
       signalledAtMs?: number;
     }
   /**
-   * The container has terminated and will not restart. `knownSinceMs` is when the agent noticed the exit. For
-   * containers that must wait for this one to stop, such as sidecars, the grace period starts at that time.
+   * The container has terminated and will not restart. `knownSinceMs` is when the agent noticed the exit.
+   * Some containers, such as sidecars, are stopped only after this container has exited. Their grace period
+   * starts at `knownSinceMs`.
    */
   | { state: 'ended'; termination: Termination; knownSinceMs?: number };
 

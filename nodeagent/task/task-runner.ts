@@ -276,8 +276,8 @@ export class TaskRunner {
     const { uid, containers } = this.record;
     for (const { name } of containers) images.forget(imageOwner(uid, name));
     const group = removeTaskCgroup(node, this.record);
-    // If a process cannot be killed, continue the rest of the cleanup, but leave the task registered with the
-    // guard process that kills AtMostOnce tasks when the node's lease expires.
+    // If a process cannot be killed, continue with the rest of the cleanup. In that case, keep the task on
+    // the list of AtMostOnce tasks that are killed when the node's lease expires.
     const tried = group.catch(() => {});
     await allDone([
       group.then(() => node.fence?.unlist(uid)),

@@ -39,9 +39,9 @@ export function userRangeOf(record: Holder, tasks: () => readonly Holder[]): Use
 type UserNamespaceSpec = Pick<TaskSpec, 'hostUsers' | 'hostNetwork' | 'containers' | 'securityContext'>;
 
 /**
- * Reports whether a container should get a user namespace, if the node supports them. Containers that use the
- * host's files, devices or privileged ports do not, because root in a user namespace has no privileges on the
- * host network.
+ * Reports whether a container should get a user namespace, if the node supports them. A container does not
+ * get one if it uses the host's files, devices or privileged ports. Root in a user namespace lacks the host
+ * privileges that these require, such as binding a low port on the host network.
  */
 export function usesUserNamespace(
   { hostUsers, hostNetwork = true, containers, securityContext: common = {} }: UserNamespaceSpec,

@@ -98,7 +98,8 @@ export class LocalVolumes {
       await client.patch(PersistentVolume, { name }, { type: 'merge', body });
       logger.info({ volume: name }, 'removed deleted PersistentVolume from the node');
     } catch (error) {
-      // The volume was changed or deleted concurrently. Its watch event triggers another sync.
+      // Ignore the error: the PersistentVolume was changed or deleted concurrently, and the resulting watch
+      // event triggers another sync.
       if (!hasReason(error, 'NotFound', 'Conflict')) throw error;
     }
   }

@@ -35,8 +35,8 @@ interface CachedCertificate {
 }
 
 /**
- * The delay before requesting a certificate again, after a failure or when the signer omitted a new Service's
- * name.
+ * The delay before the agent requests a task's certificate again. It does so if the request failed, or if the
+ * issued certificate lacks the DNS name of a newly created Service.
  */
 const pauseMs = 30_000;
 const rootLifeMs = 300_000;

@@ -24,7 +24,8 @@ export function taskVolumeDirectory(taskDirectory: string, name = ''): string {
 }
 
 /**
- * Returns the directory for one container run's mounts. `TaskVolumes.release` removes it with the container.
+ * Returns the directory that holds the bind mounts of one container instance. `TaskVolumes.release` removes
+ * the directory when the container is deleted.
  */
 export function containerDirectory(taskDirectory: string, cid: string): string {
   return join(taskDirectory, 'mounts', cid);

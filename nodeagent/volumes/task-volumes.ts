@@ -188,8 +188,8 @@ export class TaskVolumes {
       if ((await currentVersion(directory)) === undefined) throw error;
     });
     if (files) await this.#write(directory, volume, files);
-    // Forget the finished setup, so that the next call rewrites the volume's files. Only concurrent callers
-    // share one setup.
+    // Drop the cached promise now that the volume is set up, so that the next call rewrites the volume's
+    // files. The promise is cached only so that concurrent callers can share it.
     this.#made.delete(name);
     return directory;
   }

@@ -24,7 +24,9 @@ export interface Exchange {
   /** A URL-encoded form body. */
   body?: string;
   signal: AbortSignal;
-  /** The URL of the registry that referred to this host. */
+  /**
+   * The URL of the registry that directed the client to this host, such as a token service or blob storage.
+   */
   namedBy?: string;
 }
 

@@ -169,7 +169,7 @@ function rewriteList(value: unknown, where: string): [RegExp, string][] {
       if (typeof replacement === 'string')
         return [new RegExp(pattern), replacement.replace(/\$\{(\d+)\}/g, '$$$1')];
     } catch {
-      // An invalid regular expression is reported by the error below.
+      // Ignore the exception here. The code below throws an error for the invalid regular expression.
     }
     throw invalidField(
       `${where}.rewrite[${pattern}]`,

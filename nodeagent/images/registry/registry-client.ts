@@ -97,8 +97,8 @@ export class RegistryClient {
       if (!isRedirect(response)) throw await registryError(response, hostOf(from));
       response.resume();
       url = new URL(response.headers.location ?? '', url);
-      // Allow a redirect to plain HTTP only for content requested by digest, because such content is verified
-      // after the download.
+      // Follow a redirect to plain HTTP only if the content was requested by digest. Such content is checked
+      // against the digest after the download.
       const isPinned = path.includes(':');
       if (url.protocol !== 'https:' && !isPinned && this.#connections.isStrict(url, endpoint.url))
         throw new ApiError(

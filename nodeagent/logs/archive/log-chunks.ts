@@ -12,7 +12,10 @@ import { type LogFormat, parseEntry } from '../log-lines.ts';
 export interface LogCheckpoint {
   /** The number of chunks copied so far. */
   pieces: number;
-  /** The number of bytes already read from the file whose first bytes are `head` (base64). */
+  /**
+   * The number of bytes already read from the log file. That file is identified by `head`, which holds its
+   * first bytes in base64.
+   */
   offset: number;
   head: string;
   /** The timestamp of the last copied line. Empty for plain-text logs. */

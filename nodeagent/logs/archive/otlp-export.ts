@@ -92,14 +92,15 @@ export class OtlpExport implements LogDestination {
       'k8s.container.restart_count': start,
     });
     const nowNs = BigInt(Math.round(clock.now())) * 1_000_000n;
-    // Lines without a timestamp get the current time plus the chunk's file offset in nanoseconds, so that
-    // chunks sent at the same time get distinct timestamps.
+    // Compute a timestamp for log lines that have none: the current time, plus one nanosecond per byte of the
+    // chunk's offset in the file. The offset gives different timestamps to chunks that are sent at the same
+    // time.
     const placeNs = nowNs + BigInt(next.offset - bytes.length);
     let lastNs = 0n;
     const logRecords = wholeLines(bytes, format).map(({ time, stream, text }) => {
-      // Space lines with the same timestamp 1 ns apart, because Loki drops identical lines that have
-      // identical timestamps. A timestamp that is 1 ms or more earlier than the previous one is a real clock
-      // change and stays as it is.
+      // Make each line's timestamp at least 1 ns later than the previous line's, because Loki drops identical
+      // lines with identical timestamps. Exception: a timestamp that goes back by 1 ms or more indicates a
+      // real clock change, and is not adjusted.
       const ownNs = nanosecondsOf(time) ?? placeNs;
       lastNs = ownNs <= lastNs && lastNs - ownNs < 1_000_000n ? lastNs + 1n : ownNs;
       return {

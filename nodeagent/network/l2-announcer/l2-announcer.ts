@@ -1,11 +1,11 @@
 /**
- * The layer 2 announcer for the load balancer IPs assigned to this node (controllers/load-balancer). It adds
- * each IP to an interface with a lifetime of a few seconds and keeps renewing it, so that the kernel responds
- * to ARP and NDP requests. The Service rules, which every node has, then forward the packets.
- *
- * Invariant: the node holds an IP only while the agent renews it. If the agent exits or freezes, the kernel
- * removes the IP before another node is assigned. A node that cannot reach the API server continues to
- * announce, because other nodes may be cut off too, but it yields if another machine responds for the IP.
+ * Announces on the local network the load balancer IPs that are assigned to this node
+ * (controllers/load-balancer). The agent adds each IP to an interface with a lifetime of a few seconds, and
+ * keeps renewing it. The kernel then responds to ARP and NDP requests for the IP, and the node's nftables
+ * rules for Services forward the packets.
+ * Invariant: if the agent exits or freezes, the IP expires before it is assigned to another node.
+ * A node that cannot reach the API server keeps announcing its IPs, because the other nodes may be
+ * disconnected too. It gives up an IP if another machine responds for that IP.
  */
 import type { Service } from '../../../api/kinds/resources.ts';
 import {
@@ -35,9 +35,9 @@ const renewMs = (announcerTimeoutSeconds * 1000) / 4;
 const idleMs = 30_000;
 
 /**
- * The `ip address` options for each IP family. An IPv6 address skips duplicate address detection, because the
- * previous node may briefly still hold it. It is also never preferred, so that the machine does not use it as
- * a source address.
+ * The `ip address` options for each IP family. Duplicate address detection is disabled for IPv6, because the
+ * node that previously held the address may briefly still have it. IPv6 addresses are also marked as not
+ * preferred, so that the machine does not use them as source addresses.
  */
 const terms = {
   4: `valid_lft ${announcerTimeoutSeconds} preferred_lft ${announcerTimeoutSeconds}`,

@@ -73,7 +73,8 @@ const solicitedGroup = (address: string): string =>
 const socketOptions = 'setsockopt-int=41:18:255,setsockopt-int=41:19:0';
 
 /**
- * Sends one message and collects responses until none has arrived for a second, or for at most two seconds.
+ * Sends one NDP message and collects the responses. Stops after one second without a response, or after two
+ * seconds in total.
  */
 async function exchange(
   input: Buffer,

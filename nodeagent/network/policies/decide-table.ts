@@ -88,8 +88,9 @@ export function emptyTable(words: FamilySyntax): PolicyTable {
 const setName = ({ id }: PeerGroup): string => `peers_${id}`;
 
 /**
- * Returns a chain's rules: allowed packets return, and the rest are dropped. Dropping makes the client retry,
- * which succeeds once a newly started pod is in the address sets.
+ * Returns the rules of an nftables chain. Allowed packets get the `return` verdict, and all others are
+ * dropped. A dropped packet makes the client retry, so a newly started pod can connect as soon as its address
+ * has been added to the allowed set.
  */
 function rulesOf({ allowances }: Isolation, direction: Direction, words: FamilySyntax): string[] {
   const other = `${words.nft} ${direction === 'Ingress' ? 'saddr' : 'daddr'}`;

@@ -66,8 +66,9 @@ export class PolicyData {
   }
 
   /**
-   * Assumes that there are no policies if the API server forbids listing them, as versions without network
-   * policy support do. The informer keeps trying, because the server may be upgraded at any time.
+   * Checks whether the API server supports network policies. Versions without that support respond with
+   * Forbidden, and the agent then assumes that there are no policies. The informer keeps retrying, because
+   * the API server may be upgraded at any time.
    */
   async #probePolicySupport(): Promise<void> {
     try {

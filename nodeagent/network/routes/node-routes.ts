@@ -130,8 +130,8 @@ export class NodeRoutes {
   async #apply(own: string): Promise<void> {
     const { ranges, mode } = this.#options;
     const { family, option } = this.#words;
-    // The bridge plugin enables IPv4 forwarding. Enable IPv6 forwarding here, because the plugin's method
-    // would cut off a machine that relies on router advertisements.
+    // Enable IPv6 forwarding here instead of leaving it to the CNI bridge plugin, which handles IPv4. If the
+    // plugin enabled it, the machine would ignore router advertisements and could lose its default route.
     if (family === 6) await allowForwarding(family);
     const known = ranges.others.filter(({ address }) => familySyntax(address).family === family);
     const routes = await readJson<KernelRoute>('ip', option, 'route', 'show');

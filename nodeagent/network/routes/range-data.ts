@@ -79,7 +79,10 @@ export class RangeData {
     return this.#given ?? this.#recorded;
   }
 
-  /** A CIDR that the cluster has recorded for this node but that differs from `--task-cidr`, if any. */
+  /**
+   * The task CIDR that the cluster has on record for this node, if it differs from the node's `--task-cidr`
+   * flag. Otherwise undefined.
+   */
   get mistaken(): string | undefined {
     const { own } = this;
     return this.#recorded.find((range) => !own.includes(range));

@@ -46,7 +46,7 @@ export function taskOf({ cgroupPath }: Pick<ContainerSpec, 'cgroupPath'>): strin
 export function sandboxConfig(spec: ContainerSpec, { agent }: Pick<EngineFacts, 'agent'>): SandboxConfig {
   const task = taskOf(spec);
   return {
-    // The engine requires unique sandbox names, so include the container ID.
+    // The container engine requires unique pod sandbox names, so include the container ID in the name.
     metadata: { name: `${spec.hostname}-${spec.cid}`, uid: task, namespace: 'gantry' },
     // CRI does not allow a custom hostname for a sandbox that uses the host network.
     hostname: spec.networkNamespace === undefined ? '' : spec.hostname,

@@ -57,8 +57,8 @@ export interface CriRuntimeOptions {
   endpoint?: string;
   clock?: Clock;
   /**
-   * The background scan for private host files, stopped when the runtime closes. If unset, only files found
-   * by node-files.ts are masked.
+   * The background scan for host files that ordinary users cannot read, which must be hidden from containers.
+   * The scan stops when the runtime closes. If unset, only the files that node-files.ts finds are hidden.
    */
   privateFiles?: PrivateFileScan;
 }

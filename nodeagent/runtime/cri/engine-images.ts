@@ -74,8 +74,9 @@ export class EngineImages {
       try {
         const [root, archive] = [join(scratch, 'rootfs'), join(scratch, 'archive')];
         makeSkeleton(root);
-        // Put busybox in /usr. A pod sandbox needs only these files for its pause process, and other
-        // containers never see them because the host's /usr is mounted on top.
+        // Put busybox in the image's /usr, where a pod sandbox uses it to run the pause process. Other
+        // containers that use this image do not see busybox, because the host's /usr is mounted over that
+        // directory.
         await runCommand('sh', ['-c', 'cp -L "$(command -v busybox)" "$0"', join(root, 'usr/busybox')]);
         await symlink('busybox', join(root, 'usr/sh'));
         await symlink('busybox', join(root, 'usr/sleep'));

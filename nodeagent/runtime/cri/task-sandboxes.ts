@@ -24,8 +24,8 @@ export class TaskSandboxes {
   }
 
   /**
-   * Removes pod sandboxes that have no containers left. Considers only the sandbox created for container
-   * `cid` and the sandboxes of the deleted `containers`.
+   * Removes pod sandboxes that have no containers left. Only two kinds of sandbox are checked: the sandbox
+   * that was created for container `cid`, and any sandbox that held one of the deleted `containers`.
    */
   async removeEmpty(cid: string, containers: readonly ListedContainer[]): Promise<void> {
     for (const { id, labels: its } of await this.#engine.sandboxes()) {

@@ -48,8 +48,9 @@ export async function readHostFacts(): Promise<HostFacts> {
 }
 
 /**
- * For a container without an image, which sees the host's files, adds the list of private host files to hide
- * from it. The list is computed for each container, because the host's files can change.
+ * Returns the host facts with a list of private host files to hide from the container. Only a container
+ * without an image needs the list, because only such a container sees the host's files. The list is
+ * recomputed for each container, because the files can change.
  */
 export async function withPrivatePaths(
   host: HostFacts,

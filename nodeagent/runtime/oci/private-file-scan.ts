@@ -45,7 +45,8 @@ export class PrivateFileScan {
     const { clock, logger } = this.#options;
     this.#loop = new Loop({
       name: 'private-file-scan',
-      // Wait at least a tenth of the interval between scans, so that slow scans do not run back to back.
+      // Always pause for at least `scanIntervalMs / 10` before the next scan, so that slow scans do not run
+      // back to back.
       step: async () => Math.max(this.#remainingMs(await this.#refresh()), scanIntervalMs / 10),
       intervalMs: scanIntervalMs,
       backoff: { baseMs: 1000, maxMs: scanIntervalMs },

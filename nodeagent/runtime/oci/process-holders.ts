@@ -26,8 +26,8 @@ const nobody = 65_534;
 export class ProcessHolders {
   readonly #options: ProcessHoldersOptions;
   /**
-   * A lock that prevents creating a holder (pause) container while another call decides whether to delete
-   * one.
+   * A lock that serializes the creation and deletion of pause containers ("holders"), which own the shared
+   * PID namespaces of tasks.
    */
   readonly #lock = new InFlightLimit(1);
 
@@ -56,7 +56,9 @@ export class ProcessHolders {
     return existsSync(this.#mark(cid)) ? readFileSync(this.#mark(cid), 'utf8') : undefined;
   }
 
-  /** Deletes a holder container if no container references it any more. */
+  /**
+   * Deletes a task's pause container (its "holder") if no other container uses its PID namespace any more.
+   */
   async release(holder: string | undefined): Promise<void> {
     if (holder === undefined) return;
     await this.#lock.run(async () => {
@@ -66,8 +68,8 @@ export class ProcessHolders {
   }
 
   /**
-   * Returns the container IDs without those of holder (pause) containers whose PID namespace another
-   * container still uses.
+   * Filters a list of container IDs. Removes each pause container (a "holder") whose PID namespace is still
+   * used by another container in the list.
    */
   withoutHolders(cids: readonly string[]): string[] {
     const named = new Set(cids.map((cid) => this.of(cid)));
@@ -79,8 +81,9 @@ export class ProcessHolders {
   }
 
   /**
-   * Returns the holder's spec. It has no capabilities, and uses the task's user namespace so that the
-   * containers can join it.
+   * Returns the spec of the pause container that owns a task's shared PID namespace. The container has no
+   * capabilities. It runs in the task's user namespace, so that the task's containers are allowed to join the
+   * PID namespace.
    */
   #specOf(cid: string, { cgroupPath, networkNamespace, sharedProcesses }: ContainerSpec): ContainerSpec {
     const rootfs = join(this.#options.rootDirectory, 'holder');
