@@ -103,7 +103,7 @@ function selectedTasks(
 function jobEnded(context: WatchContext, key: { namespace: string; name: string }): Observable<unknown> {
   return objectStates(context, { resource: Job, key }).pipe(
     filter((state) => state.type === 'state' && (state.object === undefined || isFinished(state.object))),
-    // Continue without watching the job if that is forbidden. The user can still follow the logs of its
+    // Ignore errors from watching the job. A user without that permission can still follow the logs of its
     // tasks.
     catchError(() => NEVER),
   );

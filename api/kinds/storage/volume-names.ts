@@ -80,7 +80,7 @@ interface PlacedVolume {
 
 /**
  * Returns the name of the node that holds this volume's data and therefore must not be deprovisioned. Returns
- * undefined if the volume was never bound to a claim, or is being deleted.
+ * undefined if the volume was never used, or if it is being deleted and is no longer bound.
  */
 export function nodeWithDataOf(volume: PlacedVolume): string | undefined {
   const { metadata, spec, status } = volume;

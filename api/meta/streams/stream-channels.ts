@@ -129,7 +129,7 @@ function parsed(payload: Buffer): object {
     const value: unknown = JSON.parse(payload.toString());
     if (typeof value === 'object' && value !== null) return value;
   } catch {
-    // Ignore the failure here. The code below throws the error for an invalid status.
+    // Invalid JSON gets the same error as JSON that is not an object, below.
   }
   throw new ApiError('BadRequest', 'the frame payload is not a JSON object');
 }
