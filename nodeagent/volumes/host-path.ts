@@ -20,7 +20,7 @@ export interface AllowedPath {
  */
 export function parseAllowedPaths(text: string): AllowedPath[] | undefined {
   const entries = text.split(',').filter(Boolean);
-  // Reject a path that ends in a colon and a few characters. That suffix is probably a misspelled `:rw`.
+  // Reject a short suffix other than `:ro` or `:rw`, such as `:wr`. It is probably a typo.
   if (entries.some((entry) => !entry.startsWith('/') || /:(?!r[ow]$)\w{0,3}$/.test(entry))) return undefined;
   return entries.map((entry) => {
     const [, path = entry, access = 'ro'] = /^(.*):(ro|rw)$/.exec(entry) ?? [];
