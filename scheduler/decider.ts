@@ -161,7 +161,8 @@ export class Decider {
     }
     const { assumed, bound, succeeded } = this.#state.gangs.count(job);
     if (assumed > 0) {
-      // The binds of other members are still in flight, so wait for their outcome.
+      // The binds of other gang members are still in flight. Retry these members later, when the outcome of
+      // those binds is known.
       for (const queued of together) this.#queue.retry(queued);
       return;
     }

@@ -64,7 +64,10 @@ export class PlanCommitter {
     this.#listener = listener;
   }
 
-  /** Resolves when another request may start. Decisions made any earlier would only wait and become stale. */
+  /**
+   * Resolves when another request to the API server may start. The scheduler waits for this before it makes
+   * decisions, so that they do not become stale before they are sent.
+   */
   async whenReady(): Promise<void> {
     while (this.#inFlight.size >= maxInFlight) await Promise.race(this.#inFlight);
     const restMs = this.#startedMs + gatherMs - this.#clock.monotonicMs();

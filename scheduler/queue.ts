@@ -249,8 +249,8 @@ export class SchedulingQueue {
   }
 
   /**
-   * Wakes tasks of a class until `count` of them are active or none is left. Tasks whose backoff has not
-   * expired move to backoff and do not count.
+   * Retries equivalent unschedulable tasks until `count` of them are in the active queue or none is left. A
+   * task whose backoff has not expired moves to the backoff queue and does not count toward `count`.
    */
   #wakeClass(key: string, count: number): number {
     const { tasks = new Set<QueuedTask>() } = this.#parked.get(key) ?? {};

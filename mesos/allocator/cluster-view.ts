@@ -54,7 +54,10 @@ export class NodeView {
     return this.#amounts;
   }
 
-  /** Returns the offers that no longer fit on the node. Older offers take precedence. */
+  /**
+   * Returns the offers that no longer fit in the node's free resources. Older offers are fitted first, so the
+   * newer offers are the ones returned.
+   */
   withoutRoom(): OfferedResources[] {
     const left = { ...this.room.free };
     return [...this.offers].filter(({ amounts, ports }) => {

@@ -29,7 +29,10 @@ interface Branch<Leaf> {
   leaf: Leaf | undefined;
 }
 
-/** The name of the virtual child that holds a role's own frameworks, as a sibling of its subroles. */
+/**
+ * Each role in the tree has a virtual child with this name. That child is a sibling of the subroles, and
+ * holds the frameworks that subscribed to the role itself.
+ */
 const own = '.';
 
 export class ShareTree<Leaf extends Contender> {

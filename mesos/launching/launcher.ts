@@ -229,8 +229,8 @@ export class Launcher {
   }
 
   /**
-   * Marks a task that cannot be bound as Failed. The object remains until its scheduler acknowledges the
-   * update.
+   * Sets the phase of a task to Failed because the task cannot be bound. The Task object remains until the
+   * framework's scheduler acknowledges the status update.
    */
   async #drop(task: Task, message: string): Promise<void> {
     const { client, cell, logger } = this.#options;

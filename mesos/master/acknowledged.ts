@@ -62,7 +62,8 @@ export class Acknowledgements {
     try {
       await this.#client.transact(writes);
     } catch {
-      // One of the tasks may have been deleted. Write each separately, so that the others are still recorded.
+      // The transaction may have failed because one task was deleted. Write each task's acknowledgement
+      // separately, so that the other acknowledgements are still recorded.
       const alone = await Promise.allSettled(writes.map((write) => this.#client.transact([write])));
       const failed = alone.filter(({ status }) => status === 'rejected').length;
       this.#logger.info(

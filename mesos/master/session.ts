@@ -56,9 +56,9 @@ export class Session {
   }
 
   /**
-   * Runs a call concurrently with others. A call about tasks waits for all earlier calls and blocks later
-   * ones, so that a KILL never overtakes its launch. Failures are only logged, because the HTTP response has
-   * already been sent.
+   * Runs the handler of a scheduler call. Handlers normally run concurrently. If `isAboutTasks` is set, the
+   * handler waits for all earlier calls and blocks later calls, so that a KILL never runs before the launch
+   * of its task. Failures are only logged, because the HTTP response has already been sent.
    */
   do(what: string, work: () => Promise<void> | void, { isAboutTasks = false } = {}): void {
     const call = (isAboutTasks ? this.#calls : this.#barrier).then(work).catch((error: unknown) => {

@@ -91,7 +91,10 @@ const answers: Readonly<Record<string, Answer | undefined>> = {
     cordon(master, call?.agent_id?.value ?? '', false),
 };
 
-/** Calls that every principal may make. Their handlers leave out the frameworks of other principals. */
+/**
+ * Returns whether every principal may make this type of call. The handlers of such calls hide the frameworks
+ * of other principals.
+ */
 function isForAllPrincipals(type: string): boolean {
   // GET_MAINTENANCE_STATUS is restricted to operator principals, because it exposes every framework's
   // responses to inverse offers.

@@ -40,7 +40,8 @@ export function fetchDraft(
 }
 
 /**
- * Returns the fetcher's resources. It requests no memory, because the task is not yet using its own request.
+ * Returns the requests and limits of the init container that downloads URIs. It requests no memory, because
+ * it can use the memory requested by the main container, which has not started yet.
  */
 function requirementsBeside({ resources }: Container): Container['resources'] {
   const { memory } = resourceAmounts(resources.limits);

@@ -118,8 +118,8 @@ function gone(message: string | undefined, origin: Origin): TaskStateInfo {
 }
 
 /**
- * Returns whether a signal stopped the container after the task's deletion began. A task group member may
- * have failed on its own before that.
+ * Returns whether a signal stopped the container after the task's deletion began. The time matters because a
+ * container in a task group may have failed on its own before the deletion.
  */
 function isKill({ metadata }: Task, { exitCode, finishedAt = '' }: Terminated): boolean {
   const { deletionTimestamp, deletionGracePeriodSeconds: grace = 0 } = metadata;

@@ -79,7 +79,8 @@ interface Candidate {
  */
 export function findMoves(tools: SimulationContext, task: SchedulingTask): Preemption | undefined {
   const { snapshot } = tools.state;
-  // Skip GPU tasks: this search only sums amounts, but it matters which GPU a moved task frees.
+  // Do not search for a pending task that requests GPUs. This search only sums resource amounts, so it cannot
+  // tell which individual GPU a moved task would free.
   if (task.requests[gpuMilli] !== undefined) return undefined;
   const candidates: Candidate[] = [];
   for (let slot = 0; slot < snapshot.size; slot++) {
@@ -129,8 +130,9 @@ function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): C
 }
 
 /**
- * Reports whether a task may be evicted for the pending task. Its job must be able to recreate it elsewhere,
- * so gang members and tasks tied to the node's volumes or devices stay.
+ * Reports whether a running task may be evicted to free capacity for the pending task. The running task's job
+ * must be able to recreate it on another node. Gang members and tasks that use PersistentVolumeClaims or a
+ * Reservation are therefore never evicted.
  */
 function mayLeave(
   { task, ending, priority, job, gang, footprint }: PlacedTask,

@@ -37,7 +37,7 @@ export function simulatedNode({ pool, machine }: Pick<Supply, 'pool' | 'machine'
 export function classesOf({ state }: PlacementSimulation, tasks: readonly SchedulingTask[]): TaskClass[] {
   const classes = new Map<string, TaskClass>();
   for (const task of tasks) {
-    // A gang is placed as a unit, so each gang forms its own class.
+    // All tasks of a gang are placed together, so group each gang separately from other equivalent tasks.
     const key = `${classKeyOf(task, state.snapshot)}\n${task.gang ? task.job : ''}`;
     const known = classes.get(key);
     if (known) known.tasks.push(task);

@@ -131,8 +131,10 @@ function isLeftBehind(task: Task): boolean {
 }
 
 /**
- * Reports whether the task can be moved safely. Tasks that always restart lose nothing, whereas other tasks
- * would lose their work, and a reservation guarantees capacity on its current node.
+ * Reports whether the task can be moved to another node safely. Only tasks with `restartPolicy: Always`
+ * qualify, because other tasks would lose their work. Gang members and tasks that forbid eviction are not
+ * moved. Neither are tasks with `spec.reservation`, because a Reservation guarantees capacity on its current
+ * node.
  */
 function isMovable(task: Task): boolean {
   const { spec } = task;

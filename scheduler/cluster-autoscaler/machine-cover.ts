@@ -27,8 +27,8 @@ interface Sized extends Demand {
   /** The requests as an array of pairs, which is faster to iterate over. */
   amounts: readonly (readonly [resource: string, amount: number])[];
   /**
-   * The cost of one task on its cheapest machine type: the machine's cost times the fraction that the task
-   * uses.
+   * The cost of running one task on its cheapest machine type. It is the machine's cost multiplied by the
+   * fraction of the machine that the task uses.
    */
   worth: number;
   allowed: ReadonlySet<number>;

@@ -85,16 +85,16 @@ export class PlacementSimulation {
 }
 
 /**
- * Reports whether more nodes could help the task. Other pending tasks wait for their gang or for a scheduling
- * gate.
+ * Reports whether adding nodes could help a pending task. More nodes do not help a task that is waiting for
+ * the rest of its gang or for a scheduling gate.
  */
 function needsMoreNodes({ reason }: Explanation): boolean {
   return reason === 'Unschedulable' || reason === 'NoNodes';
 }
 
 /**
- * Derives a profile that keeps the filters but scores only by best fit. Preferred spreading would otherwise
- * use a new machine for every task.
+ * Derives a scheduling profile that keeps the filters but scores nodes only by best fit. With the original
+ * score plugins, a preference for spreading would put every task on a new machine.
  */
 function packing(profile: Profile): Profile {
   const demands = profile.plugins.map(({ preScore: _preScore, score: _score, ...plugin }) => ({

@@ -34,8 +34,9 @@ export interface Dimension {
  */
 const smallDomain = 8;
 /**
- * The maximum number of cached per-task counts. The cache is keyed by task identity (namespace, labels and
- * affinity terms), so it would grow without limit when labels contain task names.
+ * The maximum number of entries in the cache of how much a task adds to each topology domain count. The cache
+ * is keyed by namespace, labels and affinity terms. Without a limit, it would grow forever when labels
+ * contain task names.
  */
 const maxRemembered = 100_000;
 

@@ -129,8 +129,9 @@ function victimsOn(
 }
 
 /**
- * Splits tasks by whether a disruption budget protects them. As in kube-scheduler, the most important tasks
- * use up each budget's allowance, and the rest are protected.
+ * Splits tasks into those that a disruption budget protects from eviction and the rest. As in kube-scheduler,
+ * the evictions that a budget allows are assigned to the most important tasks first. The remaining tasks
+ * under that budget are protected.
  */
 function byProtection(
   residents: readonly Resident[],
@@ -307,8 +308,8 @@ function lostWork({ startedMs, requests }: Resident, nowMs: number): number {
 }
 
 /**
- * Rounds a creation timestamp up to whole hours since 1970. Using this instead of the current time keeps the
- * costs of cached candidates valid.
+ * Rounds a task's creation timestamp up to whole hours since 1970. Preemption costs are computed at this time
+ * instead of the current time, so that cached costs stay valid as time passes.
  */
 export function hourOf(created: string): number {
   return Math.ceil((Date.parse(created) || 0) / 3_600_000);

@@ -155,8 +155,8 @@ export class Profile {
    */
   readonly tieBreakers: readonly string[];
   /**
-   * The filter and score plugins, typed as able to evaluate one node at a time. Undefined if any plugin
-   * cannot do so.
+   * The filter and score plugins, if all of them can evaluate a single node, which score caching requires.
+   * Otherwise undefined.
    */
   readonly slotForms: SlotForms | undefined;
   /**
@@ -252,9 +252,9 @@ function isScorer(plugin: Plugin): plugin is Scorer {
 }
 
 /**
- * Returns the plugins typed as able to evaluate one node at a time, which score caching requires. Caching
- * also requires all weights to be non-negative integers, because only integer sums are independent of the
- * order of addition.
+ * Returns the filter and score plugins if their results can be cached, and otherwise undefined. Caching
+ * requires that every plugin can evaluate a single node. It also requires all weights to be non-negative
+ * integers, because only integer sums are independent of the order of addition.
  */
 function slotFormsOf({ filters, scorers }: Pick<Profile, 'filters' | 'scorers'>): SlotForms | undefined {
   const ownFilters = filters.filter((plugin): plugin is SlotFilter => plugin.admits !== undefined);

@@ -20,12 +20,13 @@ export interface NodeGroup {
   minSize?: number;
   maxSize?: number;
   /**
-   * The minimum time between scaling decisions. Defaults to 300. Scale-up for unschedulable tasks ignores the
-   * cooldown, but counts each task only once per cooldown period.
+   * The cooldown: the minimum time between scaling decisions, in seconds. Defaults to 300. Unschedulable
+   * tasks can trigger a scale-up during the cooldown, but each task does so only once per cooldown period.
    */
   cooldownSeconds?: number;
   /**
-   * A node label to balance by: nodes are removed first from the label value that has the most idle nodes.
+   * A node label, such as the zone, whose values the group stays balanced over. Scale-down first removes
+   * nodes with the label value that has the most idle nodes.
    */
   balancedBy?: string;
   /** The resources that a new node would offer. If set, nodes are also added for unschedulable tasks. */

@@ -38,7 +38,8 @@ function bestFrom(cell: MoveSimulation, from: string): ReturnType<Objective['nex
     const { to } = relocation;
     const after = [cell.fullness(from), cell.fullness(to)] as const;
     cell.takeBack(relocation);
-    // A move's gain is the drop in the higher utilization of its source and destination nodes.
+    // Compare the utilization of the fuller of the source and destination nodes before and after the move.
+    // The decrease is the benefit of the move.
     const gain = before - Math.max(...after);
     const text =
       `${from} is ${percent(before)} full, ${to} ${percent(cell.fullness(to))}; ` +

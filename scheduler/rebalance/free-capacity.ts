@@ -11,7 +11,8 @@ import type { MoveSimulation, Relocation } from './move-simulation.ts';
 import type { Objective } from './objective.ts';
 
 /**
- * The maximum number of tasks to move in each round. Small moves are tried on all nodes before larger moves.
+ * The search runs in rounds, and each entry is the maximum number of tasks to move in one round. All nodes
+ * are tried with few moves before any node is tried with more.
  */
 const rounds = [1, 3, 8] as const;
 /**

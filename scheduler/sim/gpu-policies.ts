@@ -56,8 +56,8 @@ function randomPolicy(random: Random): GpuPolicy {
 }
 
 /**
- * Scores a node higher the smaller the dot product of the task's requests and the node's free resources. This
- * inverts the alignment score of the Tetris scheduler.
+ * Scores a node by the dot product of the task's requests and the node's free resources. A smaller product
+ * gives a higher score. This is the inverse of the alignment score in the Tetris cluster scheduler.
  */
 function dotProduct(cell: GpuCluster, node: number, { cpuMilli, gpus, gpuMilli }: GpuShape): number {
   const cpu = (cell.cpuFree[node]! / largest.cpuMilli) * (cpuMilli / largest.cpuMilli);

@@ -17,8 +17,9 @@ export function demandIdeas(cell: WhatIfCluster, task: Task): Idea[] {
 }
 
 /**
- * Suggests the largest requests with which the task would fit, under the `others` assumptions. Lowers a
- * single resource if that is enough, and otherwise every resource that the closest node lacks.
+ * Suggests lowering the task's resource requests to the largest values that would fit. `others` are further
+ * hypothetical changes to apply. Lowers a single resource if that is enough. Otherwise lowers every resource
+ * that is short on the node that comes closest to fitting.
  */
 export function requestIdeas(cell: WhatIfCluster, task: Task, others: readonly Assumption[] = []): Idea[] {
   const requests = taskRequests(task.spec);

@@ -97,7 +97,7 @@ function jobStarts({ residents }: Snapshot, slot: number, joinedMs: number): num
     if (isReservation || startedMs === notStarted) continue;
     starts.set(job, Math.min(starts.get(job) ?? startedMs, startedMs));
   }
-  // Count no job as starting before the machine joined. A task that has not started yet uses its creation
-  // time, which is earlier if the task was waiting for this machine.
+  // Clamp each job's start time to the time at which the machine joined. A task that has not started yet uses
+  // its creation time instead, and the task may have been created before the machine joined.
   return Array.from(starts.values(), (startMs) => Math.max(startMs, joinedMs));
 }

@@ -94,8 +94,8 @@ export const interTaskAffinity = {
   },
 
   hint(event, task, snapshot) {
-    // Removing a node removes its tasks from their domain, which may admit tasks that their anti-affinity
-    // blocked.
+    // Retry the pending task when a node is removed. The removed node's tasks leave their topology domain, so
+    // anti-affinity to those tasks no longer blocks the pending task.
     if (event.type === 'NodeAdded' || event.type === 'NodeRemoved') return true;
     if (event.type === 'NodeChanged') return event.changes.has('labels');
     const { identity } = event;

@@ -1,9 +1,9 @@
 /**
  * Tracks the requests of the cluster's GPU tasks as a forecast of future GPU demand. Part of the node table.
  *
- * Invariant: the forecast (`typicals`) remains the same object until `change` returns true. The forecast is
- * recomputed only when the number of tasks added or removed reaches half the number that it was computed
- * from, so that a busy cluster does not rescore all nodes for every task.
+ * Invariant: the forecast (`typicals`) remains the same object until `change` returns true. A forecast that
+ * was computed from N tasks is recomputed only after N/2 tasks have been added or removed. This keeps a busy
+ * cluster from rescoring all nodes for every task.
  */
 import type { Affinity } from '../../../api/kinds/tasks/task-spec.ts';
 import { typicalShares } from './expected-fragmentation.ts';

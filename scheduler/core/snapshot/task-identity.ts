@@ -60,7 +60,10 @@ export interface TaskRelations {
 
 export interface SpreadRule extends AffinityTerm {
   maxSkew: number;
-  /** True for DoNotSchedule and false for ScheduleAnyway. */
+  /**
+   * Whether the topology spread constraint is required: true for `whenUnsatisfiable: DoNotSchedule` and false
+   * for `ScheduleAnyway`.
+   */
   isHard: boolean;
   minDomains: number;
   honorsAffinity: boolean;

@@ -16,7 +16,8 @@ const slack = 1e-6;
 const maxCachedSolutions = 200;
 
 /**
- * A cached solution. It is optimal for any demand between `needed` and the capacity of its machines (`room`).
+ * A cached cheapest set of machines. It stays the cheapest for any demand that is at least `needed` and at
+ * most the total capacity of the machines (`room`).
  */
 interface CachedSolution {
   needed: ResourceAmounts;
@@ -65,8 +66,9 @@ export class CheapestCapacity {
   }
 
   /**
-   * Rounds the demand up to multiples of `#steps`, which needs the same machines but speeds up the search.
-   * Drops resources that no machine has.
+   * Rounds each requested amount up to a multiple of the greatest common divisor of the machine sizes
+   * (`#steps`). The rounded amounts need the same machines, but the search is faster. Drops resources that no
+   * machine has.
    */
   #inSteps(amounts: ResourceAmounts): ResourceAmounts {
     const needed: ResourceAmounts = {};

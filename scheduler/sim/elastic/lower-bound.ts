@@ -67,7 +67,10 @@ class RunningCosts {
     else this.#singles.delete(single);
   }
 
-  /** Returns the minimum cost, which is at least that of one machine that fits the largest task. */
+  /**
+   * Returns the minimum cost of machines for the running tasks. The result is never less than the cost of one
+   * machine that fits the largest task.
+   */
   least(): number {
     const singles = [...this.#singles.keys()].filter(Number.isFinite);
     return Math.max(this.#room.costFor(this.#used), ...singles);

@@ -29,8 +29,8 @@ export function poolsOf(nodes: readonly Node[]): SimPool[] {
 }
 
 /**
- * Estimates each machine's cost as the mean, over all resources, of its amount relative to the machine with
- * the most.
+ * Estimates the cost of each machine from its size. Each resource amount is divided by the largest amount
+ * that any machine has, and the cost is the mean of these fractions.
  */
 function costsOf(nodes: readonly Node[]): number[] {
   const amounts = nodes.map((node) => nodeFacts(node).allocatable);
