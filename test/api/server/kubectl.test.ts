@@ -157,7 +157,7 @@ describe('the newest kubectl', needs(supportedKubectl()), () => {
     expect(await refused('get', 'gj', 'nope')).toBe(
       'Error from server (NotFound): jobs.gantry.dev "nope" not found\n',
     );
-    expect(await refused('get', 'gj', '-l', 'a in (')).toContain('wanted');
+    expect(await refused('get', 'gj', '-l', 'a in (')).toContain("expected ',' or ')'");
     await kubectl('create', '-f', await server.manifest('here', job('here')));
     expect(await refused('create', '-f', await server.manifest('here', job('here')))).toContain(
       'AlreadyExists',
