@@ -1,14 +1,19 @@
 /** Builds the merge patch that updates a task's status on the API server. Has no side effects. */
 import { isDeepStrictEqual } from 'node:util';
 import type { TaskStatus } from '../../api/kinds/tasks/task.ts';
+import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 
 /** Status fields that the agent clears when they no longer apply. */
 const removable = ['reason', 'message', 'pending', 'finishTime'] as const;
 
 /** Returns the patch, or undefined if the status on the server is already up to date. */
 export function statusPatch(known: TaskStatus, wanted: TaskStatus): Record<string, unknown> | undefined {
+  // An upgraded agent may word the same outcome differently. The status of a finished task must not change for that.
+  const keepsMessage =
+    isTerminal(known.phase) && known.reason === wanted.reason && known.message !== undefined;
   const changed = Object.entries(wanted).filter(
-    ([field, value]) => !isDeepStrictEqual(known[field as keyof TaskStatus], value),
+    ([field, value]) =>
+      !(field === 'message' && keepsMessage) && !isDeepStrictEqual(known[field as keyof TaskStatus], value),
   );
   const stale = removable.filter((field) => known[field] !== undefined && wanted[field] === undefined);
   if (changed.length === 0 && stale.length === 0) return undefined;
