@@ -1,5 +1,5 @@
 /** Test helpers that advance the virtual clock in small steps until a condition holds. */
-import type { VirtualClock } from '../../lib/clock.ts';
+import { sleep, systemClock, type VirtualClock } from '../../lib/clock.ts';
 
 export interface UntilOptions {
   /** The timeout in virtual time. Defaults to 60 s. */
@@ -9,8 +9,14 @@ export interface UntilOptions {
 }
 
 /**
- * Advances the clock until `condition` returns a truthy value, and returns that value. Throws after
- * `limitMs`.
+ * A minute of virtual time passes in a fraction of a second. On a busy machine, real work such as reading a
+ * file or importing a module can take longer than that.
+ */
+const realGraceMs = 5_000;
+
+/**
+ * Advances the clock until `condition` returns a truthy value, and returns that value. After `limitMs`, it
+ * stops the clock, waits a few real seconds for pending I/O, and then throws.
  */
 export async function until<T>(
   clock: VirtualClock,
@@ -18,12 +24,18 @@ export async function until<T>(
   { limitMs = 60_000, stepMs = 10 }: UntilOptions = {},
 ): Promise<NonNullable<T>> {
   const giveUpMs = clock.monotonicMs() + limitMs;
+  let realDeadlineMs: number | undefined;
   for (;;) {
     const held = await condition();
     if (held) return held;
-    if (clock.monotonicMs() >= giveUpMs)
+    if (clock.monotonicMs() < giveUpMs) {
+      await clock.advance(stepMs);
+      continue;
+    }
+    realDeadlineMs ??= systemClock.monotonicMs() + realGraceMs;
+    if (systemClock.monotonicMs() >= realDeadlineMs)
       throw new Error(`condition not met within ${limitMs} ms: ${condition}`);
-    await clock.advance(stepMs);
+    await sleep(systemClock, 10);
   }
 }
 

@@ -29,7 +29,7 @@ import type {
   TransportRequest,
   TransportStream,
 } from '../../client/transport/transport.ts';
-import { VirtualClock } from '../../lib/clock.ts';
+import { sleep, systemClock, VirtualClock } from '../../lib/clock.ts';
 import { silentLogger } from '../../lib/logger.ts';
 import { seededRandom } from '../../lib/random.ts';
 import { readAll } from '../../lib/read-all.ts';
@@ -92,14 +92,23 @@ export async function testCluster(options: TestClusterOptions = {}): Promise<Tes
   };
 }
 
-/** Awaits a promise that depends on the virtual clock, advancing the clock until the promise settles. */
+/**
+ * Awaits a promise that depends on the virtual clock, advancing the clock until the promise settles. After a
+ * virtual minute, the clock slows down to real time for another minute, in case the work is waiting for I/O.
+ */
 export async function onClock<T>(clock: VirtualClock, work: Promise<T>): Promise<T> {
   let over = false;
   const ended = work.finally(() => {
     over = true;
   });
   ended.catch(() => {});
-  await until(clock, () => over);
+  const slowFromMs = clock.monotonicMs() + 60_000;
+  const stepMs = 10;
+  const isOver = async (): Promise<boolean> => {
+    if (!over && clock.monotonicMs() > slowFromMs) await sleep(systemClock, stepMs);
+    return over;
+  };
+  await until(clock, isOver, { limitMs: 120_000, stepMs });
   return ended;
 }
 

@@ -1,5 +1,6 @@
 /** Runs the whole CLI against a real, in-process API server, and captures its output and exit code. */
 
+import { dirname, join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { commandTable } from '../../cli/command-table.ts';
 import { runProgram } from '../../cli/program.ts';
@@ -12,6 +13,7 @@ import {
 } from '../../cluster/testing/test-cluster.ts';
 import { processTerminal } from '../../lib/terminal/terminal.ts';
 import { Discovery } from '../../operations/objects/discovery.ts';
+import { root, sourceFiles, textOf } from '../structure/source-tree.ts';
 
 export interface CommandResult {
   code: number;
@@ -114,16 +116,12 @@ async function* oneChunk(text: string): AsyncGenerator<Buffer> {
  * Preloads lazily imported modules. An import takes real time, during which virtual time would race ahead.
  */
 async function loadEverything(): Promise<void> {
-  await Promise.all([
-    ...commandTable.map((row) => row.load()),
-    import('../../cluster/credentials/commands.ts'),
-    import('../../operations/plan/loss-plan.ts'),
-    import('../../cli/commands/get-watch.ts'),
-    import('../../operations/watch/merged-logs.ts'),
-    import('../../operations/watch/rollout-updates.ts'),
-    import('../../operations/apply/manifest.ts'),
-    import('../../operations/apply/yaml-text.ts'),
-    import('../../cli/output/jsonpath.ts'),
-    import('../../cli/output/custom-columns.ts'),
-  ]);
+  const lazy = sourceFiles
+    .filter((file) => /^(cli|operations)\//.test(file))
+    .flatMap((file) =>
+      [...textOf(file).matchAll(/\bimport\('(\.[^']+)'\)/g)].map(([, path = '']) =>
+        join(root, dirname(file), path),
+      ),
+    );
+  await Promise.all(lazy.map((path) => import(path)));
 }
