@@ -7,26 +7,35 @@ import { SummaryReporter } from './test/kit/summary-reporter.ts';
 import { filesOf } from './test/suites.ts';
 
 hideExtraCaCerts();
-// What test/install-tools.sh installs.
+// Add the tools that test/install-tools.sh installs to the PATH.
 process.env['PATH'] += delimiter + join(import.meta.dirname, 'node_modules/.cache/test-tools/bin');
 
 /**
- * These limits catch tests that hang, not tests that are slow: the machine may be busy. A wait for a condition ends earlier,
- * and names the condition (test/kit/eventually.ts).
+ * These timeouts are only meant to catch tests that hang. They are long because tests can be slow on a busy
+ * machine. A test that waits for a condition has a shorter timeout, whose error names the condition
+ * (test/kit/eventually.ts).
  */
 const limits = { testTimeout: 300_000, hookTimeout: 300_000 };
 
-/** These tests compute: one worker for each core. Vitest's default would leave one core idle. */
+/**
+ * Settings for CPU-bound tests, which use one worker per core. Vitest's default would leave one core idle.
+ */
 const quick = { ...limits, maxWorkers: availableParallelism(), sequence: { groupOrder: 0 } };
 
-/** These tests mostly wait for other processes, so one more file runs at once than there are cores. */
+/**
+ * Settings for tests that mostly wait for other processes. They use one more worker than there are cores, up
+ * to a maximum of six.
+ */
 const waiting = {
   ...limits,
   maxWorkers: Math.min(availableParallelism() + 1, 6),
   sequence: { groupOrder: 1 },
 };
 
-/** Loading the modules again for each file would take half as long as the tests. A larger young heap spares collections. */
+/**
+ * Lets test files share a process. Reloading the modules for each file would add about 50% to the test time.
+ * The V8 flag enlarges the young generation of the heap, which reduces garbage collections.
+ */
 const sharedProcess = { isolate: false, execArgv: ['--max-semi-space-size=64'] };
 
 export default defineConfig({

@@ -1,6 +1,6 @@
 /**
- * Detects kubectl commands and flags that gantry does not implement, so that the error can point to kubectl
- * instead of only reporting an unknown command.
+ * Detects commands and flags that kubectl has but gantry does not implement. The error message can then
+ * suggest kubectl, instead of only reporting an unknown command.
  */
 
 const onlyInKubectl = ['run', 'edit', 'replace', 'debug', 'taint', 'events', 'auth', 'proxy'];

@@ -138,8 +138,8 @@ function helpHint(command: string): string {
 }
 
 /**
- * Returns an error writer that appends a pointer to --help, unless the error already has a "Did you mean"
- * suggestion.
+ * Returns a function that prints an error followed by a hint to run --help. The hint is omitted if the error
+ * already contains a "Did you mean" suggestion.
  */
 function withHelpHint(command: string): (text: string, write: (text: string) => void) => void {
   return (text, write) => write(text.includes('Did you mean') ? text : `${text}${helpHint(command)}\n`);

@@ -22,7 +22,10 @@ export interface Session extends ClusterAccess {
   clientCertificate?: string | undefined;
   /** The name of the kubeconfig context. Unset when running inside a task with in-cluster configuration. */
   contextName?: string;
-  /** Returns a client like `client` that passes server warnings to `onWarning` instead of standard error. */
+  /**
+   * Returns a variant of `client` that calls `onWarning` for each server warning, instead of printing the
+   * warning to standard error.
+   */
   withWarningHandler(onWarning: (text: string) => void): Client;
   /** Opens a stream to a running task. The stream closes when `CommandContext.signal` aborts. */
   openStream(path: string): Promise<ChannelSocket>;

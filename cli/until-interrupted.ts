@@ -2,8 +2,8 @@
 import type { CommandContext } from './command.ts';
 
 /**
- * Resolves when `running` resolves, or on Ctrl-C after printing `hint`. Ctrl-C does not cancel `running`;
- * that work ends when the process exits.
+ * Waits for `running` to resolve. If the user presses Ctrl-C first, prints `hint` and resolves without
+ * waiting further. Ctrl-C does not cancel the work behind `running`, which ends only when the process exits.
  */
 export function untilInterrupted(
   running: Promise<number>,

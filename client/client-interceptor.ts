@@ -1,6 +1,6 @@
 /**
- * Middleware that wraps every call of a client. It implements write fencing for controllers that may no
- * longer write, and fault injection for tests.
+ * Middleware that wraps every call of a client. It has two uses. The first is write fencing, which blocks the
+ * writes of a controller that is no longer allowed to write. The second is fault injection in tests.
  */
 import type { Resource } from '../api/kinds/resources.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';

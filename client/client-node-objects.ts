@@ -1,6 +1,7 @@
 /**
- * Lets the client write the object types of @kubernetes/client-node (`V1Pod`, `V1Deployment`). They are recognized by shape, so
- * that the SDK needs neither that package nor its declarations.
+ * Lets callers pass objects from @kubernetes/client-node, such as `V1Pod` and `V1Deployment`, to the client's
+ * write methods. These types are recognized by their structure. The SDK therefore does not depend on that
+ * package or on its type declarations.
  */
 import type { Resource } from '../api/kinds/resources.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
@@ -18,7 +19,10 @@ export type ClientNodeObject<Model> = Model extends { metadata?: infer Metadata 
     : never
   : never;
 
-/** The API groups and kinds with fields that client-node renames, such as `_from` for `from`. */
+/**
+ * @kubernetes/client-node renames some API fields: for example, `from` becomes `_from`. This set lists the
+ * kinds that have such fields, as `group/Kind`.
+ */
 const kindsWithRenamedFields = new Set([
   '/LimitRange',
   'apiextensions.k8s.io/CustomResourceDefinition',
@@ -47,8 +51,9 @@ export function wireObject(resource: Resource<KubeObject>, value: unknown): Kube
 const userData = new Set(['default', 'enum', 'example']);
 
 /**
- * Restores the API names of fields that client-node renames. Otherwise the server would drop them as unknown,
- * and a NetworkPolicy rule without `from` allows all sources.
+ * Restores the API names of the fields that client-node has renamed, such as `_from`. The server would
+ * otherwise drop these fields as unknown. That would be dangerous: a NetworkPolicy rule that loses its `from`
+ * field allows traffic from all sources.
  */
 function withWireNames(value: unknown, parent?: string): unknown {
   if (Array.isArray(value)) return value.map((item) => withWireNames(item));

@@ -17,14 +17,14 @@ export interface ObjectKey {
 
 export interface GetParameters {
   /**
-   * With `resourceVersionMatch: 'Exact'`, returns the object at this version; otherwise at this version or
-   * newer. "0" accepts any cached version.
+   * The version of the object to read. By default, the server returns this version or a newer one. With
+   * `resourceVersionMatch: 'Exact'`, it returns exactly this version. "0" accepts any cached version.
    */
   resourceVersion?: string | undefined;
   resourceVersionMatch?: 'Exact' | 'NotOlderThan' | undefined;
   /**
-   * Reads the object from history, as it was at this time (Unix milliseconds). History goes back weeks, and
-   * covers the kinds that users write.
+   * Reads the object as it was at this time (Unix milliseconds), using the API server's object history. That
+   * history is retained for weeks. It is recorded for the kinds that users create and edit.
    */
   at?: number | undefined;
   /**
@@ -44,8 +44,8 @@ export interface ListParameters {
   resourceVersion?: string | undefined;
   resourceVersionMatch?: 'Exact' | 'NotOlderThan' | undefined;
   /**
-   * Lists the objects from history, as they were at this time (Unix milliseconds). History goes back weeks,
-   * and covers the kinds that users write.
+   * Lists the objects as they were at this time (Unix milliseconds), using the API server's object history.
+   * That history is retained for weeks. It is recorded for the kinds that users create and edit.
    */
   at?: number | undefined;
   signal?: AbortSignal | undefined;
@@ -122,8 +122,9 @@ export interface Bind {
    */
   lent?: boolean;
   /**
-   * The tasks to preempt to free resources for this task. If there are any, this task is only nominated for
-   * the node and not yet bound, because the resources become free only when the preempted tasks terminate.
+   * The tasks to preempt in order to free resources for this task. Their resources become free only after
+   * they have terminated. If the list is not empty, this task is therefore not bound yet, but only nominated
+   * for the node.
    */
   evictions?: readonly Eviction[];
 }
@@ -154,14 +155,15 @@ export interface Plan {
    */
   mode: 'AllOrNothing' | 'Incremental';
   /**
-   * If set, rejects binds to nodes whose allocation changed after this resourceVersion, even if the tasks
-   * would still fit.
+   * The resourceVersion on which the plan is based. If set, the API server rejects a bind if the resources
+   * allocated on its node have changed since this version. This applies even if the task would still fit.
    */
   revision?: string;
   binds: readonly Bind[];
   /**
-   * The tasks to preempt on behalf of the whole plan. Allowed only in an AllOrNothing plan. If such a plan
-   * preempts any task, its own tasks are only nominated for their nodes and are not bound yet.
+   * The tasks to preempt for the plan as a whole, rather than for one bind. Allowed only in an AllOrNothing
+   * plan. If such a plan preempts any task, the tasks in `binds` are not bound yet, but only nominated for
+   * their nodes.
    */
   evictions?: readonly Eviction[];
 }

@@ -1,9 +1,9 @@
 /**
- * The worker loop of a controller: takes a key from the work queue, reconciles it, and requeues it according
- * to the result.
+ * The worker loop of a controller. It takes a key from the work queue, reconciles the key, and requeues it
+ * depending on the result.
  *
- * Invariant: a key is never reconciled by two workers at once, and a failed key is always retried unless the
- * error is a TerminalError.
+ * Invariant: two workers never reconcile the same key concurrently. A failed reconcile is always retried,
+ * unless it threw a TerminalError.
  */
 import { ApiError, hasReason } from '../api/meta/api-error.ts';
 import type { Clock } from '../lib/clock.ts';
@@ -94,7 +94,8 @@ export class ControllerLoop {
 
   #onSuccess(key: string, result: Result | undefined): void {
     if (result && result.requeueAfterMs <= 0) {
-      // Requeue with backoff, so that a key that is always due cannot starve other work.
+      // The reconcile asked to run again without delay. Apply backoff anyway, so that a key that does this
+      // every time cannot starve other keys.
       this.#queue.retry(key);
       return;
     }

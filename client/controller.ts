@@ -102,8 +102,8 @@ export interface Informers {
 }
 
 /**
- * An event source: registers informer handlers that pass keys to `enqueue`. Called before the informers
- * start.
+ * A function that tells a controller which objects to reconcile. It registers handlers on informers, and
+ * those handlers pass object keys to `enqueue`. It is called before the informers start.
  */
 export type Source = (informers: Informers, caches: Caches, enqueue: (key: string) => void) => void;
 
@@ -141,7 +141,10 @@ export class ControllerBuilder<T extends KubeObject> {
     this.#resources = [resource];
   }
 
-  /** Reconciles the owner when an object that it controls (by ownerReferences) changes. */
+  /**
+   * Watches the kind `owned`. When an object of that kind changes, reconciles its owner, as given by its
+   * ownerReferences.
+   */
   owns<O extends KubeObject>(owned: Resource<O>, predicate: Predicate<O> = () => true): this {
     return this.watches(owned, (object) => ownerKeys(object, this.#resource), predicate);
   }
@@ -156,7 +159,8 @@ export class ControllerBuilder<T extends KubeObject> {
     this.#sources.push((informers, caches, enqueue) => {
       informers.informer(resource).onChange((change) => {
         if (!predicate(change)) return;
-        // Map the old state too, so that objects that are no longer referenced are also reconciled.
+        // Also pass the old version of the object to `map`. The update may have removed a reference to
+        // another object, and that object must be reconciled too.
         if (change.type === 'updated') for (const key of map(change.old, caches)) enqueue(key);
         for (const key of map(change.object, caches)) enqueue(key);
       });

@@ -3,9 +3,12 @@
  *
  *   events.record(job, { type: 'Normal', reason: 'TaskCreated', message: 'created task web-0-0' });
  *
- * Invariant: `record` never throws or blocks. As in client-go's EventCorrelator, a repeated event increments
- * the count of the existing Event, events are rate-limited per object, and the queue is bounded. An Event's
- * name is a hash of its contents, so a write with an unknown outcome is safe to retry.
+ * Invariant: `record` never throws or blocks.
+ *
+ * The recorder works like client-go's EventCorrelator. A repeated event increments the count of the existing
+ * Event. Events are rate-limited per object, and the queue of unsent events has a maximum size.
+ *
+ * An Event's name is a hash of its contents. It is therefore safe to retry a write whose outcome is unknown.
  */
 import { createHash } from 'node:crypto';
 import { defaultNamespace } from '../api/kinds/names.ts';
@@ -52,8 +55,8 @@ export interface EventRecorderOptions {
 /** The recorder's local state for one Event object on the server. */
 interface Entry {
   /**
-   * The deduplication key, derived from the object and the event's contents. Aggregated similar events share
-   * one key.
+   * The key that identifies duplicates of this event. It is derived from the involved object and the event's
+   * contents. When similar events are combined into one Event, they share a key.
    */
   id: string;
   key: ObjectKey & { namespace: string };
@@ -67,8 +70,8 @@ interface Entry {
 }
 
 /**
- * The maximum number of entries cached for counting. The local count of an evicted entry starts again from
- * zero.
+ * The maximum number of distinct events for which the recorder remembers an occurrence count. If an event is
+ * dropped from this cache, its local count starts again from zero.
  */
 const maxEntries = 8192;
 /** The maximum number of queued events. Further events are dropped until the queue drains. */
@@ -192,9 +195,9 @@ export class EventRecorder {
   }
 
   /**
-   * Creates, in one transaction, the Events among `ids` that do not exist on the server yet. Returns the
-   * entries that were written, or an empty list if the transaction fails. The caller writes the remaining
-   * Events one by one.
+   * Creates several Events in one transaction. Of the events in `ids`, it includes only the ones that have
+   * not been written to the server yet. Returns the entries that were written, or an empty list if the
+   * transaction fails. The caller writes the remaining Events one by one.
    */
   async #createBatch(ids: readonly string[]): Promise<readonly Entry[]> {
     const entries = ids.flatMap((id) => this.#entries.get(id) ?? []).filter(({ written }) => written === 0);
@@ -255,7 +258,10 @@ export class EventRecorder {
     }
   }
 
-  /** Continues the count of an identical Event that already exists on the server. */
+  /**
+   * Handles the case in which an identical Event already exists on the server. Adds the local occurrences to
+   * that Event's count.
+   */
   async #adopt(entry: Entry): Promise<number> {
     const before = (await this.#client.get(Event, entry.key)).count ?? 1;
     const count = entry.count + before;

@@ -1,6 +1,7 @@
 /**
- * Requests the eviction of a task, subject to disruption budgets. If its job allows surge, a replacement task
- * starts first (api/kinds/disruptions/surge-replacement.ts).
+ * Requests the eviction of a task, subject to disruption budgets. If the task's job may temporarily run an
+ * extra replica (surge), a new task starts before the evicted task stops. See
+ * api/kinds/disruptions/surge-replacement.ts.
  */
 import {
   moveReasonAnnotation,
@@ -18,9 +19,13 @@ export interface EvictionOptions extends Pick<DeleteParameters, 'gracePeriodSeco
 }
 
 /**
- * Evicts a task. Returns `ending` if the task is terminating. Returns `leaving` if the task keeps running
- * until its replacement is ready or the wait times out; the caller may then evict it again. Throws ApiError
- * TooManyRequests if a disruption budget forbids the eviction. May also throw NotFound or Conflict.
+ * Evicts a task, and returns one of two results:
+ * - `ending`: the task is terminating.
+ * - `leaving`: a new task is being started to replace it. The old task keeps running until the new task is
+ *   ready or the wait times out. The caller may then evict the old task again.
+ *
+ * Throws ApiError TooManyRequests if a disruption budget forbids the eviction. May also throw NotFound or
+ * Conflict.
  */
 export async function evictTask(
   client: Client,

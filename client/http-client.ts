@@ -282,8 +282,8 @@ function operationOf(write: Write, parameters: WriteParameters): Operation {
 }
 
 /**
- * Returns the resourceVersion precondition of a write. Such a write is safe to retry, because it can succeed
- * at most once.
+ * Returns the resourceVersion that a write requires the object to have, if any. A write with this
+ * precondition is safe to retry, because it can succeed at most once.
  */
 function versionOf(write: Write): string | undefined {
   if (write.verb === 'update') return write.object.metadata.resourceVersion;

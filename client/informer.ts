@@ -105,9 +105,11 @@ export class Informer<T extends KubeObject> {
   }
 
   /**
-   * Calls `handler` after each list or relist, synchronously before the resulting changes are delivered. A
-   * relist may follow a restore from backup, so deleted objects can reappear; `isRestored` is true if a
-   * restore is certain. Returns a function that removes the handler.
+   * Registers a handler that is called after each list or relist. The call is synchronous, and happens before
+   * the changes from that list are delivered. Returns a function that removes the handler.
+   *
+   * A relist may happen because the cluster was restored from a backup, so deleted objects can reappear.
+   * `isRestored` is true if the informer knows for certain that a restore took place.
    */
   onList(handler: (isRestored: boolean) => void): () => void {
     this.#listHandlers.add(handler);
@@ -167,8 +169,8 @@ export class Informer<T extends KubeObject> {
 
   #deliver(changes: readonly Change<T>[]): void {
     this.changes += changes.length;
-    // Copy the handlers: a handler registered during delivery already sees these changes in its initial
-    // `added` notifications.
+    // Iterate over a copy of the handler list, to skip handlers that are registered during this delivery.
+    // Such a handler already sees these changes in its initial `added` notifications.
     const handlers = [...this.#handlers];
     for (const change of changes) {
       for (const handler of handlers) this.#notify(handler, change);

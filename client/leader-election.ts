@@ -5,15 +5,17 @@
  *     identity, onStarted: (signal) => buildRuntime(election.fence(client)).run(signal) });
  *   election.start();
  *
- * Wall clocks are not used for decisions. A candidate acquires the lease after it has been unchanged for
- * `leaseDurationMs` on the candidate's monotonic clock. The leader steps down `renewDeadlineMs`, which is
- * shorter, after sending its last successful renewal.
+ * Decisions never depend on wall clocks. A candidate takes over once the Lease has been unchanged for
+ * `leaseDurationMs`, measured on the candidate's monotonic clock. The leader gives up sooner: it steps down
+ * when `renewDeadlineMs` has passed since it sent its last successful renewal.
  *
- * Invariant: if monotonic clocks run at about the same rate, `isLeader` is never true for two candidates at
- * once, even if a process is paused and resumed. The exception is deletion of the Lease: a candidate that
- * never observed it may lead alongside the old leader until that leader's next renewal. A candidate that did
- * observe it recreates it with a placeholder holder and waits for that to expire, so that all candidates can
- * distinguish successive deletions.
+ * Invariant: `isLeader` is never true for two candidates at the same time, even if a process is paused and
+ * resumed. This assumes that monotonic clocks run at about the same rate.
+ *
+ * The one exception occurs when the Lease is deleted. A candidate that has never seen the Lease may then
+ * become a second leader, until the old leader next tries to renew. A candidate that has seen the Lease does
+ * not take over immediately. It recreates the Lease with a dummy holder identity, and waits for the new Lease
+ * to expire. Recreating the Lease lets all candidates tell one deletion from the next.
  */
 import { Lease } from '../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../api/meta/api-error.ts';
@@ -45,8 +47,8 @@ export interface LeaderElectionOptions {
   /** Called after leadership has ended and `onStarted` has returned. */
   onStopped?: () => void;
   /**
-   * How long candidates wait before taking over an unrenewed lease. Defaults to 15 s; `renewDeadlineMs`
-   * defaults to 10 s and `retryPeriodMs` to 2 s.
+   * How long candidates wait before they take over a lease that has not been renewed. Defaults to 15 s. Of
+   * the related options below, `renewDeadlineMs` defaults to 10 s and `retryPeriodMs` defaults to 2 s.
    */
   leaseDurationMs?: number;
   renewDeadlineMs?: number;
@@ -57,8 +59,8 @@ export interface LeaderElectionOptions {
 }
 
 /**
- * The holder identity that is written when a deleted Lease is recreated. It matches no candidate, so the
- * Lease stays held until it expires or the previous leader reclaims it.
+ * The holder identity that a candidate writes when it recreates a deleted Lease. No candidate has this
+ * identity. The Lease therefore counts as held until it expires, or until the previous leader takes it back.
  */
 const unknownHolder = 'unknown';
 
@@ -121,8 +123,8 @@ export class LeaderElection {
   }
 
   /**
-   * The identity of the last observed leader. Undefined if the lease is not held, or if its holder is unknown
-   * after a deletion.
+   * The identity of the leader, as last observed. Undefined if no candidate holds the lease. Also undefined
+   * if the Lease was deleted and recreated, and the leader is not yet known.
    */
   get leaderIdentity(): string | undefined {
     const holder = this.#observed?.spec.holderIdentity;
@@ -231,8 +233,8 @@ export class LeaderElection {
   }
 
   /**
-   * Returns the duration recorded in the Lease in preference to the local setting, because candidates may be
-   * configured differently.
+   * Returns the lease duration that is recorded in the Lease, because candidates may be configured with
+   * different durations. Falls back to this candidate's own setting if the Lease has none.
    */
   #durationOf(lease: Lease): number {
     return (lease.spec.leaseDurationSeconds ?? 0) * 1000 || this.#leaseDurationMs;

@@ -30,8 +30,8 @@ export type ObjectEvent<T> = Exclude<WatchEvent<T>, { type: 'BOOKMARK' }>;
 
 export interface ReflectorSink<T> {
   /**
-   * Replaces the sink's contents with `objects`. `isRestored` means that the store was restored from a
-   * backup, so resourceVersions cannot be compared with earlier ones.
+   * Replaces all cached objects with `objects`. `isRestored` is true if the cluster's store was restored from
+   * a backup. In that case, the new resourceVersions cannot be compared with earlier ones.
    */
   replace(objects: T[], isRestored: boolean): void;
   apply(event: ObjectEvent<T>): void;
@@ -45,8 +45,8 @@ export interface ReflectorOptions<T extends KubeObject> {
   /** The number of objects per list request. Defaults to 500. */
   pageSize?: number;
   /**
-   * A watch that receives no event or bookmark for this long is restarted. Defaults to 45 s, more than three
-   * bookmark intervals of Gantry's API server.
+   * How long a watch may go without an event or bookmark before the reflector restarts it. Defaults to 45 s.
+   * That is more than three times the interval at which Gantry's API server sends bookmarks.
    */
   stallMs?: number;
   clock?: Clock;
@@ -57,8 +57,8 @@ export interface ReflectorOptions<T extends KubeObject> {
 export type ReflectorState = 'init' | 'list' | 'watch' | 'backoff' | 'stopped';
 
 /**
- * A watch that lasted this long, and did not fail before its first event, counts as healthy and is restarted
- * without backoff.
+ * The minimum duration of a healthy watch. When a healthy watch ends, the reflector restarts it without
+ * backoff. A watch that failed before its first event is never healthy, however long it lasted.
  */
 const healthyMs = 5_000;
 /**
@@ -66,8 +66,8 @@ const healthyMs = 5_000;
  */
 const maxBackoffMs = 5_000;
 /**
- * A failure that takes this long indicates an overloaded server (a stopped server fails immediately), so back
- * off longer to shed load.
+ * If a request takes this long to fail, the server is assumed to be overloaded, because requests to a stopped
+ * server fail immediately. The reflector then backs off for longer, to reduce the load.
  */
 const slowFailureMs = 2_000;
 const slowBackoff: Backoff = { baseMs: 250, maxMs: 15_000 };
@@ -207,8 +207,9 @@ export class Reflector<T extends KubeObject> {
 }
 
 /**
- * Returns whether the error means that the store was restored from a backup: the resourceVersion is in the
- * future, or now denotes a different state.
+ * Returns whether the error shows that the store was restored from a backup. The server reports this error in
+ * two cases. Either the resourceVersion is newer than the store's revision, or it now refers to a different
+ * state than before.
  */
 function isRestoreError(error: unknown): boolean {
   return (

@@ -33,8 +33,8 @@ export interface RuntimeOptions {
   /** Options that apply to all informers of the runtime. */
   informers?: Pick<InformerOptions<KubeObject>, 'transform' | 'pageSize' | 'stallMs'>;
   /**
-   * Existing informers to use, which keep running after the runtime stops. By default, the runtime creates
-   * its own.
+   * A set of existing informers for the runtime to use. They keep running after the runtime stops. By
+   * default, the runtime creates its own informers.
    */
   shared?: SharedInformers;
   clock?: Clock;

@@ -1,7 +1,7 @@
 /**
- * Shared informers that keep running after the controllers that use them stop. A controller that regains
- * leadership, or restarts because the served kinds changed, reuses the warm caches instead of waiting for a
- * full relist.
+ * Shared informers that outlive the controllers that use them. A controller may stop and start again, for
+ * example when it regains leadership or when the API server's set of kinds changes. It then reuses the
+ * already filled caches instead of waiting for a full relist.
  */
 import type { Resource } from '../api/kinds/resources.ts';
 import type { KubeObject } from '../api/meta/object-meta.ts';
@@ -20,8 +20,8 @@ export class SharedInformers {
   }
 
   /**
-   * Returns a handle to the shared informer for one consumer. Stopping the handle removes only that
-   * consumer's handlers.
+   * Gives one consumer access to the shared informer for a kind, by returning a wrapper around that informer.
+   * Stopping the wrapper removes only this consumer's handlers. The shared informer keeps running.
    */
   borrow<T extends KubeObject>(resource: Resource<T>): Informer<T> {
     const key = keyOf(resource);

@@ -1,6 +1,7 @@
 /**
- * Detects when an object has had too many recent events that differ only in their message, so that they can
- * be combined into one Event with a count (like client-go's EventAggregator). Memory use is bounded.
+ * Detects when an object has had too many similar events recently. Events are similar if they differ only in
+ * their message. The caller can then combine them into one Event with a count, as client-go's EventAggregator
+ * does. Memory use is bounded.
  */
 import type { Clock } from '../lib/clock.ts';
 import { RecentMap } from '../lib/recent-map.ts';
@@ -8,8 +9,8 @@ import { RecentMap } from '../lib/recent-map.ts';
 export interface SimilarEventsOptions {
   clock: Clock;
   /**
-   * The number of distinct messages in a group at which its events start to be combined into one Event. Each
-   * message must arrive within `windowMs` of the previous one.
+   * The threshold for combining similar events into one Event. Combining starts when a group of similar
+   * events has this many distinct messages. Each message must arrive within `windowMs` of the previous one.
    */
   most: number;
   windowMs: number;

@@ -41,15 +41,18 @@ export class WorkQueue {
   /** The keys that are ready for a worker, oldest first. Never contains a key that is in flight. */
   readonly #queued = new Set<string>();
   /**
-   * A long-lived iterator over `#queued`. A new iterator for each take would have to skip all the deleted
-   * entries again.
+   * An iterator over `#queued` that is reused across calls of `take`. A new iterator would be slow, because
+   * it would first have to skip the set's already deleted entries.
    */
   #order = this.#queued.values();
   /** The keys that have been taken but not yet marked `done`. */
   readonly #inFlight = new Set<string>();
   /** The keys that were added while in flight, which `done` requeues. A subset of `#inFlight`. */
   readonly #again = new Set<string>();
-  /** The keys scheduled by `addAfter`, with one timer per key for the earliest requested time. */
+  /**
+   * The keys that `addAfter` has scheduled. Each key has one timer. If a key is scheduled several times, the
+   * timer uses the earliest time.
+   */
   readonly #delayed = new Map<string, Delayed>();
   /** The number of consecutive failures per key. `forget` resets it. */
   readonly #failures = new Map<string, number>();

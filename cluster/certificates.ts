@@ -27,8 +27,8 @@ import { kubernetesZone } from '../nodeagent/dns/zone.ts';
 import { readJson, writeJson } from './host/json-file.ts';
 
 /**
- * The validity period of certificates. In practice, a local cluster's certificates are reissued much sooner:
- * when an address changes or the cluster is recreated.
+ * The validity period of certificates, in days. In practice, a local cluster's certificates are replaced long
+ * before they expire. They are reissued whenever an address changes or the cluster is recreated.
  */
 export const validityDays = 5 * 365;
 
@@ -92,9 +92,12 @@ export async function ensureCa(pki: string): Promise<KeyPair> {
 }
 
 /**
- * Returns the key pair at `base`, and issues a new one if needed. `<base>.request.json` stores the request,
- * so a changed address causes a reissue. The certificate is also reissued if it is due for renewal, was
- * signed by another CA, or does not match its key (for example after a power loss between the two writes).
+ * Returns the certificate and key stored under the path prefix `base`. Issues a new pair if there is none, or
+ * in any of these cases:
+ * - The request differs from the one saved in `<base>.request.json`, for example because an address changed.
+ * - The certificate is due for renewal.
+ * - Another CA signed the certificate.
+ * - The certificate does not match its key. A power loss between writing the two files can cause this.
  */
 export async function ensureKeyPair(
   authority: KeyPair,

@@ -9,8 +9,8 @@ export interface ClusterNames {
   /** The directory that holds all of the cluster's state. */
   directory: string;
   /**
-   * A name that is unique on this machine, even if another $GANTRY_HOME has a cluster of the same name:
-   * `<name>-<digest of the directory>`.
+   * The cluster name plus a hash of the cluster's directory: `<name>-<hash>`. The result is unique on this
+   * machine, even if another $GANTRY_HOME has a cluster of the same name.
    */
   machineName: string;
   /**
@@ -35,8 +35,8 @@ export function clusterNames(
 }
 
 /**
- * Returns the ` --name NAME` suffix for a suggested `gantry up` or `gantry down` command, or an empty string
- * for the default cluster.
+ * Returns ` --name NAME`, for messages that suggest running `gantry up` or `gantry down`. Returns an empty
+ * string for the default cluster, which needs no such flag.
  */
 export function clusterNameFlag(name: string): string {
   return name === defaultClusterName ? '' : ` --name ${name}`;

@@ -13,8 +13,8 @@ export interface Component {
   /** The component's log file. If unset, the component inherits the supervisor's output. */
   logFile?: string;
   /**
-   * The API server's port. It is set for components that read the port from their kubeconfig, so that the
-   * supervisor restarts them when the port changes.
+   * The API server's port. Set this for components that read the port from their kubeconfig. A port change
+   * then counts as a configuration change, and the supervisor restarts the component.
    */
   apiPort?: number;
 }
@@ -60,8 +60,8 @@ export interface SupervisedHome {
   /** The cluster name. */
   name: string;
   /**
-   * The path of cluster.json or machine.json. The file exists for as long as the cluster should run on this
-   * machine.
+   * The path of the file that holds the saved configuration: cluster.json or machine.json. As long as this
+   * file exists, the cluster is meant to run on this machine.
    */
   recordFile: string;
   partsFile: string;

@@ -68,8 +68,8 @@ async function serverRows(client: Client): Promise<Row[]> {
   try {
     return reportRows((await client.raw(controlPlanePath)) as ControlPlaneReport);
   } catch (error) {
-    // Omit the API server and etcd rows if the control plane report is unavailable: only administrators may
-    // read it, and older API servers do not serve it.
+    // Omit the API server and etcd rows if their health report cannot be read. Only administrators may read
+    // that report, and older API servers do not serve it.
     if (hasReason(error, 'Unauthorized', 'Forbidden', 'NotFound')) return [];
     const words = `status is unavailable: run 'gantry server' on each server; ${recoveryAdvice}`;
     return [{ part: 'etcd', isWell: false, words }];

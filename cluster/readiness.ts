@@ -68,8 +68,9 @@ export interface ExpectedAgent {
 }
 
 /**
- * Returns whether the node is Ready according to its current agent. A Node stays Ready for a while after its
- * agent exits, so an older heartbeat does not count.
+ * Returns whether the node agent process that is running now has reported the node as Ready. A Node stays
+ * Ready for a while after its agent exits. A heartbeat from before the current agent started therefore does
+ * not count.
  */
 export function isReadyNow(
   { status }: Pick<Node, 'status'>,
@@ -78,8 +79,8 @@ export function isReadyNow(
 ): boolean {
   const ready = conditionOf(status.conditions, 'Ready');
   if (ready?.status !== 'True') return false;
-  // Without a local agent process, the node is assumed to be simulated, and its Ready condition is enough. If
-  // the caller expects an agent (`expected`), the node is not ready yet.
+  // There is no local agent process for this node. If the caller expects an agent, the node is not ready yet.
+  // Otherwise the node is assumed to be simulated, and its Ready condition is enough.
   if (!agent) return expected === undefined;
   if (!isAlive(agent) || agent.pid === expected?.replaces?.pid) return false;
   if (expected && !status.addresses?.some(({ address }) => address === expected.address)) return false;
@@ -166,8 +167,8 @@ function isSettled({ metadata, status }: Job): boolean {
 }
 
 /**
- * Calls `check` repeatedly until it returns undefined. `check` returns the name of a component that is not
- * ready yet. If `check` throws, the component named by `part` counts as not ready.
+ * Polls `check` until the components are ready. `check` returns the name of a component that is not ready
+ * yet, or undefined once all are ready. If `check` throws, the component named by `part` counts as not ready.
  */
 export async function waitFor(
   part: string,
@@ -195,7 +196,10 @@ export async function waitFor(
   }
 }
 
-/** Returns the name of a component that is down and has restarted more than twice since `before`. */
+/**
+ * Returns the name of a crash-looping component, if there is one. Such a component is not running, and has
+ * restarted more than twice since the snapshot `before` was taken.
+ */
 async function crashLoopingComponent(
   home: SupervisedHome,
   before: ComponentsRecord,

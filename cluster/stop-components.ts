@@ -12,8 +12,8 @@ const graceMs = 5000;
  */
 export async function stopComponents(home: Pick<SupervisedHome, 'partsFile'>, clock: Clock): Promise<string> {
   const { supervisor, parts } = await readComponents(home);
-  // Terminate the supervisor, unless this process is the supervisor; in that case it has already stopped
-  // restarting components.
+  // Terminate the supervisor first, so that it cannot restart the components. Skip this if the current
+  // process is the supervisor, which has already stopped restarting them.
   if (supervisor && supervisor.pid !== process.pid) await terminate(supervisor, graceMs, clock);
   const running = Object.entries((await readComponents(home)).parts);
   const isAgent = ([name]: [string, unknown]): boolean => name.startsWith('node-');

@@ -9,7 +9,7 @@ export function byAge(left: KubeObject, right: KubeObject): number {
   const { creationTimestamp: other = '' } = right.metadata;
   if (one !== other) return one < other ? -1 : 1;
   const isOfOneNamespace = left.metadata.namespace === right.metadata.namespace;
-  // Thousands of objects are sorted on every change, so avoid building key strings where the names are
-  // enough.
+  // Within one namespace, compare the names directly instead of building `namespace/name` strings. This
+  // matters because thousands of objects are sorted on every change.
   return (isOfOneNamespace ? left.metadata.name < right.metadata.name : keyOf(left) < keyOf(right)) ? -1 : 1;
 }

@@ -20,8 +20,8 @@ export async function isWritten(write: () => Promise<unknown>): Promise<boolean>
 }
 
 /**
- * Returns whether the API server rejected a write in a way that retries may never fix. Such an error concerns
- * one object, and must not block the others.
+ * Returns whether the API server rejected a write as invalid or forbidden. Retrying such a write may never
+ * succeed. The error concerns only one object, so the caller must not let it block work on other objects.
  */
 export function isApiRejection(error: unknown): boolean {
   return hasReason(error, 'Invalid', 'Forbidden', 'BadRequest');

@@ -1,7 +1,11 @@
 /**
- * Protects against server-side request forgery. Requests made on behalf of tenants may not reach loopback,
- * link-local addresses (cloud metadata services), or addresses that the caller lists, such as the cluster's
- * machines. The check uses the resolved address, so DNS cannot bypass it.
+ * Protects against server-side request forgery. A request that is made on behalf of a tenant must not reach
+ * these addresses:
+ * - Loopback addresses.
+ * - Link-local addresses, where cloud metadata services listen.
+ * - Additional addresses that the caller lists, such as those of the cluster's machines.
+ *
+ * The check uses the resolved address, so a DNS name cannot bypass it.
  */
 import { type LookupAddress, lookup } from 'node:dns';
 import { BlockList, isIP, type LookupFunction } from 'node:net';
@@ -38,7 +42,8 @@ export interface AddressGuardOptions {
   /** Returns additional addresses to block. */
   own?: () => Iterable<string>;
   /**
-   * Returns whether requests may reach an address even though the `own` option lists that address as blocked.
+   * Defines exceptions to the addresses that the `own` option blocks. Returns true if requests may reach the
+   * address anyway.
    */
   isOffered?: (address: string) => boolean;
   /** The DNS resolver. Defaults to the system's resolver. */

@@ -9,8 +9,8 @@ export abstract class ExpectedError extends Error {
 
 /** Returns the message of a caught value, which need not be an Error. */
 export function messageOf(error: unknown): string {
-  // When connecting to every address of a host fails, Node.js throws an AggregateError with an empty message,
-  // so join the messages of its errors.
+  // Node.js throws an AggregateError with an empty message when it cannot connect to any address of a host.
+  // In that case, join the messages of the individual errors.
   if (error instanceof AggregateError && error.message === '')
     return [...new Set(error.errors.map(messageOf))].join('; ');
   return error instanceof Error ? error.message : String(error);

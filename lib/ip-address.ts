@@ -1,7 +1,7 @@
 /**
- * Parses and formats IP addresses and ranges. Both families map to one bigint number line, with IPv4 placed
- * above all of IPv6. Ranges can therefore be compared without checking their family, and ranges of different
- * families never overlap.
+ * Parses and formats IP addresses and ranges. Every address is represented as a bigint, and all IPv4
+ * addresses have larger values than all IPv6 addresses. Ranges of different families therefore never overlap,
+ * and can be compared without checking their family.
  */
 import { isIP } from 'node:net';
 
@@ -15,8 +15,8 @@ export const familyNames: Readonly<Record<Family, FamilyName>> = { 4: 'IPv4', 6:
 const addressBits: Readonly<Record<Family, number>> = { 4: 32, 6: 128 };
 
 /**
- * The number that represents 0.0.0.0. A gap after the last IPv6 address ensures that the two families are not
- * adjacent.
+ * The bigint that represents the IPv4 address 0.0.0.0. It is well above the value of the last IPv6 address,
+ * so that an IPv6 range and an IPv4 range are never adjacent.
  */
 const firstIpv4 = 1n << 129n;
 
@@ -106,8 +106,8 @@ export function parseRange(cidr: string): AddressRange {
 }
 
 /**
- * Parses one CIDR, or one per family (`10.96.0.0/16,fd96::/112`), where the first is the default family.
- * Throws if the text is invalid.
+ * Parses a comma-separated list with at most one CIDR per IP family, such as `10.96.0.0/16,fd96::/112`. The
+ * first CIDR determines the default family. Throws if the text is invalid.
  */
 export function parseRanges(text: string): AddressRange[] {
   const ranges = text.split(',').map((each) => parseRange(each.trim()));

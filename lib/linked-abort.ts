@@ -29,7 +29,7 @@ export class LinkedAbort {
   }
 }
 
-/** Resolves when the signal aborts, or at once if it already has. */
+/** Resolves when the signal aborts. Resolves immediately if the signal has already aborted. */
 export function aborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) resolve();

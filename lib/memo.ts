@@ -1,9 +1,9 @@
 /**
- * A bounded cache for the results of a pure function. Caching is not observable, so a Memo may be a
- * module-level variable.
+ * A bounded cache for the results of a pure function. Caching does not change what callers observe, so a Memo
+ * is safe as a module-level variable. Results are shared between callers and must not be modified.
  *
- * Invariant: it holds at most `max` results. When full, it is cleared, which is cheaper than tracking the
- * oldest entry. Results are shared and must not be modified.
+ * Invariant: the cache holds at most `max` results. When it is full, all results are discarded. That is
+ * cheaper than tracking the oldest entry.
  */
 export class Memo<K, V> {
   readonly #results = new Map<K, V>();

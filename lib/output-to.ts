@@ -1,6 +1,6 @@
 /**
- * Returns execa's `stdio` option for a process that writes directly to an open file, so that it can outlive
- * its parent.
+ * Returns the `stdio` option for starting a child process with execa. The child writes its output directly to
+ * the given open file, so it can keep running after its parent exits.
  */
 
 export function outputTo(file: number | 'inherit'): readonly ['ignore', 'inherit', 'inherit'] {

@@ -35,7 +35,8 @@ export function procStat(pid: number): Promise<ProcStat | undefined> {
 }
 
 export function parseProcStat(text: string): ProcStat | undefined {
-  // The command name may contain spaces and parentheses, so fields are counted from its end.
+  // The command name may contain spaces and parentheses. So split only the text after the last `)`, which
+  // closes the command name.
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   const [state = '', parent, group, session] = fields;
   const startTicks = fields[19];

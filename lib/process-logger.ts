@@ -1,6 +1,7 @@
 /**
- * The logger of every Gantry process: JSON lines on standard output. A log that cannot be written never ends the
- * process. Lines are dropped while the disk is full, and the first line afterwards says how many.
+ * Creates the logger that every Gantry process uses. It writes JSON lines to standard output. A failed log
+ * write never terminates the process. While the disk is full, lines are dropped. When writing works again,
+ * the first line reports how many were dropped.
  */
 import { fstatSync, writeSync } from 'node:fs';
 import { type DestinationStream, type Logger, pino } from 'pino';
@@ -15,7 +16,10 @@ export function processLogger(name: string, fd = 1): Logger {
   return pino({ name }, fileDestination(name, fd));
 }
 
-/** pino's own destination throws on ENOSPC, and buffers without limit when the error is handled. */
+/**
+ * Returns a pino destination that drops lines if writing to the file fails. pino's built-in destination is
+ * unsuitable: it throws on ENOSPC, and if that error is handled, it buffers lines without limit.
+ */
 function fileDestination(name: string, fd: number): DestinationStream {
   let dropped = 0;
   let problem = '';

@@ -1,4 +1,4 @@
-/** A bounded map that evicts the least recently set key when it is full. */
+/** A map with a maximum size. When it is full, it evicts the entry that was written longest ago. */
 export class RecentMap<K, V> {
   readonly #most: number;
   /** The entries, ordered from least to most recently set. */

@@ -18,8 +18,8 @@ export function decodeText(bytes: Uint8Array): string {
 }
 
 /**
- * Detects the encoding from the byte order mark. Without one, assumes that the first character is ASCII, so a
- * zero byte indicates UTF-16.
+ * Detects the encoding from the byte order mark. If there is no mark, assumes that the first character is
+ * ASCII. A zero in one of the first two bytes then indicates UTF-16.
  */
 function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
   if ((first === 0xff && second === 0xfe) || (first && second === 0)) return 'utf-16le';

@@ -1,4 +1,7 @@
-/** The error for invalid input from the user. The CLI exits with code 2 on it, and the dashboard responds with 400. */
+/**
+ * The error for invalid input from the user. When it is thrown, the CLI exits with code 2 and the dashboard
+ * responds with HTTP 400.
+ */
 
 export class UsageError extends Error {
   constructor(message: string) {

@@ -122,9 +122,9 @@ export class MesosService {
   }
 
   /**
-   * Returns the annotations for the leader election Lease: the master's address, and the Task resourceVersion
-   * up to which status updates were delivered. The latter is a getter, so each Lease renewal writes the
-   * current value.
+   * Returns the two annotations for the leader election Lease. One holds the master's address. The other
+   * holds the Task resourceVersion up to which status updates have been delivered. That annotation is a
+   * getter, so each Lease renewal writes its current value.
    */
   #leaseAnnotations(address: string): Record<string, string> {
     const toldUntil = (): string =>

@@ -20,8 +20,8 @@ import type { Range } from '../client/mesos/messages.ts';
 import { withoutPorts } from './port-ranges.ts';
 
 /**
- * The host ports offered to frameworks, which is Mesos' default agent range. Gantry allocates its own ports
- * from a separate range.
+ * The range of host ports that is offered to frameworks. It matches the default range of a Mesos agent.
+ * Gantry allocates its own ports from a separate range.
  */
 export const offeredPorts: Range = { begin: 31_000, end: 32_000 };
 
@@ -36,8 +36,8 @@ export interface NodeResources {
 }
 
 /**
- * Returns a node's total and free resources. `tasks` are the tasks bound to it; terminated ones are ignored.
- * `reserved` is the unused capacity that is reserved for roles.
+ * Returns a node's total and free resources. `tasks` lists the tasks bound to the node; terminated tasks are
+ * ignored. `reserved` is the capacity that is reserved for Mesos roles but not in use.
  */
 export function nodeResourcesOf(
   node: Node,
@@ -95,7 +95,10 @@ function unitsOf(tasks: readonly Task[]): Map<string, UnitCapacity> {
   return units;
 }
 
-/** Returns the `namespace/name` of the Reservation placeholder task whose capacity this task uses. */
+/**
+ * For a task that runs inside a Reservation, returns the `namespace/name` of the Reservation's placeholder
+ * task. The placeholder only holds capacity on the node, and this task uses that capacity.
+ */
 function unitKey({ metadata, spec }: Task): string {
   return `${metadata.namespace}/${spec.unit}`;
 }

@@ -25,7 +25,10 @@ export interface MesosFlags {
   tlsCert?: string;
   tlsKey?: string;
   credentials?: string;
-  /** Without credentials, serve every process that reaches the loopback address, including tasks and other users. */
+  /**
+   * Whether a master with no configured credentials serves every process that can connect to its loopback
+   * address. This includes tasks and the processes of other users.
+   */
   trustLoopback?: boolean;
   /**
    * The path of the ACL file that specifies which principals may use which roles. If unset, all roles are

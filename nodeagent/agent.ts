@@ -1,14 +1,15 @@
 /**
- * The node agent runs the tasks bound to its node. It compares the Task objects from the API server with its
- * own on-disk task records, and manages each task with one TaskRunner.
+ * The node agent runs the tasks bound to its node. It stores a record of each task on disk, and compares
+ * these records with the Task objects from the API server. One TaskRunner manages each task.
  *
- * On startup it loads the records, removes containers that have no record, resumes managing the recorded
- * tasks, and then watches for container exits and Task changes. On each change, `decideNode` chooses which
- * tasks to run, update or stop, which deletions to confirm, and which records to drop.
+ * On startup, the agent loads the records, removes containers that have no record, and resumes managing the
+ * recorded tasks. It then watches for container exits and Task changes. On each change, `decideNode` chooses
+ * which tasks to run, update or stop. It also chooses which deletions to confirm to the API server, and which
+ * records to drop.
  *
  * Invariant: no task is stopped because the control plane is unreachable. The agent stops a task only if its
- * object is marked for deletion, has finished, or is missing from a complete list from the node's own
- * cluster.
+ * Task object is marked for deletion, has finished, or no longer exists. An object counts as nonexistent only
+ * if it is missing from a complete task list, and that list came from the node's own cluster.
  */
 import { Task } from '../api/kinds/resources.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
@@ -44,11 +45,11 @@ export interface AgentOptions extends ReportOptions {
 }
 
 const parallelStarts = 4;
-/** How often a resize that waits for free resources is tried again. */
+/** The retry interval for a task resize that is deferred until the node has enough free resources. */
 const retryResizesMs = 10_000;
 /**
- * The backoff for repeating the check that the API server belongs to this node's cluster, after the check
- * found a different cluster.
+ * The agent checks that the API server belongs to this node's cluster. If it belongs to a different cluster,
+ * the agent repeats the check with this backoff.
  */
 const confirmMs = { baseMs: 1000, maxMs: 30_000 };
 /** How often the agent looks for orphaned containers and files. Failed removals are retried with backoff. */
@@ -67,8 +68,8 @@ export class NodeAgent {
   readonly #deferred: Loop;
   readonly #orphanCleanup: Loop;
   /**
-   * The loop that verifies, after each full list of tasks, that the API server belongs to this node's
-   * cluster. The agent acts on the listed tasks only after this check has passed.
+   * The loop that verifies that the API server belongs to this node's cluster. It runs each time the informer
+   * has listed all tasks. The agent acts on the listed tasks only after this check has passed.
    */
   readonly #confirmation: Loop;
   #lists = 0;

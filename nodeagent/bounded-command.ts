@@ -8,8 +8,8 @@ import { toolOptions } from './command.ts';
 
 export interface BoundedOutcome {
   /**
-   * Undefined if the command could not be started or was aborted. If a signal killed it, 128 plus the signal
-   * number, as in a shell.
+   * The command's exit code, or undefined if the command could not be started or was aborted. If a signal
+   * killed the command, the code is 128 plus the signal number, as in a shell.
    */
   exitCode: number | undefined;
   /** The first `maxBytes` of stdout and stderr combined. */

@@ -18,8 +18,8 @@ export type Action =
   | { do: 'forget'; uid: string };
 
 /**
- * The grace period for a task whose object no longer exists in the API server. It is short because a
- * replacement task may already be running elsewhere.
+ * The grace period for stopping a task whose Task object no longer exists in the API server. It is short,
+ * because a new task may already be running on another node in place of this one.
  */
 const vanishedGraceSeconds = 5;
 
@@ -40,8 +40,8 @@ function decideDesired(task: Task, record: LocalTask | undefined): Action[] {
   const isOver = isTerminal(task.status.phase);
   if (!record) {
     if (deletionTimestamp) return [{ do: 'confirm', task }];
-    // Do not run a finished task, or a placeholder task of a Reservation, which only holds capacity and has
-    // no containers to start.
+    // Do not run a task that has finished. Also do not run a task that only holds capacity for a Reservation,
+    // because it has no containers to start.
     return isOver || task.spec.reservation !== undefined ? [] : [{ do: 'run', task }];
   }
   const actions: Action[] = record.task === task ? [] : [{ do: 'update', task }];

@@ -1,7 +1,7 @@
 /**
- * Tears down a node by removing every container, mount and cgroup that its agent left. The agent must have
- * exited first. Idempotent. Task records are retained and marked as stopped, so that a later agent can resume
- * from them.
+ * Tears down a node by removing every container, mount and cgroup that its agent left behind. The agent must
+ * have exited first. The teardown is idempotent. The agent's on-disk task records are retained and marked as
+ * stopped, so that a later agent can resume from them.
  */
 import { dirname } from 'node:path';
 import { sleep, systemClock } from '../lib/clock.ts';
@@ -50,8 +50,8 @@ export async function destroyNode({
 }
 
 /**
- * Kills the processes in a cgroup and removes it with its descendants from every hierarchy. Also removes its
- * parent if that is then empty.
+ * Kills the processes in a cgroup, and then removes the cgroup and its descendants from every hierarchy. Also
+ * removes the parent cgroup if it is now empty.
  */
 export async function removeCgroup(path: string): Promise<void> {
   const cgroups = await detectCgroups();

@@ -1,7 +1,7 @@
 /**
- * Remembers across restarts which cluster this node's tasks belong to, identified by the uid of the
- * `kube-system` namespace. Without this check, an API server started on a different or empty store would make
- * every task appear deleted.
+ * Stores on disk which cluster this node's tasks belong to, and checks that the API server belongs to the
+ * same cluster. A cluster is identified by the uid of its `kube-system` namespace. Without this check, every
+ * task would appear deleted if the API server were started with a different or empty data store.
  *
  * Invariant: the node never switches to another cluster while it has running tasks.
  */

@@ -51,8 +51,8 @@ import { TaskRecords } from './task/task-records.ts';
 import { LocalVolumes } from './volumes/local-volumes.ts';
 
 /**
- * The paths needed to run helper programs such as `gantry-fetch`: the Node.js binary, and the directory in
- * which this Gantry build is installed.
+ * The paths needed to run helper programs such as `gantry-fetch`. `node` is the Node.js binary, and
+ * `directory` is where this Gantry build is installed.
  */
 const programs = { node: process.execPath, directory: fileURLToPath(new URL('..', import.meta.url)) };
 
@@ -99,7 +99,8 @@ async function main(): Promise<void> {
   const stopping = [lease, ...loops, registration, agent, images, events, network].map((part) => part.stop());
   await Promise.all([server.close(), ...stopping]);
   for (const each of [client, leaseClient]) each.close();
-  // Remove this agent's network configuration, unless the other agent is on the same machine and shares it.
+  // If another agent has taken over this node, remove this agent's network configuration. Leave it in place
+  // if the other agent runs on the same machine, because the two agents then share it.
   if (otherAgent !== undefined && !otherAgent.startsWith(`${address}:`))
     await removeNodeNetwork(flags.runDirectory);
   if (otherAgent !== undefined) throw takenError(node, otherAgent);
@@ -314,9 +315,9 @@ async function createRegistration(
 }
 
 /**
- * Notes the current time, just before a renewal of the node's lease is sent. Returns a callback to run when
- * the renewal succeeds. The callback extends the deadline after which tasks with runPolicy AtMostOnce are
- * killed, counting from the noted time.
+ * Called just before the node sends a lease renewal. Records the current time, and returns a callback to run
+ * when the renewal succeeds. Tasks with runPolicy AtMostOnce are killed when a deadline passes. The callback
+ * extends that deadline, counting from the recorded time.
  */
 function renewal(fence: Fence, agent: NodeAgent): () => Promise<void> {
   const sentAtSeconds = fence.now();

@@ -1,7 +1,7 @@
 /**
- * The agent's upgrade API. An administrator uploads a Gantry build, which is unpacked and passed to the
- * upgrade program. That program checks that the build runs, and restarts all Gantry processes on the machine
- * from it, including this agent.
+ * The agent's upgrade API. An administrator uploads a Gantry build. The agent unpacks the build and passes it
+ * to a separate upgrade program. That program checks that the new build runs. It then restarts all Gantry
+ * processes on the machine with the new build, including this agent.
  *
  *   PUT /release?version=0.1.0+1a2b3c4   uploads the build archive
  *   GET /release                         returns the result (ReleaseOutcome)

@@ -1,6 +1,6 @@
 /**
- * Reports task statuses to the API server and confirms the deletion of cleaned-up tasks, retrying until it
- * succeeds.
+ * Reports task statuses to the API server. Also completes the deletion of a task once the agent has cleaned
+ * it up. Failed requests are retried until they succeed.
  */
 import { Task } from '../api/kinds/resources.ts';
 import { isTerminal } from '../api/kinds/tasks/task-phase.ts';
@@ -109,7 +109,8 @@ export class TaskReports {
 
   async #report(task: Task, record: TaskRecord): Promise<void> {
     const { client, node, usageOf, logger } = this.#options;
-    // Compute the new status from the agent's copy of the task's spec and the API server's current status.
+    // Compute the new status from two inputs: the task's spec as the agent stored it, and the task's current
+    // status on the API server.
     const seen = { ...record.task, status: task.status };
     const status = taskStatus({ ...record, task: seen }, node, this.#clock.now());
     const usage = usageOf?.(record.uid);

@@ -91,9 +91,9 @@ export function ifReadable<T>(answer: Promise<T>, onWarning: WarningHandler): Pr
 }
 
 /**
- * Returns the scheduler profile given with --profile, or else the profile that the running scheduler
- * published in its Lease. Warns if the published profile has custom plugins, which this process cannot load.
- * Also warns whenever a plugin fails later.
+ * Returns the scheduler profile given with --profile. Without that flag, returns the profile that the running
+ * scheduler published in its Lease. Warns if the published profile has custom plugins, because this process
+ * cannot load them. `onWarning` is also called later, each time a plugin fails.
  */
 export async function profileOfScheduler(
   client: Client,

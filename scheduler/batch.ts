@@ -25,8 +25,8 @@ export interface Displacement {
   queued: QueuedTask;
   preemption: Preemption;
   /**
-   * The job of the gang that the preemption is for. The preemptions for a gang are carried out for all of its
-   * members or for none.
+   * The job of the preempting task, if that task is a gang member. Either all preemptions for a gang are
+   * carried out, or none is.
    */
   gang?: string;
 }

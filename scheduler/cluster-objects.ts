@@ -30,8 +30,8 @@ function observed<T extends KubeObject>(resource: Resource<T>, observe: Observer
 }
 
 /**
- * The kinds that the scheduler tracks, in the order in which a copy of the state is populated, so that a
- * provisioned volume finds its claim and node.
+ * The kinds of object that the scheduler tracks. A copy of the cluster state is populated in this order. The
+ * order ensures that a PersistentVolume is added after its claim and its node.
  */
 export const observedKinds: readonly ObservedKind[] = [
   observed(Namespace, (state, { metadata }) => state.setNamespace(metadata.name, metadata.labels ?? {})),

@@ -59,8 +59,9 @@ export class ClusterState {
   readonly #onRoom: (key: string) => void;
 
   /**
-   * `onEvent` is called for every change that may let a pending task fit. `onRoom` is called with the key of
-   * a task whose held capacity has become ready or has been lost.
+   * `onEvent` is called for every change that may let a pending task fit.
+   * `onRoom` concerns pending tasks for which capacity is held on a node. It is called with the task's key
+   * when that capacity becomes usable or is lost.
    */
   constructor(
     onEvent: (event: ClusterEvent) => void,
@@ -129,8 +130,8 @@ export class ClusterState {
     }
     const changes = helpfulChanges(before, facts);
     if (changes.size > 0) this.#onEvent({ type: 'NodeChanged', slot, changes });
-    // The changed node may no longer suit the pending tasks that hold capacity on it, so schedule those tasks
-    // again.
+    // Capacity on this node may be held for pending tasks. The node may no longer suit those tasks after the
+    // change, so schedule them again.
     for (const { key } of this.rooms.keepersOn(slot)) this.#onRoom(key);
   }
 
@@ -166,8 +167,8 @@ export class ClusterState {
   }
 
   /**
-   * Invalidates the cached preemption victims of every node that runs a job whose gang or disruption budget
-   * has changed.
+   * Invalidates cached preemption results after changes to a job's gang or disruption budget. This applies to
+   * every node that runs a task of such a job.
    */
   settleJobs(): void {
     this.#table.settleJobs();
@@ -235,8 +236,10 @@ export class ClusterState {
       this.#update(placed, task);
       return;
     }
-    // Place the task again if it is new, if another client bound it to a different node than this scheduler
-    // assumed, or if its requests, devices or labels changed.
+    // Record the task's placement from scratch. This is needed in three cases:
+    // - The task is new.
+    // - Another client bound it to a node other than the one that this scheduler chose.
+    // - Its requests, devices or labels changed.
     this.#release(uid);
     const own = boundTo(nodeName, task);
     own.ending ||= placed?.node === nodeName && placed.ending;
@@ -360,10 +363,10 @@ export class ClusterState {
   }
 
   /**
-   * Recomputes how much each eviction would free for the tasks of a Reservation. A Reservation holds capacity
-   * on a node through a placeholder task, and other tasks run on that capacity. Evicting the placeholder
-   * frees only the unused part of the capacity. Evicting one of the other tasks frees only what it uses
-   * beyond the reserved capacity.
+   * Recomputes the resources that would be freed by evicting each task of a Reservation.
+   * A Reservation holds capacity on a node through a placeholder task, and real tasks run on that capacity.
+   * Evicting the placeholder frees only the unused part of the capacity. Evicting a real task frees only what
+   * it uses beyond the reserved capacity.
    */
   #settleUnit(slot: number, { footprint: { unitUse } }: PlacedTask): void {
     if (!unitUse) return;
@@ -393,8 +396,9 @@ export class ClusterState {
   }
 
   /**
-   * Emits an event when a task starts or stops terminating. Some constraints ignore terminating tasks, and
-   * preemptors must stop waiting for a task whose eviction was canceled.
+   * Emits an event when a task is marked as terminating, or when that mark is cleared. Pending tasks need
+   * this event for two reasons. Some scheduling constraints ignore terminating tasks. Also, a preempting task
+   * must stop waiting for a victim whose eviction was canceled.
    */
   #announceChanged({ node, identity, priority }: PlacedTask): void {
     const slot = this.#table.slotOf(node);

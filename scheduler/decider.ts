@@ -1,11 +1,13 @@
 /**
- * Schedules a batch of tasks from the queue in sequence, each seeing the earlier placements. A batch runs
- * synchronously, so nothing else can change the cluster state between its decisions.
+ * Schedules a batch of tasks from the queue, one at a time. Each decision takes the earlier placements into
+ * account. A batch runs synchronously, so nothing else can change the cluster state between its decisions.
  *
- * Equivalent tasks share a rejection until something frees capacity (`snapshot.reliefs`), so a backlog of a
- * million identical tasks costs one scan. An unschedulable task may preempt others: capacity is held for it
- * while the victims terminate, and it is scheduled again once the capacity is free. The members of a gang are
- * scheduled together (gang-placement.ts, gang-preemption.ts).
+ * If a task fits on no node, that result is reused for equivalent tasks until something frees capacity
+ * (`snapshot.reliefs`). A backlog of a million identical tasks therefore needs only one scan of the nodes.
+ *
+ * An unschedulable task may preempt other tasks. Capacity is held for it while the victims terminate, and it
+ * is scheduled again once the capacity is free. The members of a gang are scheduled together
+ * (gang-placement.ts, gang-preemption.ts).
  */
 import { timestamp } from '../api/meta/object-meta.ts';
 import type { CapacityHold } from './backfill/capacity-holds.ts';
@@ -42,8 +44,8 @@ interface ParkRequest {
   /** The job of the gang, if the tasks are a gang. */
   gang?: string;
   /**
-   * An extra grouping key. Unschedulable tasks are grouped in the queue, and retried together, only if both
-   * this key and their equivalence class match.
+   * The queue groups equivalent unschedulable tasks and retries them together. This optional key splits those
+   * groups further: tasks are grouped only if they also have the same value here.
    */
   need?: string | number;
   /** Whether the rejection was reused from an equivalent task. */
@@ -209,15 +211,16 @@ export class Decider {
     for (const queued of together) {
       const node = places.get(queued.task.uid);
       if (node !== undefined) batch.placed.push({ queued, node, gang: job });
-      // This member was not placed, but enough others were to reach the gang's minimum size. It is retried on
-      // its own once they are bound.
+      // This gang member did not fit, but the other members are enough to reach the gang's minimum size. The
+      // scheduler retries this member on its own after the others are bound.
       else this.#queue.retry(queued);
     }
   }
 
   /**
-   * Moves tasks to the queue's unschedulable (parked) state. If capacity is already held for a task and can
-   * still become free, the task keeps that capacity. Otherwise calls `makeRoom` to attempt preemption.
+   * Marks the tasks as unschedulable (parked) in the queue. Capacity may already be held for them from an
+   * earlier attempt. They keep that capacity if it can still become free. Otherwise this calls `makeRoom` to
+   * attempt preemption.
    */
   #parkUnschedulable(
     together: readonly QueuedTask[],
@@ -334,7 +337,10 @@ export class Decider {
     return room;
   }
 
-  /** Releases capacity holds, requeues the tasks that they were for, and announces the freed capacity. */
+  /**
+   * Releases capacity that was held for other pending tasks, and requeues those tasks. Also emits an event
+   * that capacity has become free on each affected node.
+   */
   #displaceHolds(rooms: readonly Resident[]): void {
     for (const { uid, key } of rooms) {
       const { node } = this.#state.giveUpRoom(uid) ?? {};

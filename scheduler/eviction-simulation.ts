@@ -16,13 +16,16 @@ export interface SimulationContext {
 interface Trial {
   slot: number;
   leaving: readonly PlacedTask[];
-  /** The tasks in `leaving` that must be rescheduled, and so must fit on another node. */
+  /**
+   * The subset of the removed tasks (`leaving`) that must be rescheduled. The simulation succeeds only if
+   * each of them fits on another node.
+   */
   moving?: readonly PlacedTask[];
 }
 
 /**
- * Reports whether the task is scheduled to the node once the `leaving` tasks are removed, and every `moving`
- * task fits on another node.
+ * Simulates removing the `leaving` tasks from a node. Returns true if the scheduler would then place `task`
+ * on that node, and would find another node for every task in `moving`.
  */
 export function fitsWithout(
   { state, schedule }: SimulationContext,

@@ -1,9 +1,11 @@
 /**
- * Places a whole gang or none of it. Members are placed in sequence, each seeing the earlier placements, and
- * all are rolled back if too few fit. One rack is tried first, then one zone, then the whole cluster. No
+ * Places a gang, which is a group of tasks that must be scheduled together. Members are placed one at a time,
+ * taking earlier placements into account. If too few fit, all placements are rolled back.
+ * The scheduler first tries to fit the gang in one rack, then in one zone, then in the whole cluster. No
  * capacity is held between attempts, so two gangs cannot deadlock by each holding half of the cluster.
  *
- * Invariant: afterwards, either at least `needed` members are assumed or the cluster state is unchanged.
+ * Invariant: afterwards, either the cluster state is unchanged, or it counts at least `needed` members as
+ * placed.
  */
 import type { ClusterState } from './cluster-state.ts';
 import type { Explanation, RejectedNodes } from './core/explain.ts';
@@ -43,8 +45,8 @@ interface PlacementAttempt {
 }
 
 /**
- * The maximum number of members bound together, unless the gang's minimum size is larger. They are bound in
- * one transaction, which must not grow too large.
+ * The maximum number of gang members that are bound in one transaction, which keeps the transaction small. If
+ * the gang's minimum size is larger, that many members are bound instead.
  */
 const maxMembersPerBind = 250;
 
@@ -112,8 +114,9 @@ function explained(
 }
 
 /**
- * Builds the rejection reasons for a gang whose members fit individually but not within one topology domain.
- * The filter names determine which events requeue the gang.
+ * Builds the rejection reasons for a gang whose members fit individually, but not together in one topology
+ * domain. Each reason names a filter plugin. Those plugins determine which cluster events cause the gang to
+ * be retried.
  */
 function togetherRejections(snapshot: Snapshot, topologyKey = ''): RejectedNodes[] {
   let outside = 0;

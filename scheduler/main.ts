@@ -1,7 +1,7 @@
 /**
- * The scheduler process. It starts its watches immediately but schedules only while it holds its Lease, so a
- * standby has a warm cache and takes over at once. Schedulers with different names run in parallel, each with
- * its own Lease.
+ * The scheduler process. It starts its watches on startup, but schedules tasks only while it holds its leader
+ * election Lease. A standby therefore has a warm cache and can take over immediately. Schedulers with
+ * different names run in parallel, each with its own Lease.
  */
 import { randomUUID } from 'node:crypto';
 import { createWriteStream, type WriteStream } from 'node:fs';

@@ -1,10 +1,11 @@
 /**
- * Reports why tasks are pending, through `status.pending`, the condition Scheduled=False and a
+ * Reports why tasks are pending. It writes `status.pending` and the condition Scheduled=False, and records a
  * FailedScheduling event. It runs asynchronously and never delays scheduling.
  *
- * Invariant: a reason is reported only when it changes. Changes to numbers alone (node counts, missing
- * amounts) are written at most every 30 seconds, without an event. A write that is known to conflict waits
- * until the cache has the newer task.
+ * Invariant: a reason is reported only when it changes. If only numbers change, such as node counts or
+ * missing amounts, the status is written at most every 30 seconds and no event is recorded. If the cached
+ * task is known to be stale, a write would conflict. The write then waits until the cache has the newer
+ * version.
  */
 import { Task } from '../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../api/meta/api-error.ts';
@@ -33,8 +34,8 @@ interface Report {
   explanation: Explanation;
   writtenMs: number;
   /**
-   * A resourceVersion of the task that is known to be stale, and the monotonic time until which to wait for
-   * the newer version.
+   * Set if the cached copy of the task is known to be stale. `version` is the stale resourceVersion. The
+   * status write waits for a newer version until `untilMs`, which is a monotonic time.
    */
   outdated?: { version: string | undefined; untilMs: number };
 }
@@ -83,8 +84,8 @@ export class PendingReporter {
   }
 
   /**
-   * Records that the API server nominated a node for the task. A cached task that does not show this yet is
-   * marked as stale.
+   * Records that the API server has set the task's `status.nominatedNodeName` to this node. If the cached
+   * copy of the task does not have that value yet, the copy is marked as stale.
    */
   nominated(key: string, node: string): void {
     const report = this.#reports.get(key);

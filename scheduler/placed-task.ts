@@ -1,7 +1,8 @@
 /**
- * The cluster state's record of a task on a node. The constructors list every field explicitly, in the same
- * order, because one record is created per decision and object spreads would cost more than the decision
- * itself.
+ * The scheduler's in-memory record of a task on a node.
+ * The functions that create these records list every field explicitly, in the same order, instead of using
+ * object spread. Every scheduling decision creates one record, and a spread would take longer than the
+ * decision itself.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { awayFromAnnotation, withoutNodeExclusion } from '../api/kinds/disruptions/node-exclusion.ts';
@@ -112,8 +113,9 @@ export function holdEntryFor({
 }
 
 /**
- * Returns the resources freed by terminating a Reservation's placeholder task, or a task that uses its
- * capacity. `left` is the placeholder's unused capacity, or undefined if the placeholder does not exist.
+ * Returns the resources that terminating a task would free. The task is either a placeholder, which only
+ * holds capacity for a Reservation, or a task that uses such capacity. `left` is the placeholder's unused
+ * capacity, or undefined if the placeholder does not exist.
  */
 export function freedBy({ requests, unitUse }: Footprint, left: Footprint['requests'] | undefined) {
   if (!left) return requests;

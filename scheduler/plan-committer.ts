@@ -43,8 +43,8 @@ export interface PlanCommitterOptions {
 /** The maximum number of concurrent requests. */
 const maxInFlight = 4;
 /**
- * The minimum interval between batches. A request costs as much as many binds, so tasks that arrive close
- * together share a request.
+ * The minimum interval between batches of binds. The overhead of one API request equals the cost of many
+ * binds. This delay lets tasks that arrive close together share a request.
  */
 const gatherMs = 10;
 const evictionsPerCall = 250;
@@ -174,8 +174,8 @@ function bindOf({ queued, node, lent }: Placed): Bind {
 }
 
 /**
- * Returns the evictions to request for a preemption. Displaced capacity holds are skipped, because they have
- * no running task.
+ * Returns the evictions to request for a preemption. A victim may be only capacity that was held for another
+ * pending task. Such a victim is skipped, because there is no running task to evict.
  */
 function evictionsOf({ queued, preemption }: Displacement): Eviction[] {
   const { node, victims, overridesBudgets, byMoves = false } = preemption;

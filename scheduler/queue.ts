@@ -1,17 +1,21 @@
 /**
- * The queue of pending tasks (kube-scheduler's PriorityQueue). A task moves between these states:
+ * The queue of pending tasks (kube-scheduler's PriorityQueue). An unschedulable task is called parked. A task
+ * moves between these states:
  *
  *   add ──▶ active ──take──▶ deciding ──remove──▶ bound
  *   deciding ──retry──▶ backoff (1, 2, 4, 8, 10, 10… seconds) ──flush──▶ active
  *   deciding ──park──▶ parked ──wake──▶ active, or backoff if its backoff has not expired
  *   parked ──retry──▶ backoff, if the API server rejects its preemption
  *
- * A preemptor whose held capacity is ready moves from parked or backoff to active immediately (`activate`).
+ * Capacity is held for a preempting task while its victims terminate. When that capacity is free, `activate`
+ * immediately moves the task from parked or backoff to active.
  *
- * Parked (unschedulable) tasks cost nothing until an event may help them. Each class of equivalent tasks
- * remembers the filters that rejected it, and is woken only if one of their queueing hints accepts the event.
- * A few tasks are woken first and more for each that is placed, so a million equivalent tasks cost no more
- * than a few. In case a hint misses an event, parked tasks are retried after five minutes.
+ * Parked tasks cost nothing until a cluster event may help them. Equivalent parked tasks form a group, which
+ * remembers the filters that rejected it. The group is retried only if the queueing hint of one of those
+ * filters accepts the event. A hint can miss an event, so parked tasks are also retried after five minutes.
+ *
+ * At first, only a few tasks of a group are retried. Each task that is placed causes more to be retried. A
+ * million equivalent tasks therefore cost no more than a few.
  *
  * Invariant: a task is in exactly one state, and `take` never returns a removed task.
  */
@@ -26,8 +30,8 @@ export interface QueuedTask {
   /** The number of failed scheduling attempts. */
   attempts: number;
   /**
-   * `sinceMs` is when the task entered the queue. `longTurnMs` is when it last got the periodic retry for
-   * long-pending tasks. Both are monotonic times.
+   * `sinceMs` is when the task entered the queue. A task that stays pending for a long time is retried
+   * periodically, and `longTurnMs` is the time of its last such retry. Both are monotonic times.
    */
   sinceMs: number;
   longTurnMs: number;
@@ -70,8 +74,8 @@ export interface QueueOptions {
 const maxBackoffMs = 10_000;
 const parkedForMs = 5 * 60_000;
 /**
- * `wokenAtFirst` is the number of equivalent unschedulable tasks to retry when an event may help them. For
- * each task that is then placed, `wokenByOne` more are retried.
+ * Equivalent unschedulable tasks are retried gradually. When a cluster event may help them, the queue first
+ * retries `wokenAtFirst` of them. Each time one is placed, it retries `wokenByOne` more.
  */
 const wokenAtFirst = 32;
 const wokenByOne = 2;
@@ -197,15 +201,16 @@ export class SchedulingQueue {
   }
 
   /**
-   * Parks an unschedulable task with its equivalence class. `alike` means that the result was reused from an
-   * equivalent task, so it does not count as a failed attempt.
+   * Marks a task as unschedulable (parked), and adds it to the group of equivalent tasks with this `key`.
+   * `alike` means that the scheduler reused the result of an equivalent task. In that case, the task's count
+   * of failed attempts does not increase.
    */
   park(queued: QueuedTask, { key, filters }: ParkingReason, { alike = false } = {}): void {
     if (queued.place !== 'deciding') return;
     if (!alike) this.#countFailure(queued);
     queued.refusedMs = this.#clock.monotonicMs();
-    // The task's class has changed, so the tasks that it was parked with may no longer be equivalent. Wake
-    // all of them.
+    // The task's equivalence class has changed since it was last found unschedulable. The tasks in its
+    // previous group may no longer be equivalent to each other, so retry all of them.
     if (queued.parkedAs !== undefined && queued.parkedAs !== key)
       this.#wakeClass(queued.parkedAs, Number.POSITIVE_INFINITY);
     const parked = this.#parked.get(key) ?? { filters: new Set(), tasks: new Set() };
@@ -241,8 +246,9 @@ export class SchedulingQueue {
   }
 
   /**
-   * Retries more unschedulable tasks from this task's equivalence class. Called after this task was placed,
-   * started a preemption, or was removed before its own retry.
+   * Retries a few more of the unschedulable tasks that are equivalent to this task. This is called when the
+   * task has been placed or has started a preemption. It is also called if the task is removed from the queue
+   * before it could be retried.
    */
   wakeAlike({ parkedAs }: QueuedTask): void {
     if (parkedAs !== undefined) this.#wakeClass(parkedAs, wokenByOne);

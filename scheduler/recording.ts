@@ -62,8 +62,8 @@ function placesOf({ placed }: Batch): Places {
 export interface Replay {
   placed: number;
   /**
-   * The tasks whose replayed placement differs from the recording, at their first difference. An undefined
-   * node means that the task was not placed.
+   * The tasks that the replay placed differently from the recording. Only the first difference is listed for
+   * each task. `recorded` and `now` are node names, or undefined if the task was not placed.
    */
   differences: { task: string; recorded: string | undefined; now: string | undefined }[];
   decisionHash: string;

@@ -1,7 +1,7 @@
 /**
- * Caches why each class of tasks is unschedulable, and whether preemption can help it. An entry is valid
- * until something frees capacity (`snapshot.reliefs`). For tasks that depend on other tasks' placement, any
- * change invalidates it.
+ * Caches why each class of equivalent tasks is unschedulable, and whether preemption can help. An entry is
+ * valid until something frees capacity, which increments `snapshot.reliefs`. If the tasks depend on where
+ * other tasks are placed, any change to the snapshot invalidates the entry.
  */
 
 import type { Explanation } from './core/explain.ts';

@@ -318,8 +318,8 @@ export class Scheduler {
   }
 
   /**
-   * Reapplies these tasks from the informer cache. The scheduler's assumptions about them were wrong, and it
-   * may have ignored updates in the meantime.
+   * Reloads these tasks from the informer cache into the scheduler's state. The scheduler had assumed a bind
+   * or eviction that did not happen. It may have ignored updates to the tasks in the meantime.
    */
   #setAgain(keys: readonly string[]): void {
     for (const key of keys) {

@@ -1,6 +1,7 @@
 /**
- * Builds field validation errors with the message prefixes that Kubernetes uses, such as `Required value` and
- * `Forbidden`. A message without a prefix is for an invalid value, and states the rule that the value breaks.
+ * Builds field validation errors. The messages start with the same prefixes as in Kubernetes, such as
+ * `Required value` and `Forbidden`. An error for an invalid value has no prefix; its message only states the
+ * rule that the value breaks.
  */
 import { type Cause, causeIf } from '../meta/api-error.ts';
 

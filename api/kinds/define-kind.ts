@@ -1,7 +1,7 @@
 /**
- * A kind definition combines names, schema, table columns and strategy. The schema is the single source for
- * the TypeScript type, validation, defaults, OpenAPI and `explain`. The API server treats built-in and custom
- * kinds alike.
+ * The definition of an API kind: its names, schema, table columns and strategy. The strategy is a set of
+ * hooks, such as defaulting and validation. The TypeScript type, validation, defaults, OpenAPI and `explain`
+ * are all derived from the one schema. The API server treats built-in and custom kinds alike.
  */
 import type { TSchema } from 'typebox';
 import type { Cause } from '../meta/api-error.ts';
@@ -62,7 +62,10 @@ export interface Strategy<T> {
    * schema's defaults, and mutates `draft`.
    */
   applyDefaults?: (draft: T, old?: T) => void;
-  /** Sets the fields of a new object that are derived from its newly assigned UID. Mutates `draft`. */
+  /**
+   * Called once a new object has been assigned its UID. Sets the fields that depend on the UID. Mutates
+   * `draft`.
+   */
   identify?: (draft: T) => void;
   /**
    * Validates rules that span fields. On updates `old` is set, for checking immutability and allowed
@@ -76,20 +79,20 @@ export interface Strategy<T> {
   /** Top-level fields, besides metadata and status, whose changes do not increment `generation`. */
   fieldsOutsideGeneration?: readonly string[];
   /**
-   * Returns the seconds that a deletion waits for the node agent to stop the workload; with 0 or undefined
-   * the object is removed immediately. The agent completes the deletion with a second delete that has
-   * gracePeriodSeconds 0.
+   * Returns the grace period for deleting the object, in seconds. During this period, the node agent stops
+   * the workload. The agent then deletes the object again with gracePeriodSeconds 0, which completes the
+   * deletion. If the grace period is 0 or undefined, the object is removed immediately.
    */
   gracePeriodSeconds?: (object: T) => number;
   /**
-   * Updates an object whose deletion has started but cannot finish immediately, for example to set its phase.
-   * Mutates `object`.
+   * Called when the deletion of an object has started but cannot finish immediately. It may, for example, set
+   * the object's phase. Mutates `object`.
    */
   beginDeletion?: (object: T) => void;
   /**
-   * Returns the cluster-wide resources, such as IP addresses, that the object holds exclusively. Their keys
-   * are acquired and released in the transaction that writes the object. `field` is the field that specifies
-   * the resource.
+   * Returns a claim for each cluster-wide resource that the object holds exclusively, such as an IP address.
+   * A claim has a `key`, which identifies the resource, and a `field`, which is where the object specifies
+   * it. The keys are acquired and released in the same transaction that writes the object.
    */
   claims?: (object: T) => Claim[];
   /** The number of seconds after which objects of this kind expire. Used for events. */
@@ -122,8 +125,8 @@ export interface KindDefinition<T extends KubeObject = KubeObject> extends KindN
   /** Rewrites field selector requirements before they are matched, for example to resolve aliases. */
   readSelector?: (requirements: readonly FieldRequirement[]) => readonly FieldRequirement[];
   /**
-   * Set if this kind is served by converting another, such as Pod from Task. Its selectable fields are then
-   * read from the stored objects.
+   * Set if this kind is only a view of another, stored kind. For example, each Pod is converted from a stored
+   * Task. Field selectors are then evaluated against the stored objects.
    */
   view?: View;
   statusSubresource: boolean;
@@ -135,8 +138,8 @@ export interface KindDefinition<T extends KubeObject = KubeObject> extends KindN
   /** For custom kinds, the conversion webhook. If unset, versions differ only in apiVersion. */
   conversion?: ConversionWebhook;
   /**
-   * Older versions that a built-in kind is also served in, newest first. They differ only in apiVersion and
-   * need no CustomResourceDefinition.
+   * The older API versions of a built-in kind that are still served, newest first. The versions differ only
+   * in apiVersion, and no CustomResourceDefinition is needed to serve them.
    */
   earlierVersions?: readonly string[];
   strategy: Strategy<T>;

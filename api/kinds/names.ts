@@ -15,8 +15,8 @@ export interface KindNames {
   categories: readonly string[];
   namespaced: boolean;
   /**
-   * Set if this kind is not stored but served by converting another, such as Pod from Task. Names the stored
-   * resource.
+   * Set if this kind is only a view of another, stored kind. For example, each Pod is converted from a stored
+   * Task. The value identifies the stored resource.
    */
   viewOf?: { group: string; plural: string };
 }
@@ -359,7 +359,7 @@ export const namespaceFinalizer = 'gantry.dev/namespace-content';
 /** The finalizer that the API server removes from a CRD once all its custom resources are deleted. */
 export const customResourceFinalizer = 'customresourcecleanup.apiextensions.k8s.io';
 
-/** The finalizer that the queue controller removes from a queue once none of its jobs has tasks. */
+/** The finalizer on a Queue. The queue controller removes it once no job in the queue has any tasks. */
 export const queueFinalizer = 'gantry.dev/queue-in-use';
 
 /** The finalizer that the node pool controller removes once all machines of the pool are deprovisioned. */
@@ -372,8 +372,8 @@ export const hostnameLabel = 'kubernetes.io/hostname';
 export const taskNetworksCondition = 'TaskNetworks';
 
 /**
- * The task annotation that names the Kubernetes workload, such as a Deployment, for which the task's Gantry
- * Job was created.
+ * Annotation on a task that names the Kubernetes workload that the task belongs to, such as a Deployment.
+ * Gantry runs each such workload by creating a Gantry Job for it.
  */
 export const workloadAnnotation = 'gantry.dev/workload';
 

@@ -23,8 +23,8 @@ export function withDefault<S extends TSchema>(schema: S, value: unknown): S {
 }
 
 /**
- * Marks a field as optional on input but always present in stored objects, because the kind's strategy
- * computes its default from other fields.
+ * Marks a field whose default is computed from other fields, by the kind's defaulting code. The field is
+ * optional in requests, but always present in stored objects.
  */
 export function withComputedDefault<S extends TSchema>(schema: S): S {
   return Type.Optional(schema) as S;

@@ -9,8 +9,9 @@ declare const GANTRY_BUILD: string | undefined;
 export const gantryVersion = '0.1.0';
 
 /**
- * The Kubernetes minor version whose API kinds and versions are all served. kubectl warns if its own differs
- * by more than one, and Helm charts check it.
+ * The Kubernetes minor version that Gantry is compatible with. Gantry serves all API kinds and versions of
+ * that release. kubectl warns if its own minor version differs from this one by more than one. Helm charts
+ * also check this version.
  */
 export const kubernetesMinor = 34;
 

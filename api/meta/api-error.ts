@@ -94,7 +94,10 @@ export interface Cause {
     | 'DisruptionBudget';
 }
 
-/** Returns a list with one field error, or an empty list if `message` is undefined or false. */
+/**
+ * Returns a list that holds one validation error for `field`. If `message` is undefined or false, returns an
+ * empty list instead.
+ */
 export function causeIf(
   field: string,
   message: string | undefined | false,
@@ -106,8 +109,8 @@ export function causeIf(
 export interface ErrorDetails {
   group?: string;
   /**
-   * The plural resource name in NotFound and Conflict errors, and the Kind in Invalid errors, as in
-   * Kubernetes.
+   * The type of the affected object. As in Kubernetes, NotFound and Conflict errors give the plural resource
+   * name here, and Invalid errors give the Kind.
    */
   kind?: string;
   name?: string;
@@ -165,7 +168,10 @@ export class ApiError extends ExpectedError {
     };
   }
 
-  /** Rebuilds the error from a `v1.Status` body; an unknown reason falls back on the HTTP code. */
+  /**
+   * Rebuilds an ApiError from a `v1.Status` response body. If the body's reason is unknown, the reason is
+   * derived from the HTTP status code.
+   */
   static fromStatus(status: Partial<Status>, httpCode: number): ApiError {
     const reason = isReason(status.reason) ? status.reason : reasonOfCode(status.code ?? httpCode);
     return new ApiError(reason, status.message ?? `HTTP ${httpCode}`, status.details ?? {});

@@ -28,8 +28,8 @@ export function valueAt(object: unknown, path: string): unknown {
 }
 
 /**
- * Longer words get no suggestion: they are unlikely to be typos, and the cost of comparing them grows with
- * their length.
+ * The maximum length of a word for which `didYouMean` suggests a correction. Longer words are unlikely to be
+ * typos, and they are more expensive to compare.
  */
 const maxWordLength = 64;
 

@@ -11,8 +11,8 @@ const pathSegment = /^[A-Za-z0-9._:~@!$&'()*+,=-]{1,253}$/;
 const configKey = /^[-._a-zA-Z0-9]{1,253}$/;
 
 /**
- * Validates a DNS-1123 label, as used for namespaces, containers, ports and jobs (whose task names must be
- * valid host names).
+ * Validates a DNS-1123 label. The names of namespaces, containers, ports and jobs must follow this rule. It
+ * applies to jobs because the names of their tasks must be valid host names.
  */
 export function dnsLabelError(name: string, maxLength = 63): string | undefined {
   if (name.length > maxLength) return `must be no more than ${maxLength} characters`;

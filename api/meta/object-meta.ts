@@ -1,8 +1,8 @@
 /**
- * What every object of the API carries: TypeMeta, ObjectMeta, and the shapes built from them.
+ * The metadata of every API object: TypeMeta, ObjectMeta, and the types built from them.
  *
- * Field names and meanings are Kubernetes' (meta/v1). All times are RFC 3339 strings in UTC with whole
- * seconds; `resourceVersion` is an opaque string, never a number.
+ * The fields have the same names and meanings as in Kubernetes (meta/v1). All times are RFC 3339 strings in
+ * UTC, with whole seconds. `resourceVersion` is an opaque string, never a number.
  */
 import { Memo } from '../../lib/memo.ts';
 
@@ -139,7 +139,10 @@ export function microTimestamp(epochMs: number): string {
   return `${new Date(epochMs).toISOString().slice(0, -1)}000Z`;
 }
 
-/** Adds the finalizer, even if an update removed it, unless the object is being deleted. */
+/**
+ * Adds the finalizer if it is missing, which also restores it if an update removed it. Does nothing if the
+ * object is being deleted.
+ */
 export function keepFinalizer(metadata: ObjectMeta, finalizer: string): void {
   const { deletionTimestamp, finalizers = [] } = metadata;
   if (deletionTimestamp === undefined && !finalizers.includes(finalizer))

@@ -1,10 +1,13 @@
 /**
- * Exact resource quantities, Kubernetes' grammar: a signed decimal with a suffix
- * (n u m "" k M G T P E, Ki Mi Gi Ti Pi Ei, or a decimal exponent e3/E-2).
+ * Parses and formats Kubernetes resource quantities without loss of precision. A quantity is a signed decimal
+ * number with an optional suffix. The suffix is decimal (n u m k M G T P E), binary (Ki Mi Gi Ti Pi Ei), or
+ * an exponent such as e3 or E-2.
  *
- * A quantity is a BigInt number of nano units (10^-9), so sums never lose anything: `parseQuantity("0.1")`
- * is 100_000_000n. Fractions below a nano are rounded up, away from zero, as Kubernetes does.
- * Canonical form: no fraction, the largest suffix that keeps it whole, in the family the user wrote in.
+ * Amounts are held as a BigInt number of nano units (10^-9), so sums are exact. For example, "0.1" is
+ * 100_000_000n. As in Kubernetes, smaller fractions are rounded away from zero.
+ *
+ * The canonical form is a whole number with the largest possible suffix. It uses the same type of suffix that
+ * the user wrote: decimal, binary or exponent.
  */
 
 import { Memo } from '../../lib/memo.ts';

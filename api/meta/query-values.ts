@@ -7,8 +7,8 @@ import { goDurationMs } from '../../lib/duration.ts';
 import { ApiError } from './api-error.ts';
 
 /**
- * Parses a boolean parameter. Any value but `0` and `false` is true, including none (`?watch`). Returns
- * `absent` if the parameter is missing.
+ * Parses a boolean query parameter. Only `0` and `false` mean false. A parameter without a value, such as
+ * `?watch`, means true. If the parameter is missing, returns the `absent` argument.
  */
 export function flagOf(query: URLSearchParams, name: string, absent = false): boolean {
   const text = query.get(name);

@@ -1,7 +1,8 @@
 /**
- * Options that make the `yaml` package parse like kubectl, for which users' manifests are written. Its Go
- * library mostly follows YAML 1.1 for unquoted scalars: `0400` is octal and `yes` is true, but dates and
- * `1:30` are strings. Keys are always strings, exactly as written.
+ * Options that make the `yaml` package parse manifests as kubectl does, because users write their manifests
+ * for kubectl. For unquoted scalars, kubectl's YAML library mostly follows YAML 1.1. For example, `0400` is
+ * an octal number and `yes` is true. Dates and `1:30`, however, stay strings. Keys are always strings,
+ * exactly as written.
  */
 import type { DocumentOptions, ParseOptions, ScalarTag, SchemaOptions } from 'yaml';
 
@@ -50,7 +51,8 @@ export const kubernetesYaml: ParseOptions & DocumentOptions & SchemaOptions = {
 };
 
 /**
- * Reports whether an unquoted scalar that kubectl reads as a boolean or number would be a string in YAML 1.2.
+ * Reports whether YAML 1.2 would read `word` as a string. `word` must be an unquoted scalar that kubectl
+ * reads as a boolean or a number, such as `yes`.
  */
 export function isStringInYaml12(word: string): boolean {
   return /^(?:y|yes|on|n|no|off)$/i.test(word) || /_|^[-+]?0[bB]/.test(word);

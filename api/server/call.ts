@@ -109,8 +109,9 @@ export function forbiddenToNode({ user, verb, path }: Call, reason: string): Api
 }
 
 /**
- * Throws ApiError NotFound if the path has a namespace but the kind is cluster-scoped, or if the kind is
- * namespaced and the path has no namespace. Lists and watches across all namespaces are allowed.
+ * Throws ApiError NotFound if the request path does not match the kind's scope. A cluster-scoped kind must
+ * not have a namespace in the path. A namespaced kind must have one, except in a list or watch across all
+ * namespaces.
  */
 export function checkScope({ served: { kind }, path, verb }: Call): void {
   const acrossNamespaces = path.name === undefined && ['list', 'watch'].includes(verb);

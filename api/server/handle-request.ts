@@ -86,8 +86,8 @@ export async function handleRequest(pipeline: Pipeline, request: ApiRequest): Pr
 }
 
 /**
- * Runs the pipeline steps and records each result in `facts`, so that metrics and the audit log have as much
- * detail as possible if a later step fails.
+ * Runs the steps of the request pipeline, and records the result of each step in `facts`. If a later step
+ * fails, metrics and the audit log can still use the results of the earlier steps.
  */
 async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: string): Promise<ApiResponse> {
   const { request, query } = facts;
@@ -123,9 +123,9 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
   if (!verb) throw methodNotAllowed(request.method);
   authorizeResource(pipeline, { user, verb, path, query });
   if (remote) return proxyToAggregatedServer(pipeline, remote, { request, path, user });
-  // Check whether the request is for an authentication or authorization review, such as a TokenReview. The
-  // lookup includes the namespace, so that a namespaced path, which a RoleBinding can authorize, never
-  // reaches a cluster-scoped review.
+  // Check whether the request creates a review object, such as a TokenReview. The lookup takes the namespace
+  // into account, so that a namespaced path never matches a cluster-scoped review. Otherwise a RoleBinding in
+  // one namespace could grant access to that review.
   const review = reviewKindOf(path.group, path.version, path.resource, path.namespace);
   requireServable(request.headers['accept'], Boolean(review) || plainSubresources.has(path.subresource));
   const handle = review
@@ -141,8 +141,9 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
   const type = verb === 'get' || verb === 'list' ? 'read' : 'write';
   const handleInLane = async (): Promise<ApiResponse> =>
     limits.run({ request, path, user, type }, () => withDeadline(pipeline, maxRequestMs, receiveAndHandle));
-  // Apply the client's timeout outside the concurrency limiter. The handler keeps running after the timeout,
-  // so the request must keep counting against the limit.
+  // The client's timeout ends the response, but does not stop the handler. The request must count against the
+  // concurrency limit for as long as the handler runs. The timeout therefore wraps the limiter, instead of
+  // running inside it.
   const timeoutMs = durationMsOf(query, 'timeout') ?? 0;
   return timeoutMs > 0 && timeoutMs < maxRequestMs
     ? withDeadline(pipeline, timeoutMs, handleInLane)

@@ -1,13 +1,17 @@
 /**
  * Serves /healthz, /livez and /readyz. Each named check is also served on its own subpath. `?verbose` lists
- * all checks, including warnings that need an administrator's attention although the server is healthy.
+ * all checks, including warnings. A warning needs an administrator's attention, but does not make the server
+ * unhealthy.
  */
 import type { Backend } from './call.ts';
 import { type ApiResponse, textResponse } from './http/request.ts';
 
 export interface HealthCheck {
   name: string;
-  /** Checked for readiness only: a failure does not mean that a restart would help. */
+  /**
+   * Whether the check affects only readiness and not liveness. Set it if restarting the server would not fix
+   * a failure.
+   */
   readinessOnly: boolean;
   /**
    * Whether a failure is only a warning. The server stays ready, and shows the reason to authenticated

@@ -192,8 +192,9 @@ async function main(): Promise<void> {
 }
 
 /**
- * Returns recovery advice for an etcd outage. It applies only to an etcd set up by `gantry server`, not to a
- * local cluster's etcd on the loopback interface.
+ * Returns advice on how to recover from an etcd outage. The advice applies only if `gantry server` set up
+ * etcd. Returns undefined otherwise, for example in a local cluster, whose etcd listens on the loopback
+ * interface.
  */
 function outageAdvice(): string | undefined {
   if (flags.etcdDataDir === undefined || flags.store.startsWith('etcd://127.0.0.1:')) return undefined;

@@ -1,6 +1,7 @@
 /**
- * The routing table for non-resource paths. handle-request.ts authenticates, limits, authorizes and audits
- * each request as its entry specifies, so the handlers do not.
+ * The routing table for non-resource paths, such as /healthz. Each entry specifies how its requests are
+ * authenticated, limited, authorized and audited. handle-request.ts performs those steps, so the handlers in
+ * this table do not have to.
  */
 
 import { controlPlanePath, serverPath } from '../kinds/control-plane/control-plane.ts';

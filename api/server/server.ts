@@ -120,8 +120,9 @@ export interface ApiServer {
   /** Starts the HTTPS listener. Resolves when it accepts connections. */
   listen(options: ListenOptions): Promise<Listener>;
   /**
-   * Adds this server to the `kubernetes` Service until it is closed, using an address that nodes and tasks
-   * can reach. Also publishes the cluster CA (PEM) in the public cluster-info ConfigMap.
+   * Adds this server's address to the endpoints of the `kubernetes` Service until the server is closed. Nodes
+   * and tasks must be able to reach that address. Also publishes the cluster's CA certificate (PEM) in the
+   * public cluster-info ConfigMap.
    */
   advertise(own: ApiServerAddress, authority?: () => string): void;
   /**
@@ -230,8 +231,9 @@ export function createApiServer(options: ApiServerOptions): ApiServer {
 }
 
 /**
- * Supports client failover: a client sends the API servers that it knows in a header, and receives the
- * current list if it differs.
+ * Keeps a client's list of API servers up to date, so that the client can fail over. The client sends its
+ * list in a request header. If that list is out of date, the response has the current list in the same
+ * header.
  */
 function setServersHeader({ headers }: ApiRequest, response: ApiResponse, servers: readonly string[]): void {
   const known = headers[serversHeader];

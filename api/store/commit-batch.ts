@@ -1,9 +1,10 @@
 /**
- * A group commit under construction. Transactions are evaluated in order against the published state plus the
- * batch's earlier changes, and are assigned revisions.
+ * A batch of transactions that will be committed together (a group commit). The transactions are evaluated in
+ * order and are assigned revisions. Each one sees the store's committed state plus the earlier changes in
+ * this batch.
  *
- * Does no I/O. Nothing is visible to readers until the batch is in the log, so discarding the object rolls it
- * back.
+ * This class does no I/O. Readers see none of the changes until the batch has been written to the revision
+ * log. To roll back a batch, just discard it.
  */
 import { ApiError } from '../meta/api-error.ts';
 import type { KeyIndex } from './key-index.ts';

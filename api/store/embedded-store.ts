@@ -25,7 +25,10 @@ import { eventKey } from './store-event.ts';
 export interface EmbeddedOptions extends MvccOptions {
   /** The interval between automatic compactions. Defaults to 300; 0 disables them. */
   compactEverySeconds?: number;
-  /** Puts are refused (InsufficientStorage) when less than this is free on the disk. Default 32 MiB. */
+  /**
+   * The disk space to keep free. If less space is free, puts fail with InsufficientStorage. Defaults to 32
+   * MiB.
+   */
   reserveBytes?: number;
   /**
    * Called when the store can be reopened after a failed write. Until it is reopened, all writes are
@@ -75,7 +78,10 @@ class EmbeddedStore extends MvccStore {
   }
 }
 
-/** LevelDB creates its files readable by all, and they hold every namespace's objects. */
+/**
+ * Restricts the store's directory to its owner. LevelDB creates world-readable files, and these files contain
+ * the objects of every namespace.
+ */
 async function makePrivate(directory: string, { logger }: EmbeddedOptions): Promise<void> {
   await chmod(directory, 0o700).catch((error: unknown) =>
     logger.warn(

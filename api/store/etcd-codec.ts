@@ -20,8 +20,8 @@ export class KeySpace {
   }
 
   /**
-   * Returns etcd's half-open range for the keys that begin with `prefix`, limited to those that sort after
-   * `after`.
+   * Returns the half-open etcd key range that covers all keys that begin with `prefix`. If `after` is set,
+   * the range covers only the keys that sort after that key.
    */
   range(prefix: string, after?: string): { key: Buffer; range_end: Buffer } {
     const start = this.key(prefix);
@@ -54,7 +54,8 @@ export class KeySpace {
 }
 
 /**
- * Returns the first key after all keys that begin with `prefix`, or \0 (unbounded, to etcd) if there is none.
+ * Returns the exclusive upper bound for the keys that begin with `prefix`. If there is no such bound, returns
+ * \0, which etcd interprets as "no upper bound".
  */
 function endOfPrefix(prefix: Buffer): Buffer {
   const end = Buffer.from(prefix);

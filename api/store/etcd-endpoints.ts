@@ -49,8 +49,8 @@ interface Member {
 
 const defaultDeadlineMs = 2000;
 /**
- * A member whose streams are idle for this long is probed, because gRPC's keepalive pings are limited to a
- * low rate.
+ * How long the streams to an etcd member may be idle before this client probes the member. gRPC's keepalive
+ * pings are not enough for this, because they may only be sent at a low rate.
  */
 const quietMs = 1000;
 /**
@@ -70,7 +70,7 @@ const channelOptions = {
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 1_000,
   'grpc.enable_retries': 0,
-  // Give watches their own connections, so that a flood of events does not delay other calls.
+  // Use separate connections for watches, so that a flood of watch events does not delay other calls.
   'grpc.use_local_subchannel_pool': 1,
 };
 
@@ -176,8 +176,9 @@ export class EtcdEndpoints {
   }
 
   /**
-   * Queues excess calls here, where a timeout is harmless, rather than in gRPC, where it leaves the outcome
-   * of a write unknown.
+   * Sends a call, first queuing it if too many calls are in flight. A call that times out in this queue was
+   * never sent, so the timeout is harmless. If the call timed out in gRPC's own queue instead, it would be
+   * unknown whether a write was applied.
    */
   #attempt<T>(call: (client: Etcd3, options: CallOptions) => Promise<T>, mutates: boolean): Promise<T> {
     const cameAtMs = this.#clock.monotonicMs();

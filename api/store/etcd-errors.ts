@@ -1,6 +1,7 @@
 /**
- * Maps failed etcd calls to ApiError reasons. The mapping uses the gRPC status code and whether the request
- * left this process, never the message text, on which etcd3's own error classes rely.
+ * Maps failed etcd calls to ApiError reasons. The mapping depends on two things: the gRPC status code, and
+ * whether the request left this process. Unlike the error classes of the etcd3 package, it never depends on
+ * the text of the error message.
  */
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { messageOf } from '../../lib/errors.ts';
@@ -27,8 +28,8 @@ const rejectionReasons = new Map<number, Reason>([
 ]);
 
 /**
- * Converts a failed call to an ApiError. If the call `mutates` and its response was lost, the outcome is
- * unknown and the reason is Timeout.
+ * Converts a failed call to an ApiError. `mutates` is true if the call is a write. If the response to a write
+ * was lost, the write may or may not have been applied, and the error has the reason Timeout.
  */
 export function etcdError(error: unknown, { code, sent }: CallRecord, mutates: boolean): ApiError {
   const text = messageOf(error);
@@ -47,7 +48,10 @@ export function etcdError(error: unknown, { code, sent }: CallRecord, mutates: b
   return new ApiError(reason, `no response from etcd: ${text}`, {}, error);
 }
 
-/** Reports whether the call failed in a way that another member might not. */
+/**
+ * Returns whether the call failed because the etcd member was unavailable or did not respond in time. The
+ * same call might succeed on another member.
+ */
 export function isConnectionError({ code }: CallRecord): boolean {
   return code === grpcStatus.UNAVAILABLE || code === grpcStatus.DEADLINE_EXCEEDED;
 }

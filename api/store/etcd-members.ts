@@ -31,7 +31,7 @@ export interface ProbedMember extends KnownMember {
   status: MemberStatus | undefined;
 }
 
-/** Lists the members as the responding member knows them, which works without a quorum. */
+/** Asks one etcd member for its own view of the member list. This works even if etcd has no quorum. */
 export async function membersOf(store: EtcdEndpoints): Promise<KnownMember[]> {
   const { members } = await store.read((client, options) => client.cluster.memberList({}, options));
   return members.map(knownMember);

@@ -241,8 +241,9 @@ export class EtcdStore implements Store {
   }
 
   /**
-   * Explains why writes are rejected for lack of space, if they are. etcd raises its NOSPACE alarm at
-   * `--quota-backend-bytes` and keeps it until it is disarmed.
+   * Returns an explanatory message if writes are being rejected for lack of space, and undefined otherwise.
+   * etcd raises its NOSPACE alarm when the database reaches `--quota-backend-bytes`. The alarm stays active
+   * until it is disarmed.
    */
   async shortage(): Promise<string | undefined> {
     const diskFull = diskShortage(this.#dataDirectory);
@@ -296,8 +297,8 @@ export class EtcdStore implements Store {
   }
 
   /**
-   * A key for queries about the store as a whole. It is under the store's prefix because the etcd role may
-   * not permit other keys.
+   * A key to use in requests that concern the whole store, such as reading the current revision. The key is
+   * under the store's prefix, because this client's etcd role may not have permission for other keys.
    */
   get #anyKey(): Buffer {
     return this.#keys.range('').key;
@@ -311,8 +312,10 @@ export class EtcdStore implements Store {
   }
 
   /**
-   * Finds the compact revision. etcd has no call for it, but rejects reads before it and reports it when it
-   * cancels a watch that starts before it.
+   * Finds the revision up to which etcd has compacted its history. etcd has no API for this, so the method
+   * uses two steps. It first reads at an old revision, which etcd rejects if that revision has been
+   * compacted. It then starts a watch at that revision. etcd cancels the watch and reports the compact
+   * revision.
    */
   async #findCompactRevision(): Promise<Revision> {
     const known = Math.max(1, this.#compactRevision);
@@ -331,8 +334,8 @@ export class EtcdStore implements Store {
 }
 
 /**
- * Starts a watch at a compacted revision, to read the compact revision from its cancellation. Returns 0 if
- * the stream fails.
+ * Returns etcd's compact revision. To obtain it, starts a watch at a revision that is already compacted. etcd
+ * cancels that watch and includes the compact revision in its response. Returns 0 if the stream fails.
  */
 async function compactRevisionBeyond(
   { key, revision }: { key: Buffer; revision: string },

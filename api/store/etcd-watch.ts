@@ -1,15 +1,17 @@
 /**
- * An etcd watch that survives reconnects without losing or repeating events.
+ * An etcd watch that survives reconnects without losing or repeating events. The field `next` holds the first
+ * revision that has not been delivered yet.
  *
- * Each of these rules avoids a fault observed in etcd3's own watcher or in etcd 3.4.23:
- * - Only delivered events advance `next`, never a response header. Events older than `next` are dropped.
- * - Fragments are joined before anything is delivered.
- * - The watch fails with Expired if its start was compacted, or if etcd went back in time or is a different
- *   cluster.
- * - It resumes at the revision before `next`, because etcd accepts a start at the compact revision, where
- *   deletes may already be lost.
- * - The last delivered event must then be repeated. If it is not, etcd was restored from a backup and has
- *   since reached the same revision.
+ * Each of these rules avoids a fault observed in the etcd3 package's own watcher or in etcd 3.4.23:
+ * - `next` advances only when events are delivered, never because of a response header. Events older than
+ *   `next` are dropped.
+ * - etcd may split a response into fragments. They are joined before any event is delivered.
+ * - The watch fails with Expired if its start revision was compacted. It also fails if etcd's revision has
+ *   gone backward, or if a different etcd cluster responds.
+ * - After a reconnect, the watch resumes one revision before `next`. The reason is that etcd lets a watch
+ *   start at the compact revision, although the deletes of that revision may already be lost.
+ * - etcd must then send the last delivered event again. If it does not, etcd was restored from a backup and
+ *   has since reached the same revision number.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Etcd3, IDuplexStream, IWatchRequest, IWatchResponse } from 'etcd3';
@@ -37,8 +39,9 @@ export interface EtcdWatchOptions {
 
 const reconnectPauseMs = 20;
 /**
- * How many times in a row etcd must report a revision older than one already delivered before the watch
- * concludes that data was lost. A single report may just come from a lagging member.
+ * etcd may report a revision that is older than one that this watch has already delivered. A single such
+ * report may just come from a lagging member. After this many reports in a row, the watch concludes that etcd
+ * has lost data.
  */
 const maxRegressions = 6;
 
@@ -48,7 +51,8 @@ export class EtcdWatch implements Watch {
   /** The first revision not delivered yet. */
   #next: Revision;
   /**
-   * The last revision delivered, which etcd must at least have reached, and the last event of that revision.
+   * `#seen` is the last revision that was delivered, so etcd's own revision must be at least this high.
+   * `#last` is the last event of that revision.
    */
   #seen: Revision = 0;
   #last: StoreEvent | undefined;
@@ -123,8 +127,8 @@ export class EtcdWatch implements Watch {
   }
 
   /**
-   * Checks that the response comes from the same etcd cluster, at a revision no older than the last one
-   * delivered.
+   * Returns whether the response comes from the same etcd cluster as earlier responses and is not out of
+   * date. A response is out of date if its revision is older than the last delivered revision.
    */
   #checkOrigin({ header }: IWatchResponse): boolean {
     this.#clusterId ??= header.cluster_id;

@@ -1,9 +1,10 @@
 /**
- * The index from each key to its versions, for the memory and embedded stores. It is etcd's treeIndex without
- * generations: a tombstone is a version, and createRevision is kept in the KeyValue.
+ * The index from each key to its versions, for the memory and embedded stores. It is modeled on etcd's
+ * treeIndex, but does not group versions into generations. Instead, a deletion (tombstone) is an ordinary
+ * version, and createRevision is stored in the KeyValue.
  *
- * Invariants: a key's versions are in ascending revision order. Only the newest holds its KeyValue; older
- * ones are read from the revision log by position.
+ * Invariants: a key's versions are in ascending revision order. Only the newest version keeps its KeyValue in
+ * the index. For an older version, the KeyValue is read from its position in the revision log.
  */
 import { byteOrder, endOfPrefix, SortedMap } from './sorted-map.ts';
 import type { KeyValue, Revision } from './store.ts';
@@ -80,8 +81,9 @@ export class KeyIndex {
   }
 
   /**
-   * Removes the versions that no read at or after `revision` can see, in batches of about `batchSize`. Each
-   * yielded batch has left the index and may be deleted from the log. Writes may happen between batches.
+   * Removes the versions that are not needed for reads at `revision` or later. Yields the log positions of
+   * the removed versions, in batches of about `batchSize`. The caller may then delete these entries from the
+   * log. The store may accept writes between batches.
    */
   *compact(revision: Revision, batchSize = 1000): Generator<LogPosition[]> {
     let forgotten: LogPosition[] = [];

@@ -1,8 +1,8 @@
 /**
  * The leases of the memory and embedded stores, with their deadlines and attached keys.
  *
- * TTLs use the monotonic clock. An expired lease is reported through a callback, and stays in the table, no
- * longer renewable, until its revocation is committed.
+ * TTLs use the monotonic clock. When a lease expires, the table reports this through a callback. The lease
+ * can then no longer be renewed, but it stays in the table until the store has committed its revocation.
  */
 import type { Clock, Timer } from '../../lib/clock.ts';
 import type { Random } from '../../lib/random.ts';

@@ -1,9 +1,11 @@
 /**
- * The on-disk revision log, stored in LevelDB through classic-level.
+ * The on-disk revision log, stored in LevelDB through the classic-level package.
  *
- * Each batch is one atomic, synced write. After a failed write it is unknown what a later fsync would
- * persist, so all further writes are rejected until the store is reopened. A nearly full disk is detected
- * before writing, and only rejects individual writes.
+ * Each batch is one atomic, synced write. After a write has failed, it is unknown what a later fsync would
+ * persist. The log therefore rejects all further writes until the store is reopened.
+ *
+ * A nearly full disk is different, because the log detects it before writing. Only the current write is then
+ * rejected, and the log stays usable.
  */
 import { statfsSync } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
@@ -35,13 +37,14 @@ export const readAheadBytes = 1 << 20;
  */
 const maxReadBytes = 8 << 20;
 /**
- * LevelDB compaction rewrites the rest of the old log, so it is requested only after this many entries have
- * been deleted.
+ * The number of log entries that must have been deleted before a LevelDB compaction is requested. Such a
+ * compaction is expensive, because it rewrites the old entries that remain.
  */
 const worthReclaiming = 10_000;
 /**
- * A write that fails with less than this free is attributed to a full disk. LevelDB compacts about 25 MiB at
- * a time, and has already removed its unfinished output when the error arrives here.
+ * If a write fails while the disk has fewer free bytes than this, the cause is assumed to be a full disk. The
+ * threshold is above zero because LevelDB compacts about 25 MiB at a time. By the time the error arrives
+ * here, LevelDB has already deleted the unfinished output and freed that space.
  */
 const fullBytes = 32 << 20;
 
@@ -49,7 +52,8 @@ export interface LevelLogOptions {
   /** The disk space to keep free for LevelDB's own compaction. */
   reserveBytes: number;
   /**
-   * Called after a failed write, once there is enough disk space to reopen the log. May be called repeatedly.
+   * Signals that a write has failed and the log must be reopened. It is not called until there is enough disk
+   * space to reopen the log. May be called repeatedly.
    */
   onBroken: () => void;
 }
@@ -181,8 +185,8 @@ export class LevelLog implements RevisionLog {
   }
 
   /**
-   * Throws if less than `reserveBytes` is free. Deletes and compaction pass a smaller reserve than puts,
-   * because freeing space also needs space.
+   * Throws if the disk has less than `reserveBytes` free. Callers pass a smaller value for deletes and
+   * compaction than for puts. These operations free space, but they need some space to do so.
    */
   #assertSpace(reserveBytes: number): void {
     if (this.#freeBytes() >= reserveBytes) return;

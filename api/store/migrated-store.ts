@@ -1,10 +1,11 @@
 /**
- * Wraps a store that data was migrated into, so that its revisions continue from those of the source store
- * and every resourceVersion from before the migration is older than any after it. A new etcd cluster counts
- * from 1, so an offset is added to outgoing revisions and subtracted from incoming ones.
+ * Wraps the destination store of a data migration, so that its revisions continue where those of the source
+ * store ended. As a result, every resourceVersion issued after the migration is newer than all earlier ones.
+ * A new etcd cluster counts revisions from 1, so the wrapper applies an offset. It adds the offset to the
+ * revisions that it returns, and subtracts it from the revisions that callers pass in.
  *
- * Invariant: revisions from before the migration cannot be read or watched (Expired), and compares against
- * them fail.
+ * Invariant: a read or watch at a revision from before the migration fails with Expired. A transaction's
+ * comparison with such a revision always fails.
  */
 import { ApiError, asApiError } from '../meta/api-error.ts';
 import type {
@@ -22,10 +23,16 @@ import type {
 } from './store.ts';
 import { expired, RevisionError } from './store-errors.ts';
 
-/** The key of the migration record. It cannot collide with API server keys, which begin with a slash. */
+/**
+ * The store key that holds the progress of a data migration into this store. It cannot collide with the API
+ * server's keys, because they all begin with a slash.
+ */
 export const migrationRecordKey = 'moved';
 
-/** The migration record, which is present in the destination store from the first copied key onwards. */
+/**
+ * The progress of a data migration from one store to another. The destination store contains this record as
+ * soon as the first key has been copied.
+ */
 export interface MigrationRecord {
   /** The last revision of the source store. */
   revision: Revision;

@@ -212,8 +212,8 @@ export class MvccStore implements Store {
   }
 
   /**
-   * Delivers past events in chunks, then adds the watcher to the live watchers in the same tick in which it
-   * catches up.
+   * Delivers past events to the watcher in chunks. Once the watcher has caught up, subscribes it to live
+   * events. The check and the subscription happen in the same event loop tick.
    */
   async #catchUp(watcher: Watcher): Promise<void> {
     await Promise.resolve();

@@ -19,8 +19,8 @@ export interface OpenStoreOptions extends Pick<EtcdOptions, 'dataDirectory' | 'o
   clock: Clock;
   logger: Logger;
   /**
-   * Called when the store must be reopened after a failed write, which this process cannot do while it holds
-   * the store open.
+   * Called when a write has failed and the store must be reopened. This process cannot reopen the store while
+   * it still holds the store open.
    */
   onBroken?: () => void;
   /** Whether the store is the destination of a migration that is about to start or was interrupted. */

@@ -29,8 +29,8 @@ export interface RevisionLog {
   /** Returns the values written at these positions, or undefined for those that were compacted. */
   read(places: readonly LogPosition[]): Promise<(KeyValue | undefined)[]>;
   /**
-   * Returns the entries of whole revisions from `from` up to `to`, in order. May stop early if they are
-   * large.
+   * Returns the log entries of the revisions from `from` up to `to`, in order. If the entries are large, the
+   * result may end before `to`, but never in the middle of a revision.
    */
   entries(from: Revision, to: Revision): Promise<LogEntry[]>;
   /** Durably records the compact revision. Called before any entries are deleted. */

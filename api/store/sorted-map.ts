@@ -14,16 +14,16 @@ interface Block<V> {
 }
 
 /**
- * Returns a string that sorts natively in the UTF-8 byte order of `key`: the key itself if ASCII, otherwise
- * one character per byte.
+ * Encodes `key` so that JavaScript's string comparison orders keys by their UTF-8 bytes. An ASCII key is
+ * returned unchanged. Any other key becomes a string with one character per UTF-8 byte.
  */
 export function byteOrder(key: string): string {
   return Buffer.byteLength(key) === key.length ? key : Buffer.from(key).toString('latin1');
 }
 
 /**
- * Returns the first key after all keys that begin with `prefix`, or undefined if there is no bound. Both are
- * in `byteOrder` form.
+ * Returns the exclusive upper bound for the keys that begin with `prefix`, or undefined if there is no bound.
+ * Both `prefix` and the result use the encoding that `byteOrder` produces.
  */
 export function endOfPrefix(prefix: string): string | undefined {
   if (prefix === '') return undefined;

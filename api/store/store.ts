@@ -93,13 +93,14 @@ export type StoreEvent =
 
 export interface WatchHandler {
   /**
-   * All events of one or more whole revisions, in order; a revision is never split over two calls.
-   * `revision` is the last one contained. The array is shared with other watchers: it must not be changed.
+   * Receives all events of one or more revisions, in order. The events of one revision are never split over
+   * two calls. `revision` is the last revision in the batch. The handler must not modify the array, because
+   * other watchers share it.
    */
   onEvents(events: StoreEvent[], revision: Revision): void;
   /**
-   * Reports that the watched keys have had no further changes up to `revision`. Not called by stores that
-   * would have to poll for this.
+   * Reports that the watched keys have had no further changes up to `revision`. A store implementation never
+   * calls this if it would have to poll to get that information.
    */
   onProgress?(revision: Revision): void;
   /**

@@ -20,8 +20,8 @@ export interface BackupOptions {
 }
 
 /**
- * Matches the names of backups written with --keep, which sort chronologically. Other files in the directory
- * are never deleted.
+ * Matches the file names that `gantry backup --keep` generates. Sorting these names puts the backups in
+ * chronological order. Files with other names are never deleted from the backup directory.
  */
 const scheduledName = /^gantry-\d{8}T\d{6}Z\.backup$/;
 /** The restore timeout. It is long because restoring a large cluster is slow. */

@@ -68,7 +68,8 @@ async function diffManifests(
   let differs = false;
   for (const one of wanted) {
     const { resource, object } = one;
-    // The server cannot dry-run an object whose kind or namespace is only created by these same manifests.
+    // The object's kind or namespace may not exist yet, because these same manifests would create it. The
+    // server cannot dry-run such an object.
     const pretend = resource.verbs.length === 0 || newNamespaces.has(object.metadata.namespace ?? '');
     const settings = { parameters, pretend };
     const [applied] = await applyTogether(session.client, [one], settings).catch((error: unknown) => {
@@ -154,8 +155,8 @@ interface RevisionRangeQuery extends Target {
 }
 
 /**
- * Returns the objects that existed at either revision. Throws ApiError NotFound if a named object existed at
- * neither.
+ * Returns the objects that existed at one or both of the two revisions being compared. Throws ApiError
+ * NotFound if the user named an object that did not exist at either revision.
  */
 async function objectsAt(
   session: Session,

@@ -29,8 +29,8 @@ export const upgrade: CommandFunction<UpgradeFlags> = async (context, _args, fla
 };
 
 /**
- * Runs `body` and handles Ctrl-C. With --foreground, the command stops the processes that it started before
- * it exits.
+ * Runs `body` and handles Ctrl-C. With --foreground, the command gets extra time after Ctrl-C, so that it can
+ * stop its child processes before it exits.
  */
 function run(
   context: CommandContext,

@@ -1,7 +1,7 @@
 /**
- * `gantry patch` without --type merges list items by key, whereas earlier releases replaced the whole list.
- * This module finds the lists where the results differ, so that scripts written for those releases get a
- * warning instead of silently changing behavior. Has no side effects.
+ * Without --type, `gantry patch` merges list items by key. Earlier releases replaced the whole list instead.
+ * This module finds the lists for which the two behaviors give different results. The command then prints a
+ * warning, so that scripts written for earlier releases do not silently change behavior. Has no side effects.
  */
 import { isDeepStrictEqual } from 'node:util';
 

@@ -54,8 +54,8 @@ export const patch: CommandFunction<PatchOptions> = async (context, args, option
 };
 
 /**
- * Returns the object as a JSON merge patch (--type=merge) would leave it, using a dry run. Returns undefined
- * if the user set --type, the patch is not a strategic merge patch, or the dry run fails.
+ * Dry-runs the patch as a JSON merge patch (--type=merge) and returns the resulting object. Returns undefined
+ * in three cases: the user set --type, the patch is not a strategic merge patch, or the dry run fails.
  */
 async function withListsReplaced(
   client: Client,

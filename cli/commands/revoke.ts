@@ -85,8 +85,8 @@ function describe({ user, serial, revokedAt }: Revocation): string {
 }
 
 /**
- * Returns the API server's current time. The servers sign the certificates, and the local clock may differ
- * from theirs.
+ * Returns the API server's current time. Certificates are signed on the control plane servers, whose clocks
+ * may differ from this machine's clock.
  */
 async function serverTimeMs(client: Client): Promise<number> {
   const draft = { metadata: { namespace: systemNamespace, generateName: 'time-' } };

@@ -1,6 +1,6 @@
 /**
- * `gantry tree`: prints an object and its dependents as a tree, with the status of each and the reason for
- * any problem.
+ * `gantry tree`: prints an object and its dependents as a tree. Each row shows an object's status and, if the
+ * object has a problem, the reason.
  */
 import { names } from '../../api/kinds/names.ts';
 import { Event } from '../../api/kinds/resources.ts';
@@ -88,8 +88,8 @@ async function ownedObjects(session: Session, namespace: string | undefined): Pr
 interface TreePosition {
   owned: Owned;
   /**
-   * The tree-drawing prefixes for this object's line (`before`) and for the lines of its dependents
-   * (`beforeOwned`).
+   * The indentation and branch characters that draw the tree. `before` starts this object's line.
+   * `beforeOwned` starts the lines of the object's dependents.
    */
   before: string;
   beforeOwned: string;

@@ -18,8 +18,8 @@ export interface WaitCondition {
 }
 
 /**
- * Parses several conditions into one that is met when any of them is. Throws UsageError if there are none or
- * one is invalid.
+ * Parses the conditions and combines them. The combined condition is met as soon as any one of them is met.
+ * Throws UsageError if the list is empty or a condition is invalid.
  */
 export function parseWaitConditions(texts: readonly string[]): WaitCondition {
   const conditions = texts.map(parseWaitCondition);

@@ -1,4 +1,7 @@
-/** Describes a Probe: its check, its results, and the remaining error budget of its objective. */
+/**
+ * Formats a Probe object for `gantry describe`. Shows what the Probe checks, the results so far, and how much
+ * of the error budget remains under its availability objective.
+ */
 import {
   availabilityIn,
   budgetLeft,

@@ -85,7 +85,10 @@ function versionOf({ metadata: { generation } }: AnyObject): string {
   return generation === undefined ? '' : `v${generation}`;
 }
 
-/** Returns a note on how the rollout of this version ended, based on its last conditions. */
+/**
+ * Returns a note that says how the rollout of this version of the object ended, for example that it failed.
+ * The note is based on the last status conditions of that version.
+ */
 function outcomeNotes(object: AnyObject): string[] {
   const { generation } = object.metadata;
   const { conditions = [], observedGeneration } = (object['status'] ?? {}) as {

@@ -1,6 +1,7 @@
 /**
- * Converts a past time to a store revision. Revisions have no timestamps, so the time of a revision is read
- * from the Leases that nodes and controllers renew every few seconds.
+ * Converts a past time to a store revision. Revisions have no timestamps. However, nodes and controllers
+ * renew their Leases every few seconds. The Lease renewal times stored at a revision therefore show when that
+ * revision was written.
  */
 import { Lease } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -13,9 +14,12 @@ import { parsePastTime } from './parse-time.ts';
 const longestMs = 3_600_000;
 
 /**
- * Converts a flag value to a store revision. A plain number is already a revision; anything else is parsed as
- * a time. If the revisions of that time have been compacted, returns `@<Unix milliseconds>`, which makes the
- * API server read from its long-term object history. Throws UsageError for an invalid or future time.
+ * Converts a flag value to a store revision. A plain number is already a revision. Any other value is parsed
+ * as a time.
+ *
+ * The store may already have compacted the revisions from that time. In that case, returns `@<Unix
+ * milliseconds>`. This form makes the API server read from its long-term object history. Throws UsageError if
+ * the time is invalid or in the future.
  */
 export async function pastRevision(
   text: string,

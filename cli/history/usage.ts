@@ -1,7 +1,7 @@
 /**
- * `gantry usage`: reports the core-hours and GiB-hours that queues, jobs or namespaces reserved and used. It
- * counts running tasks, and finished tasks that are still listed in the journal (the API server's log of
- * changes and task events).
+ * `gantry usage`: reports resource consumption in core-hours and GiB-hours, grouped by queue, job or
+ * namespace. It shows both the reserved and the used amounts. Running tasks are always counted. A finished
+ * task is counted as long as it is listed in the journal (the API server's log of changes and task events).
  */
 
 import type { JournalEntry } from '../../api/kinds/history/journal-entry.ts';
@@ -28,8 +28,8 @@ export interface UsageOptions {
 }
 
 /**
- * The interval during which a task ran on its node (Unix milliseconds), and its resources (milli-CPU and
- * bytes).
+ * One run of a task on a node. The start and end times are in Unix milliseconds. The reserved and used
+ * resources are in millicores for CPU and in bytes for memory.
  */
 interface TaskRun extends Pick<JournalEntry, 'namespace' | 'job' | 'queue'> {
   startMs: number;
@@ -135,8 +135,9 @@ function runningTaskRun(task: Task, nowMs: number): TaskRun[] {
 }
 
 /**
- * Clips a task's run interval to the requested range and yields it with its group. With `--by day`, yields
- * one interval per day.
+ * Yields the part of a task's run that lies within the requested time range. The part is paired with the name
+ * of its report row, such as the task's namespace, queue or job. With `--by day`, splits the run at midnight
+ * and yields one part per day.
  */
 function* partsOf(
   stay: TaskRun,

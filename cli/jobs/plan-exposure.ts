@@ -1,6 +1,6 @@
 /**
- * Computes the objects that `gantry expose` writes: a Service, if none selects the workload's tasks, and an
- * Ingress rule. Has no side effects.
+ * Computes the objects that `gantry expose` writes. The command always writes an Ingress rule. It also writes
+ * a Service, unless an existing Service already selects the workload's tasks. Has no side effects.
  */
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { Ingress, Service } from '../../api/kinds/resources.ts';
@@ -84,8 +84,8 @@ interface Target {
 }
 
 /**
- * Returns the Service port that matches --port, by the Service port's name or number, or by those of its
- * target container port.
+ * Returns the Service port that --port refers to. The flag may give the name or number of the Service port.
+ * It may also give the name or number of the container port that the Service port targets.
  */
 function portOf({ service: { metadata, spec }, workload }: Target, wanted: string | undefined): number {
   const ports = spec.ports ?? [];
@@ -103,8 +103,8 @@ function portOf({ service: { metadata, spec }, workload }: Target, wanted: strin
 }
 
 /**
- * Returns the existing Ingress spec (`known`) with the new rule added. It replaces any rule for the same host
- * and path and, with --tls, the host's TLS entry.
+ * Returns the existing Ingress spec (`known`) with the new rule added. The new rule replaces any rule that
+ * has the same host and path. With --tls, the host's TLS entry is replaced too.
  */
 export function ingressSpec(
   known: Ingress['spec'],
@@ -142,8 +142,8 @@ export function automaticSecret(host: string): string {
 type Tls = NonNullable<Spec<Ingress>['tls']>[number];
 
 /**
- * Removes a host from a TLS entry. Drops the entry if no hosts remain, because an entry without hosts applies
- * to every name in its certificate.
+ * Removes a host from an entry of an Ingress's `spec.tls`. If no hosts remain, drops the whole entry. An
+ * entry with an empty host list would apply to every name in its certificate.
  */
 function withoutHost(tls: Tls, host: string): Tls[] {
   const { hosts = [] } = tls;

@@ -51,8 +51,8 @@ export async function planResize(context: CommandContext, options: PlanResizeOpt
 }
 
 /**
- * Returns the Jobs selected by their own name or by that of their owning workload, or all Jobs if no names
- * are given. Throws ApiError NotFound for an unknown name.
+ * Returns the Jobs that the given names refer to. A name may be that of a Job, or that of the workload that
+ * owns the Job. Returns all Jobs if no names are given. Throws ApiError NotFound for an unknown name.
  */
 async function chosenJobs(session: Session, { names, allNamespaces }: PlanResizeOptions): Promise<Job[]> {
   const { client, discovery, namespace } = session;

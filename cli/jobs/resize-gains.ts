@@ -24,8 +24,8 @@ export interface ResizeGain {
    */
   frees: ResourceAmounts;
   /**
-   * The freed CPU as a fraction of the cluster's CPU, plus the freed memory as a fraction of the cluster's
-   * memory.
+   * A measure of how much of the cluster the resize would free. It is the sum of two fractions: freed CPU
+   * divided by the cluster's CPU, and freed memory divided by the cluster's memory.
    */
   share: number;
 }
@@ -60,8 +60,8 @@ export const scaledBy = ({ status }: Job): readonly string[] => status.recommend
 export const hasActiveTasks = (job: Job): boolean => !isFinished(job) && (job.status.replicas ?? 0) > 0;
 
 /**
- * Returns TYPE/NAME of the Kubernetes workload or CronJob that owns the job, or of the job itself if it has
- * no owner.
+ * Returns a name in the form TYPE/NAME. If a Kubernetes workload or a CronJob owns the job, this is the
+ * owner's name. Otherwise it is the job's own name.
  */
 export function workloadName(job: Job): string {
   const owner = controllerOf(job);

@@ -91,8 +91,8 @@ async function jobsNamed(args: readonly string[], session: Session): Promise<Obj
 }
 
 /**
- * Resolves the arguments to Jobs and Kubernetes workloads that support rolling updates. Throws UsageError for
- * any other kind.
+ * Resolves the arguments to objects. Each object must be a Job, or a Kubernetes workload with rolling
+ * updates, such as a Deployment. Throws UsageError for any other kind.
  */
 export async function rolloutTargets(args: readonly string[], session: Session): Promise<Located[]> {
   const objects = await namedObjects(args, session);

@@ -20,8 +20,8 @@ export interface KubeconfigOptions {
 /** The minimum certificate lifetime that signers accept. */
 const shortestSeconds = 600;
 /**
- * The command checks whether the signer issued a shorter certificate lifetime than requested. A difference up
- * to this long is ignored, because the signer's clock may be behind.
+ * The command checks whether the issued certificate expires earlier than requested. It ignores a difference
+ * of up to this many milliseconds, because the signer's clock may be behind.
  */
 const tolerableMs = 10 * 60_000;
 

@@ -1,7 +1,7 @@
 /**
- * Caches a user's tokens for one OpenID Connect provider in a file that only that user can read. Concurrent
- * commands refresh the tokens only once, because many providers invalidate a refresh token after its first
- * use.
+ * Caches a user's tokens for one OpenID Connect provider. The cache file is readable only by its owner. If
+ * several commands run concurrently, only one of them refreshes the tokens. This matters because many
+ * providers invalidate a refresh token after its first use.
  */
 import { createHash } from 'node:crypto';
 import { mkdir, readFile } from 'node:fs/promises';

@@ -6,8 +6,9 @@ import { exitCodes, type PrintResult, severalReported } from '../output/failure.
 export const maxConcurrentWrites = 16;
 
 /**
- * Splits the items into batches (waves) so that dependencies are written first. Runs the batches in order and
- * the items of a batch concurrently. Returns the highest exit code.
+ * Splits the items into batches, called waves, so that an object is written after the objects that it depends
+ * on. The batches run one after another. Within a batch, the items run concurrently. Returns the highest exit
+ * code.
  */
 export async function reportedInWaves<T>(
   context: Parameters<typeof severalReported>[0],

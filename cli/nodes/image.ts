@@ -1,6 +1,6 @@
 /**
- * `gantry image …`: manages the images on the nodes. If several agents share an image directory, as in a
- * local cluster, each operation is sent to only one of them.
+ * `gantry image …`: manages the container images on the nodes. Several node agents may share one image
+ * directory, as they do in a local cluster. Each operation is then sent to only one of those agents.
  */
 import { createReadStream, createWriteStream } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
@@ -168,8 +168,8 @@ async function imageStores(
 }
 
 /**
- * Returns the Ready nodes that run an agent (simulated nodes do not), and warns about nodes that are not
- * ready.
+ * Returns the nodes that are Ready and have a node agent. Simulated nodes have no agent, so they are
+ * excluded. Prints a warning about nodes that are not ready.
  */
 function readyAgentNodes(nodes: readonly Node[], { io }: CommandContext): Node[] {
   const real = nodes.filter(({ status }) => status.daemonEndpoints !== undefined);
@@ -180,8 +180,8 @@ function readyAgentNodes(nodes: readonly Node[], { io }: CommandContext): Node[]
 }
 
 /**
- * Combines two nodes' image lists, so that each image lists the tasks that use it on either node. Each node
- * agent reports only its own tasks.
+ * Merges the image lists of two nodes that share an image directory. Each node agent reports only which of
+ * its own tasks use an image. In the merged list, each image shows the tasks of both nodes.
  */
 function merged(items: ImageItem[], others: ImageItem[]): ImageItem[] {
   return items.map((item) => {

@@ -1,6 +1,6 @@
 /**
- * `gantry remove node/n3`: drains and deletes the node, and revokes its certificates. For a server that is
- * down, it also removes the etcd member.
+ * `gantry remove node/n3`: drains the node, deletes it and revokes its certificates. If the machine is a
+ * control plane server that is down, the command also removes the machine's etcd member.
  */
 import { serverPath } from '../../api/kinds/control-plane/control-plane.ts';
 import { Node, PersistentVolume } from '../../api/kinds/resources.ts';
@@ -52,8 +52,8 @@ export const remove: CommandFunction<DrainOptions> = async (context, args, optio
 };
 
 /**
- * Removes the etcd member of a server that is down. Returns the Conflict error if the server is still
- * running, or undefined if the machine is not a server.
+ * Removes the etcd member of a control plane server that is down. If the server is still running, returns the
+ * Conflict error instead of throwing it. Returns undefined if the machine is not a control plane server.
  */
 async function removeDeadServer(client: Client, name: string): Promise<'removed' | ApiError | undefined> {
   try {

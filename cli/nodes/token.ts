@@ -64,7 +64,8 @@ export const listTokens: CommandFunction = async (context) => {
 };
 
 /**
- * Deletes tokens, given as IDs or as full tokens. Credentials that machines obtained with them remain valid.
+ * Deletes join tokens. Each argument is a token ID or a full token. Machines that have already joined with a
+ * deleted token keep their valid credentials.
  */
 export const deleteTokens: CommandFunction = async (context, args) => {
   if (args.length === 0) throw new UsageError("specify a token to delete; see 'gantry token list'");

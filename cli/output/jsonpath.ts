@@ -109,8 +109,9 @@ function compares(left: unknown, operator: Operator, right: unknown): boolean {
 }
 
 /**
- * Compares two values: numbers numerically, and other values as text in natural order. Undefined sorts first.
- * Returns NaN if the types differ.
+ * Compares two values for sorting. Numbers are compared numerically. Other values are compared as text in
+ * natural order, so `a2` sorts before `a10`. Undefined sorts first. Returns NaN if the two values have
+ * different types.
  */
 export function order(left: unknown, right: unknown): number {
   if (left === undefined || right === undefined)

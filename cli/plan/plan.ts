@@ -1,7 +1,9 @@
 /**
- * `gantry plan`: simulates scheduling without changing anything. For a manifest (-f), or for nodes being
- * drained or lost, it shows where tasks would be placed, which tasks they would preempt, and which would stay
- * pending and why. It also plans rebalancing moves and resource request changes.
+ * `gantry plan`: simulates scheduling without changing anything. It can simulate applying a manifest (-f),
+ * draining nodes or losing nodes. The output shows where tasks would be placed and which other tasks would be
+ * preempted. It also shows which tasks would stay pending, and why.
+ *
+ * The command can also preview a rebalancing of tasks across nodes, and changes to resource requests.
  */
 
 import type { Output } from '../../lib/terminal/output.ts';

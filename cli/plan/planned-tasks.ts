@@ -1,6 +1,6 @@
 /**
- * Formats planned tasks as JSON data, or as a table that groups tasks with the same job, node and reason into
- * one row.
+ * Formats the tasks in the result of `gantry plan`, either as JSON data or as a table. In the table, tasks
+ * share one row if they have the same job, node and reason.
  */
 
 import { keyOf } from '../../api/meta/object-meta.ts';

@@ -41,8 +41,8 @@ export function rebalanceResultText({ moved, failed, held }: RebalanceResult, go
 }
 
 /**
- * Returns the summary line for `count` moves. `someStay` is true if further beneficial moves were skipped or
- * failed.
+ * Returns the summary line of a rebalance that moves `count` tasks to other nodes. `someStay` is true if
+ * other tasks should also have moved, but their moves were skipped or failed.
  */
 function summary(count: number, { objectives, atMost }: Goals, someStay: boolean): string {
   const aims = objectives.join(', ');

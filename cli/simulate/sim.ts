@@ -62,8 +62,8 @@ async function simTrace(
     client: async () => (await session()).client,
     profile: options.profile,
     ends: options.ends ?? true,
-    // Skip the compaction measurement (the fewest nodes that fit the workload) for CSV and SVG output: it is
-    // slow, and those formats omit it.
+    // The compaction measurement finds the smallest number of nodes on which the workload fits. Skip it for
+    // CSV and SVG output, because it is slow and those formats do not show the result.
     compactionTrials: form === 'csv' || form === 'svg' ? 0 : trials,
     onWarning: printWarnings(io),
   });

@@ -1,6 +1,6 @@
 /**
- * Reconstructs deleted tasks from the journal (the API server's log of changes and task events), with enough
- * detail to request the tasks' logs from the nodes that ran them.
+ * Reconstructs deleted tasks from the journal, which is the API server's log of changes and task events. Each
+ * reconstructed task has enough detail to request its container logs from the node that ran it.
  */
 import { names } from '../../api/kinds/names.ts';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -8,8 +8,8 @@ import { journalOf } from '../../operations/history/journal.ts';
 import type { Session } from '../session.ts';
 
 /**
- * Returns the deleted tasks of a job, or with a given name, in the order in which they finished. Tasks in
- * `present` are excluded.
+ * Returns deleted tasks in the order in which they finished. `wanted` selects them either by job or by task
+ * name. Tasks that are listed in `present` are excluded.
  */
 export async function endedTasks(
   { client, namespace }: Session,

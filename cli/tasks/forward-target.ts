@@ -1,6 +1,7 @@
 /**
- * Resolves the target of `gantry port-forward`: a task, a running task of a job, or a task behind a Service
- * with its port mapping.
+ * Resolves the target of `gantry port-forward` to a task. The user may name a task, a job or a Service. For a
+ * job or a Service, one of its running tasks is chosen. For a Service, the Service's ports are also mapped to
+ * the task's ports.
  */
 import { Service, Task } from '../../api/kinds/resources.ts';
 import { targetPortNumber } from '../../api/kinds/tasks/task-address.ts';

@@ -1,6 +1,6 @@
 /**
- * Prints one container's log, waiting for the container to start if needed and prefixing lines with the task
- * name.
+ * Prints the log of one container. If necessary, first waits for the container to start. Lines can be
+ * prefixed with the task name.
  */
 import { whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';
 import { type Colour, coloured, type Output, printableLog, styled } from '../../lib/terminal/output.ts';
@@ -46,7 +46,8 @@ export async function showLog(view: LogView, source: LogSource): Promise<number>
 }
 
 /**
- * Waits for the container to start when following its log, and tells the user unless several logs are shown.
+ * Waits for a container to start, so that its log can be followed. Prints a "waiting" message first, unless
+ * this log is one of several being shown.
  */
 function announceAndWait({ context, session, oneOfMany }: LogView, source: LogSource): Promise<LogSource> {
   const { metadata, status } = source.task;

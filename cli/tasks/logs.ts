@@ -134,15 +134,18 @@ async function guessScope(name: string, session: Session, isPast: boolean): Prom
 }
 
 /**
- * Returns the label selector for a job's tasks. If `isPast` is true, does not check that the job exists,
- * because the logs of a deleted job's tasks may remain.
+ * Returns the label selector for a job's tasks, after checking that the job exists. If `isPast` is true, the
+ * check is skipped. The job may have been deleted while the logs of its tasks still exist.
  */
 async function jobScope(name: string, { client, namespace }: Session, isPast = false): Promise<LogScope> {
   if (!isPast) await client.get(Job, { namespace, name });
   return { labelSelector: `${jobNameLabel}=${name}`, job: name };
 }
 
-/** Returns the deleted tasks that finished after --since or --since-time, or none if neither flag is set. */
+/**
+ * Returns the deleted tasks that finished after the time given by --since or --since-time. Returns an empty
+ * list if neither flag is set.
+ */
 async function deletedTasks(
   { context, session, query }: LogCall,
   wanted: Parameters<typeof endedTasks>[1],
@@ -156,8 +159,8 @@ async function deletedTasks(
 }
 
 /**
- * Prints the logs of a deleted task. Its node may have removed the logs or been deleted itself; such a
- * failure does not stop the other logs.
+ * Prints the logs of a deleted task. This can fail if the task's node has removed the logs, or if the node
+ * itself has been deleted. Such a failure does not prevent other logs from being printed.
  */
 async function showDeletedTask(call: LogCall, task: Task, printer: LinePrinter): Promise<number> {
   let code: number = exitCodes.ok;
@@ -216,7 +219,10 @@ async function followTasks(call: LogCall, scope: TaskSet, printer: LinePrinter):
   return code;
 }
 
-/** Returns the containers to show for a set of tasks. Defaults to all containers. */
+/**
+ * Returns which containers' logs to show when the command covers several tasks. By default, all containers
+ * are shown.
+ */
 function containersOf({ container, allContainers = true }: LogsOptions): {
   container?: string;
   all: boolean;

@@ -1,6 +1,6 @@
 /**
- * `gantry top nodes` and `top tasks`: show current resource usage compared with allocatable resources, or
- * with requests and limits.
+ * `gantry top nodes` and `top tasks`: show current resource usage. A node's usage is compared with its
+ * allocatable resources. A task's usage is compared with its requests and limits.
  */
 
 import { simulatedLabel } from '../../api/kinds/nodes/node-labels.ts';
@@ -99,8 +99,10 @@ async function tasksByNode(
 }
 
 /**
- * Returns the RESERVED, FORECAST and RECLAIMED cells: the CPU and memory that tasks reserve, their expected
- * usage, and the reclaimed resources allocated to other tasks.
+ * Returns three table cells for a node, each with a CPU and a memory amount:
+ * - RESERVED: what the node's tasks have reserved.
+ * - FORECAST: what those tasks are expected to use.
+ * - RECLAIMED: reserved but unused resources that have been allocated to other tasks.
  */
 function reserveCells(status: Node['status'], tasks: readonly Task[]): string[] {
   const taken = sumAllocatedResources(tasks);

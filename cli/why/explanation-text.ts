@@ -34,9 +34,9 @@ export function explanationText(explanation: Explanation | Note, nowMs: number):
 }
 
 /**
- * Formats a note, which is a finding that `gantry why` prints before its main explanation. A blank line
- * follows the note, except for an autoscaling note (JobScale), which leads directly into the main
- * explanation.
+ * Formats a note: a finding that `gantry why` prints before its main explanation. Normally a blank line
+ * follows the note. A note about autoscaling (type JobScale) has no blank line, because the main explanation
+ * continues it.
  */
 export function noteText(note: Note, nowMs: number): string {
   return `${explanationText(note, nowMs)}${note.type === 'JobScale' ? '' : '\n'}`;

@@ -13,7 +13,10 @@ export interface WhyOptions {
   profile?: string;
 }
 
-/** Prints the explanation. Exits with 0 whenever there is one, even if the task fits on no node. */
+/**
+ * Prints the explanation. The exit code is 0 whenever the command produces an explanation, even if it says
+ * that the task fits on no node.
+ */
 export const why: CommandFunction<WhyOptions> = async (context, args, { output, profile }) => {
   if (args.length === 0)
     throw new UsageError('specify what to explain, such as gantry why task/NAME or job/NAME');

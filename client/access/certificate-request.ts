@@ -27,7 +27,9 @@ export interface CertificateSpec {
   seconds?: number;
 }
 
-/** Returns the specifications of a node agent's client certificate and serving certificate. */
+/**
+ * Describes the two certificates that a node agent requests: a client certificate and a serving certificate.
+ */
 export function nodeCertificates(name: string, address: string) {
   const whose = { commonName: `${nodeUserPrefix}${name}`, organizations: ['system:nodes'] };
   const { nodeClient, nodeServer } = kubernetesSigners;
@@ -43,8 +45,9 @@ export function nodeCertificates(name: string, address: string) {
 }
 
 /**
- * Returns the specification of the intermediate CA with which the named server signs certificates for the
- * cluster or for etcd (`store`).
+ * Describes the intermediate CA certificate to request for the control plane server `name`. The server uses
+ * this CA to sign other certificates. `of` selects whether the CA signs certificates for the cluster
+ * (`cluster`) or for etcd (`store`).
  */
 export function serverCaSpec(name: string, of: 'cluster' | 'store' = 'cluster'): CertificateSpec {
   const usages = ['cert sign'];

@@ -38,8 +38,9 @@ export function fromClientNodeConfig(config: ClientNodeConfig): ClusterConfig {
 }
 
 /**
- * Moves a token file from the user's auth provider to `tokenFile`. client-node's `loadFromCluster()`
- * describes the service account token as an auth provider.
+ * Converts a kubeconfig user whose token file is set under `auth-provider` to use the standard `tokenFile`
+ * field. This is needed because `loadFromCluster()` in @kubernetes/client-node puts the path of the service
+ * account token under `auth-provider`.
  */
 function withTokenFile(user: KubeconfigUser): KubeconfigUser {
   const { 'auth-provider': provider, ...rest } = user;

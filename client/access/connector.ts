@@ -18,8 +18,9 @@ export interface ConnectOptions {
   agent: HttpAgent;
   headers: Headers;
   /**
-   * The TLS context, created once and reused. Passing PEM strings instead would make Node.js parse them for
-   * each connection and include them in the connection pool key of each request.
+   * The TLS context, which is created once and reused. Passing PEM strings instead would be slower. Node.js
+   * would parse them for each connection, and would also include them in the key that each request uses to
+   * find a pooled connection.
    */
   secureContext: SecureContext;
   rejectUnauthorized: boolean;

@@ -62,8 +62,8 @@ export class Credentials {
   }
 
   /**
-   * Invalidates the cached credential after the server rejected it, if it comes from a file or plugin that
-   * can supply a new one.
+   * Called when the server has rejected the cached credential. If the credential comes from a file or an exec
+   * plugin, marks it as expired, because those sources can supply a new one.
    */
   refused(): void {
     const { login, certificateFiles, tokenFile } = this.#config;
@@ -93,8 +93,9 @@ export class Credentials {
   }
 
   /**
-   * Reads the client certificate and key from their files. Returns the previous pair if a file is missing or
-   * the two do not match, as happens halfway through a renewal.
+   * Reads the client certificate and key from their files. Returns the previous certificate and key if a file
+   * is missing or the key does not match the certificate. This can happen while a renewal is replacing the
+   * files.
    */
   async #certificate(): Promise<Pick<Credential, 'clientCertificate' | 'clientKey'>> {
     const { certificateFiles: files } = this.#config;

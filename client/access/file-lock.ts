@@ -1,14 +1,14 @@
 /**
- * File locking compatible with kubectl's kubeconfig lock: the process that creates `<file>.lock` may write
- * the file.
+ * File locking that is compatible with the way kubectl locks a kubeconfig. A process acquires the lock by
+ * creating `<file>.lock`. Only that process may then write `<file>`.
  */
 import { open, rm } from 'node:fs/promises';
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Clock, sleep, systemClock } from '../../lib/clock.ts';
 
 /**
- * Runs `act` while holding the lock. Throws ApiError Timeout if the lock is not free within 5 s, which
- * includes a stale lock left by a crashed process.
+ * Runs `act` while holding the lock. Throws ApiError Timeout if the lock does not become free within 5 s. A
+ * stale lock file left by a crashed process causes the same error.
  */
 export async function withFileLock<T>(
   file: string,

@@ -1,7 +1,9 @@
 /**
- * Replaces a certificate and its key on disk, safely against concurrent readers and power loss. Two files
- * cannot be replaced atomically, so both are stored in the certificate file and the key path is a symlink to
- * it. Each reader picks the PEM block that it needs.
+ * Replaces a certificate and its key on disk. The replacement is safe even if another process is reading the
+ * files or the machine loses power.
+ *
+ * Two separate files cannot be replaced atomically. The certificate file therefore holds both the certificate
+ * and the key, and the key path is a symlink to that file. Each reader picks the PEM block that it needs.
  */
 import { randomBytes } from 'node:crypto';
 import { lstat, readFile, rename, symlink } from 'node:fs/promises';

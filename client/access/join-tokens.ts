@@ -1,6 +1,6 @@
 /**
- * Creates the tokens that machines use to join a cluster. The caller needs permission to approve the
- * certificates that a token gives access to.
+ * Creates the tokens that machines use to join a cluster. A token lets a machine obtain certificates, so the
+ * user who creates the token needs permission to approve those certificates.
  */
 import {
   type BootstrapTokenOptions,

@@ -1,7 +1,7 @@
 /**
- * Tracks the API servers of a cluster and which of them receives requests. A response header reports changes
- * to the list. The list is saved to the kubeconfig, so the file keeps working after all the original servers
- * have been replaced.
+ * Tracks the list of a cluster's API servers, and which server currently receives this client's requests. The
+ * servers report changes to the list in a response header. The client saves the list to the kubeconfig. The
+ * kubeconfig therefore keeps working even after all the original servers have been replaced.
  */
 import { isHttpsUrl } from '../../lib/https-url.ts';
 import type { ClusterConfig } from './cluster-config.ts';
@@ -40,7 +40,10 @@ export class KnownServers {
     return [...all.slice(at), ...all.slice(0, at)];
   }
 
-  /** Fails over to the next server if `server`, which is unreachable, is the current one. */
+  /**
+   * Reports that `server` is unreachable. If requests currently go to that server, fails over to the next
+   * server.
+   */
   leave(server: string): void {
     if (server === this.#current) this.#current = this.inOrder()[1] ?? server;
   }

@@ -1,9 +1,10 @@
 /**
- * Edits kubeconfig files: writes Gantry's own files, and adds contexts to or removes them from the user's
- * file.
+ * Edits kubeconfig files. It writes the kubeconfig files that Gantry itself owns. It also adds and removes
+ * contexts in the user's kubeconfig.
  *
- * Invariant: the user's file is replaced atomically and only the named entries change. Everything else is
- * preserved, including comments. A file that does not parse is never written.
+ * Invariant: the user's kubeconfig is replaced atomically, and only the entries that the caller names are
+ * changed. Everything else is preserved, including comments. If an existing file cannot be parsed, it is
+ * never overwritten.
  */
 import { createPrivateKey } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -23,7 +24,8 @@ type Yaml = typeof import('yaml');
 type Entries = YAMLSeq<YAMLMap>;
 
 /**
- * The context extension that records the previous current context, so that `removeContext` can restore it.
+ * The name of Gantry's extension in a kubeconfig context. The extension records which context was current
+ * before Gantry switched to this one. `removeContext` uses it to switch back.
  */
 const extensionName = 'gantry.dev';
 
@@ -83,9 +85,9 @@ export async function mergeContext(path: string, name: string, config: ClusterCo
 }
 
 /**
- * Updates the CA and client certificate in the entries that `mergeContext` wrote for the same server and
- * user. The current context and all other entries are unchanged. Returns whether the file has matching
- * entries.
+ * Refreshes the CA and client certificate in kubeconfig entries that `mergeContext` wrote earlier. Only
+ * entries with the same server and user as `config` are updated. The current context and all other entries
+ * are unchanged. Returns whether the file has any matching entries.
  */
 export async function refreshCredentials(path: string, config: ClusterConfig): Promise<boolean> {
   const { server, clientCertificate = '' } = config;
@@ -129,8 +131,8 @@ export async function removeContext(path: string, name: string): Promise<void> {
 }
 
 /**
- * Stores `user` in a separate entry and points the context at it, so other contexts are unaffected. Returns
- * false if the context does not exist.
+ * Makes the context authenticate as `user`. The credentials are stored in a user entry that belongs to this
+ * context alone, so other contexts are unaffected. Returns false if the context does not exist.
  */
 export async function putContextUser(path: string, context: string, user: KubeconfigUser): Promise<boolean> {
   let isThere = false;

@@ -54,8 +54,9 @@ function rememberInYaml(
 }
 
 /**
- * Returns the updated cluster fields. `server`, the only URL that kubectl reads, is replaced only if it
- * pointed at an API server that has been removed. A DNS name or load balancer address is preserved.
+ * Returns the fields of a kubeconfig cluster entry, updated for the new list of API servers. kubectl reads
+ * only the `server` field. That field changes only if it pointed at an API server that has been removed. If
+ * it holds a DNS name or a load balancer address, it is preserved.
  */
 function withServers(
   { server = '', extensions = [] }: KubeconfigCluster,

@@ -70,8 +70,8 @@ function impersonationOf(
 }
 
 /**
- * Validates a user's `exec` section. `interactiveMode` defaults to IfAvailable, the behavior from before that
- * field existed.
+ * Validates the `exec` section of a kubeconfig user. `interactiveMode` defaults to IfAvailable, which matches
+ * how exec plugins behaved before that field was introduced.
  */
 function loginProgramOf(
   { apiVersion = '', command, args, env, interactiveMode = 'IfAvailable', ...exec }: KubeconfigExec,

@@ -43,7 +43,10 @@ export async function providersOf(client: Client): Promise<Provider[]> {
   return ((await client.raw('/login-providers')) as { providers: Provider[] }).providers;
 }
 
-/** The values that the caller of `beginLogin` must store until the provider redirects the user back. */
+/**
+ * The secrets of a login in progress. The caller of `beginLogin` must store them until the provider redirects
+ * the user back.
+ */
 export type LoginSecrets = Record<'verifier' | 'state' | 'nonce', string>;
 
 export interface PendingLogin extends LoginSecrets {

@@ -20,8 +20,8 @@ export async function changeFile(path: string, change: (text: string) => string 
 }
 
 /**
- * Replaces a file atomically. `owner` is applied only when running as root, because other users cannot change
- * ownership.
+ * Replaces a file atomically. The file's owner is set to `owner` only if this process runs as root, because
+ * other users cannot change a file's owner.
  */
 export async function replaceFile(
   path: string,

@@ -1,7 +1,7 @@
 /**
- * Loads the CAs that this machine trusts. Node.js uses its own bundled list and ignores the system trust
- * store, where operators install their CAs (update-ca-certificates) and which curl, Go programs and container
- * tools use.
+ * Loads the CAs that this machine trusts. Operators install their CAs in the system trust store (with
+ * update-ca-certificates). curl, Go programs and container tools all use that store. Node.js ignores it and
+ * uses its own bundled list instead.
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';

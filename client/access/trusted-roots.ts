@@ -8,8 +8,8 @@ import { replaceFile } from './shared-file.ts';
 export const settleMs = rereadMs + 500;
 
 /**
- * Adds a root CA to the end of the bundle. The order matters, because the controllers may sign with the first
- * certificate.
+ * Appends a root CA to the bundle. It must go at the end, because the controllers may use the bundle's first
+ * CA to sign certificates.
  */
 export async function addRoot(file: string, root: string): Promise<void> {
   const bundle = await readFile(file, 'utf8');

@@ -26,7 +26,10 @@ export class FrameworkCalls implements FrameworkActions {
   #connection: MasterConnection | undefined;
   /** The IDs of outstanding offers that have not been accepted or declined. */
   readonly #offers = new Set<string>();
-  /** The node of each non-terminal task that was launched or appeared in a status update, by task ID. */
+  /**
+   * Maps the ID of each unfinished task to the task's node. A task is added when the framework launches it or
+   * receives a status update for it.
+   */
   readonly #tasks = new Map<string, string>();
   #sent: Promise<void> = Promise.resolve();
   #isOver = false;
@@ -70,8 +73,9 @@ export class FrameworkCalls implements FrameworkActions {
   }
 
   /**
-   * Asks the master for the status of the tasks (a RECONCILE call), including any whose launch was
-   * interrupted. If the list is empty, the master reports every task of the framework that it knows.
+   * Sends a RECONCILE call, which asks the Mesos master for the status of the given tasks. These may include
+   * tasks whose launch was interrupted. If the list is empty, the master reports all of this framework's
+   * tasks that are known to the master.
    */
   askForTasks(tasks: Iterable<readonly [string, string]> = this.#tasks): void {
     const references = [...tasks].map(([id, node]) => ({

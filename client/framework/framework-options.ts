@@ -11,15 +11,15 @@ export interface FrameworkOptions {
   /** The Mesos role to receive offers for. Defaults to `*`. */
   role?: string;
   /**
-   * The master's URL, such as `http://127.0.0.1:5050`. Defaults to the leading master of the current
-   * kubeconfig context's cluster.
+   * The URL of the Mesos master, such as `http://127.0.0.1:5050`. By default, the framework connects to the
+   * cluster of the current kubeconfig context and uses the master that is the leader there.
    */
   master?: string | undefined;
   /** The framework ID of an earlier run, to take over its tasks. */
   id?: string | undefined;
   /**
-   * How long the tasks keep running after `run` returns, so that another instance can take over. By default,
-   * they are killed when it returns.
+   * How long the framework's tasks keep running after `run` returns. During this time, another instance of
+   * the framework can take them over. By default, the tasks are killed as soon as `run` returns.
    */
   failoverSeconds?: number;
   /** The principal to authenticate as, with `secret`, if the master requires authentication. */
@@ -46,7 +46,10 @@ export interface FrameworkActions {
   /** Declines offers. Offers that the offer handler does not use are declined automatically. */
   decline(offers: Offer | readonly Offer[], options?: { refuseSeconds?: number }): void;
   kill(taskId: string): void;
-  /** Stops offers until `revive` is called. `revive` also clears the filters of declined offers. */
+  /**
+   * Tells the Mesos master to stop sending offers until `revive` is called. `revive` also lets the master
+   * offer previously declined resources again, by clearing the offer filters.
+   */
   suppress(): void;
   revive(): void;
   /** Tears down the framework and kills its tasks, after which `run` resolves. */

@@ -30,8 +30,8 @@ export interface FrameworkProgram {
   /** Sets the handler that is called when a node or an executor is lost. */
   onLost(handler: Handler<{ node: string; executor?: string }>): this;
   /**
-   * Sets the handler for exceptions from other handlers and for calls that the master rejects. The framework
-   * keeps running. By default, errors are logged.
+   * Sets the error handler. It is called when another handler throws, and when the Mesos master rejects a
+   * call. In both cases the framework keeps running. By default, errors are logged.
    */
   onError(handler: Handler<Error>): this;
   /**

@@ -21,7 +21,10 @@ export interface MasterAccess {
 
 const path = '/api/v1/scheduler';
 const maxRedirects = 5;
-/** The timeout for a response, and for the next event until the master reports its heartbeat interval. */
+/**
+ * How long to wait for a response from the master. The same timeout applies between events, until the master
+ * has reported its heartbeat interval.
+ */
 const deadlineMs = 30_000;
 const missedHeartbeats = 4;
 

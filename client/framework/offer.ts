@@ -49,7 +49,8 @@ export function offerOf(mesos: MesosOffer): FrameworkOffer {
 }
 
 /**
- * Returns whether a resource is unreserved. To use a reserved resource, a task must specify the reservation.
+ * Returns whether an offered resource is free of Mesos reservations. A task can use a reserved resource only
+ * if the task specifies that reservation.
  */
 function isUnreserved({ role = '*', reservations = [] }: Resource): boolean {
   return role === '*' && reservations.length === 0;

@@ -1,6 +1,7 @@
 /**
- * Converts task launches to Mesos TaskInfo, and Mesos TaskStatus to task updates. The `mesos` field of each
- * type exposes the raw message.
+ * Converts between the SDK's task types and Mesos messages. A TaskLaunch becomes a Mesos TaskInfo, and a
+ * Mesos TaskStatus becomes a TaskUpdate. Both SDK types have a `mesos` field that gives access to the raw
+ * Mesos message.
  */
 import type { TaskInfo, TaskState, TaskStatus } from '../mesos/messages.ts';
 import { type Quantities, resourcesOf } from './offer.ts';

@@ -8,7 +8,10 @@ import type { Range, Resource } from './messages.ts';
 
 const mebibyte = 1024 ** 2;
 
-/** Maps a Mesos resource name to the Gantry resource name and the number of Gantry units per Mesos unit. */
+/**
+ * Maps each Mesos resource name to a pair: the Gantry resource name and a conversion factor. The factor is
+ * the number of Gantry units in one Mesos unit.
+ */
 const units: Readonly<Record<string, readonly [string, number]>> = {
   cpus: ['cpu', 1000],
   mem: ['memory', mebibyte],

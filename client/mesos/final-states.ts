@@ -1,7 +1,10 @@
 /** The terminal states of Mesos tasks. */
 import type { TaskState } from './messages.ts';
 
-/** The terminal states, plus TASK_LOST, after which frameworks launch a replacement. */
+/**
+ * The terminal task states. TASK_LOST is included too, because frameworks respond to it by launching a new
+ * task in place of the lost one.
+ */
 const finalStates: ReadonlySet<TaskState> = new Set([
   'TASK_FINISHED',
   'TASK_FAILED',

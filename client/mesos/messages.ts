@@ -256,7 +256,7 @@ export interface TaskStatus {
 }
 
 export interface Filters {
-  /** How long the declined resources are not offered again, in seconds. Defaults to 5. */
+  /** How many seconds the master waits before it offers the declined resources again. Defaults to 5. */
   refuse_seconds?: number;
 }
 
@@ -282,7 +282,10 @@ export interface Operation {
   destroy?: { volumes?: Resource[] };
 }
 
-/** The status of an offer operation that has an ID. It must be acknowledged only if `uuid` is set. */
+/**
+ * The status of an operation on offered resources, such as RESERVE. It is reported for operations that have
+ * an ID. The scheduler needs to acknowledge the status only if `uuid` is set.
+ */
 export interface OperationStatus {
   operation_id: Value;
   state: 'OPERATION_FINISHED' | 'OPERATION_FAILED' | 'OPERATION_ERROR' | 'OPERATION_UNKNOWN';

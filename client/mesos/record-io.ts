@@ -17,8 +17,8 @@ export class RecordReader {
   #rest: Buffer = Buffer.alloc(0);
 
   /**
-   * Returns the records that `chunk` completes. Throws if the data is not valid RecordIO, after which the
-   * reader is unusable.
+   * Adds `chunk` to the buffered data and returns all records that are now complete. Throws if the data is
+   * not valid RecordIO. The reader cannot be used after such an error.
    */
   read(chunk: Buffer): Buffer[] {
     const bytes = this.#rest.length > 0 ? Buffer.concat([this.#rest, chunk]) : chunk;

@@ -23,7 +23,10 @@ export type MessageName =
 export const codings = ['application/json', 'application/x-protobuf'] as const;
 export type Coding = (typeof codings)[number];
 
-/** Decodes and validates a message. Throws an Error whose text is suitable for the response to the sender. */
+/**
+ * Decodes and validates a message. Throws an Error if the message is invalid. The error text is suitable for
+ * sending back to the client that sent the message.
+ */
 export function decodeMessage(name: MessageName, coding: Coding, bytes: Buffer): unknown {
   const type = typeOf(name);
   if (coding !== 'application/json') return plain(type, type.decode(bytes));

@@ -35,8 +35,8 @@ export interface FaultRule {
   verb?: Verb;
   kind?: string;
   /**
-   * Which matching call fails first, counting from 1. `times` is the number of consecutive failures. Both
-   * default to 1.
+   * `nth` selects the first call to fail: the nth call that matches this rule, counting from 1. `times` is
+   * how many matching calls fail in a row. Both default to 1.
    */
   nth?: number;
   times?: number;

@@ -13,8 +13,8 @@ export interface TestCluster {
   /** Returns a client for another user: `clientAs({ name: 'system:node:n1', groups: ['system:nodes'] })`. */
   clientAs(user: { name: string; groups: readonly string[] }): HttpClient;
   /**
-   * Does what a node agent would do after a task's containers have stopped. Applies to the named tasks in the
-   * `default` namespace, or to all tasks if no names are given.
+   * Simulates what a node agent does after a task's containers have stopped. `names` are the names of tasks
+   * in the `default` namespace. If no names are given, all tasks are affected.
    */
   endTasks(...names: string[]): Promise<void>;
   until<T>(condition: () => T | Promise<T>, options?: UntilOptions): Promise<NonNullable<T>>;

@@ -40,8 +40,8 @@ export async function until<T>(
 }
 
 /**
- * Advances the clock until all `parts` (runtimes, queues) have been idle for `quietMs`, which defaults to 200
- * ms.
+ * Advances the clock until everything in `parts` has been idle for `quietMs` (200 ms by default). A part is
+ * any object with an `idle` flag, such as a controller runtime or a work queue.
  */
 export async function settle(
   clock: VirtualClock,

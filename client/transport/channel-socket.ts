@@ -1,9 +1,9 @@
 /**
- * One end of a multiplexed stream to a running task, carried over a WebSocket. Used by both the CLI and the
- * node agent.
+ * One end of a WebSocket connection to a running task. The connection multiplexes several data channels. Both
+ * the CLI and the node agent use this class.
  *
- * Invariant: memory use is bounded in both directions. A slow reader pauses the socket, and `send` resolves
- * only when the kernel has accepted the bytes.
+ * Invariant: memory use is bounded in both directions. The socket is paused when the reader falls behind.
+ * `send` resolves only after the kernel has accepted the bytes.
  */
 import { on } from 'node:events';
 import type { WebSocket } from 'ws';

@@ -90,9 +90,9 @@ export class FailoverTransport implements Transport {
         failures.push(error as ApiError);
       }
     }
-    // If one server returned an error response, report that response, because it explains more than the
-    // connection errors of other servers. But if a write was sent and its response was lost, report the loss
-    // instead, because the write may have taken effect.
+    // Prefer an error response from a server over connection errors, because the response explains more. The
+    // exception is a write whose response was lost. That write may have taken effect, so the caller must be
+    // told about the lost response.
     const mayHaveWritten = !isRead && failures.some((failure) => failure instanceof ResponseLost);
     if (refusal && !mayHaveWritten) return refusal;
     throw failureOf(failures);

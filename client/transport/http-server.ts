@@ -38,8 +38,8 @@ const keepAliveTimeout = 72_000;
 /** Equal to the header size limit of Node.js, so that path parameters have no separate limit. */
 const maxParamLength = 16 * 1024;
 /**
- * A stub for Fastify's schema compilers, which are large and unnecessary because these routes have no
- * schemas.
+ * Replaces Fastify's schema compilers with a stub. The real compilers are large, and these routes have no
+ * schemas to compile.
  */
 const noCompiler = () => () => {
   throw new Error('this HTTP server does not support schemas on routes');
@@ -97,7 +97,8 @@ export function httpServer({
     next(refusal(raw));
   });
   server.setErrorHandler((error, _request, reply) => answer(error, reply));
-  // Node.js applies the longer of headersTimeout and requestTimeout to the whole request, so set both.
+  // Set headersTimeout to the same value as requestTimeout. Node.js applies the longer of the two timeouts to
+  // the whole request.
   if (requestTimeout > 0) server.server.headersTimeout = requestTimeout;
   return server;
 }

@@ -15,7 +15,7 @@ export class DeadConnection extends ApiError {}
 /** The request was sent but its response was lost, so it may have taken effect. */
 export class ResponseLost extends ApiError {}
 
-/** The abort reason for requests to a server that failed its liveness probe. */
+/** The error with which the client aborts its requests when a server fails a liveness probe. */
 export class ServerUnresponsive extends Error {}
 
 export interface ExchangeOptions {
@@ -35,7 +35,9 @@ export class HttpsExchange {
   #sent = false;
   /** The expiry date of the server's certificate, for error messages. */
   #serverUntil = '';
-  /** The reason that the client aborted the request, reported instead of node:http's generic error. */
+  /**
+   * Why the client aborted the request. This error is reported in place of the generic error from node:http.
+   */
   #gaveUp: ApiError | undefined;
 
   constructor(outgoing: ClientRequest, { body, signal, deadlineMs, clock }: ExchangeOptions) {

@@ -1,19 +1,23 @@
 /**
- * Authentication for plain HTTP endpoints that only a machine's operator may use: a Mesos master that has no
- * credentials configured, and the endpoint that shows the scheduler's decisions. Tasks that use the node's
- * network share its loopback interface and may run as root, so neither the address nor the user ID identifies
- * the operator.
+ * Authenticates callers of plain HTTP endpoints that only the machine's operator may use. These are a Mesos
+ * master that has no credentials configured, and the endpoint that shows the scheduler's decisions.
  *
- * Invariant: a connection is accepted only if the process at its other end is found, runs as this user or as
- * root, is in this PID namespace (which excludes containers), and does not open connections on behalf of
- * tenants.
+ * The caller's address and user ID are not enough to identify the operator. A task on the host network shares
+ * the node's loopback interface, and may run as root.
+ *
+ * Invariant: a connection is accepted only if the calling process can be found and meets all of these
+ * conditions:
+ * - It runs as the same user as this process, or as root.
+ * - It is in this PID namespace, which excludes containers.
+ * - It is not a Gantry component that opens connections on behalf of cluster users.
  */
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { type ConnectionEndpoints, holds, type PeerSocket, peerSocket } from './socket-owner.ts';
 
 /**
- * Matches the Gantry components that open connections on behalf of users, for port forwarding, proxies,
- * probes and webhooks. They never count as the operator.
+ * Matches the entry scripts of the node agent, the controllers and the API server. These components open
+ * connections on behalf of users, for port forwarding, proxies, probes and webhooks. Their connections
+ * therefore never count as coming from the machine's operator.
  */
 const relays = /(^|\/)(nodeagent|controllers|api\/server)\/main\.[jt]s$/;
 const mostRecentCallers = 8;
@@ -21,8 +25,8 @@ const mostRecentCallers = 8;
 export class LocalCallers {
   readonly #decided = new WeakMap<ConnectionEndpoints, Promise<string | undefined>>();
   /**
-   * The PIDs of recent callers, searched first to avoid scanning all processes for a client that reconnects
-   * for every request.
+   * The PIDs of recent callers. These processes are checked first when identifying a new caller. Otherwise a
+   * client that reconnects for every request would cause a scan of all processes each time.
    */
   #recentPids: number[] = [];
 
@@ -37,7 +41,8 @@ export class LocalCallers {
   }
 
   async #decide(connection: ConnectionEndpoints): Promise<string | undefined> {
-    // On other platforms, comparing addresses is enough: they run no tasks, and have no /proc to inspect.
+    // On platforms other than Linux, only check that the caller is on this machine. Those platforms run no
+    // tasks, and have no /proc in which to look up the caller.
     if (process.platform !== 'linux')
       return connection.remoteAddress === connection.localAddress
         ? undefined

@@ -1,7 +1,7 @@
 /**
- * Sends requests directly to a node agent over mutual TLS. Agents accept the certificates of administrators,
- * and of other agents that fetch image blobs. Request and response bodies are streamed, because they can be
- * large.
+ * Sends requests directly to a node agent over mutual TLS. An agent accepts the client certificates of
+ * administrators. It also accepts those of other agents, which connect to fetch image blobs. Request and
+ * response bodies are streamed, because they can be large.
  */
 import type { IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
@@ -68,8 +68,8 @@ export async function requestNode(
 }
 
 /**
- * Returns the TLS options for an agent. Rejects impersonation, because agents authenticate only by
- * certificate and would see the real user.
+ * Returns the TLS options for connecting to a node agent. Throws if the configuration impersonates a user.
+ * Agents identify callers only by client certificate, so the request would run as the real user.
  */
 async function connectionTo(config: ClusterConfig): Promise<Omit<ConnectOptions, 'headers'>> {
   if (config.impersonate)

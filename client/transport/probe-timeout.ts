@@ -1,9 +1,12 @@
 /**
- * How long a client waits for an API server to answer a liveness probe before it fails over (server-link.ts).
+ * Computes the timeout of the liveness probes that a client sends to API servers. If a server does not
+ * respond in time, the client fails over to another server (server-link.ts).
  *
- * Failing over helps when one server is frozen. When all are slow it makes things worse: the client drops its connections, and each
- * new one costs an overloaded server a TLS handshake. So once every server has missed a probe, the timeout doubles with each further
- * miss, with jitter, until a server is given enough time. One prompt response from any server resets it.
+ * Failing over helps when one server is frozen, but does harm when all servers are slow. The client drops its
+ * connections, and each new connection costs an overloaded server a TLS handshake.
+ *
+ * So once every server has missed a probe, each further miss doubles the timeout, with jitter. Eventually the
+ * timeout is long enough for a server to respond. A prompt response from any server resets the timeout.
  */
 import type { Random } from '../../lib/random.ts';
 

@@ -1,7 +1,7 @@
 /**
- * Tracks the in-flight requests to one of several API servers. If requests are pending and the server sends
- * nothing, the link probes /livez. Without the probe, a frozen or disconnected server would block requests
- * until their timeout, and watches forever.
+ * Tracks the in-flight requests to one of the cluster's API servers. If the server sends nothing while
+ * requests are pending, the client probes the server's /livez endpoint. The probe detects a frozen or
+ * disconnected server. Without it, requests would hang until they time out, and watches would hang forever.
  */
 
 import { LivenessMonitor } from '../../api/meta/streams/liveness-monitor.ts';
@@ -14,9 +14,9 @@ import type { Transport, TransportAnswer, TransportRequest, TransportStream } fr
 
 const quietMs = 1_000;
 /**
- * How long the server may send nothing before the client probes its liveness, when only streams such as
- * watches are open. Streams are usually quiet. This delay plus the probe timeout lets a hung stream fail over
- * within 5 s.
+ * The idle time before a liveness probe when only streams, such as watches, are open. It is longer than for
+ * ordinary requests, because streams are usually quiet. Together with the probe timeout, it lets a hung
+ * stream fail over to another server within 5 s.
  */
 const quietStreamMs = 2_000;
 
@@ -39,8 +39,8 @@ export class ServerLink {
   readonly #pulse: LivenessMonitor;
   readonly #exchanges = new Set<LinkedAbort>();
   /**
-   * The number of requests that are waiting for a response. The other entries of `#exchanges` are established
-   * streams.
+   * The number of requests that are still waiting for a response. Established streams, such as watches, are
+   * not counted here, although they are in `#exchanges`.
    */
   #waiting = 0;
 

@@ -46,8 +46,8 @@ export async function isHeldBy(pids: readonly number[], ends: ConnectionEndpoint
 }
 
 /**
- * Returns whether the process has the socket open. Also false if the process has exited or this user may not
- * inspect it.
+ * Returns whether the process has the socket open. Returns false if the process has exited, or if the current
+ * user may not inspect the process.
  */
 export async function holds(pid: number, { inode }: PeerSocket): Promise<boolean> {
   const directory = `/proc/${pid}/fd`;

@@ -34,8 +34,10 @@ export interface TransportStream extends TransportHead {
 
 export interface Transport {
   /**
-   * Sends a request and buffers the response. Throws ApiError ServiceUnavailable if a failed request is a
-   * read or certainly did not reach the server, and Timeout if it may have taken effect.
+   * Sends a request and buffers the response. If there is no response, throws an ApiError with one of these
+   * reasons:
+   * - ServiceUnavailable: the request was a read, or it certainly did not reach the server.
+   * - Timeout: the request was a write that may have taken effect.
    */
   request(request: TransportRequest): Promise<TransportAnswer>;
   /** Sends a request and resolves when the response headers arrive. The body may stream indefinitely. */

@@ -9,9 +9,9 @@ export { finishCaRotation, rotateCa } from './rotate-ca.ts';
 export { rotateTokenKeys } from './rotate-token-keys.ts';
 
 /**
- * Renews the administrator certificate of the server on this machine. If this machine is not a server, or
- * `--name` or `--context` is set, renews the administrator certificate of a local (`gantry up`) cluster
- * instead.
+ * Renews an administrator certificate. By default, this is the certificate of the server that is installed on
+ * this machine. If this machine is not a server, it is the certificate of a local cluster (one created by
+ * `gantry up`). Setting `--name` or `--context` also selects a local cluster.
  */
 export function renewAdmin(flags: DirectoryFlags & ClusterChoice, caller: Caller): Promise<number> {
   const isLocal = flags.name !== undefined || flags.context !== undefined;

@@ -64,8 +64,8 @@ function forgetAdmin(pki: string): Promise<void> {
 }
 
 /**
- * Copies the credentials in the kubeconfig `source` into the user kubeconfigs that it was merged into.
- * Returns `source` and the updated files.
+ * Copies the credentials from the kubeconfig `source` into `copies`. These are the user's kubeconfig files
+ * into which `source` was merged earlier. Returns the paths of `source` and of the updated files.
  */
 export async function refreshCopies(source: string, copies: readonly string[] = []): Promise<string[]> {
   const config = await loadClusterConfig([source]);

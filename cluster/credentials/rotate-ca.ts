@@ -1,10 +1,13 @@
 /**
- * `gantry certificate rotate-ca`: replaces the cluster CA while the cluster runs (docs/design/0055). The
- * current phase is stored in a ConfigMap, so running the command again resumes an interrupted rotation.
+ * Implements `gantry certificate rotate-ca`, which replaces the cluster CA while the cluster runs
+ * (docs/design/0055). A rotation goes through several phases. The current phase is stored in a ConfigMap, so
+ * running the command again resumes an interrupted rotation.
  *
- * Invariant: the new root's private key exists only in this process. The process signs an intermediate CA for
- * every server before any machine trusts the new root. A rotation can be restarted in any phase, because
- * machines trust all roots until the Finish phase.
+ * Invariant: the private key of the new root CA exists only in this process. The process therefore signs an
+ * intermediate CA for every server before any machine trusts the new root.
+ *
+ * A rotation can be restarted in any phase. This is safe because machines keep trusting all root CAs until
+ * the last phase, Finish.
  */
 import { bootstrapSecretType } from '../../api/kinds/access/bootstrap-secret.ts';
 import { clusterInfo, publicNamespace } from '../../api/kinds/access/cluster-info.ts';
@@ -40,8 +43,9 @@ import { patchTokenSecrets } from './token-secrets.ts';
 const command = 'gantry certificate rotate-ca';
 const isServer = (machine: Machine): boolean => machine.isServer;
 /**
- * Waits for a completion report from every machine. A machine that is both a server and a node reports only
- * as a server, because its supervisor also replaces the node's certificate files.
+ * Requires every machine to report that it has completed the rotation phase. A machine that is both a server
+ * and a node reports only once, as a server. The supervisor process on such a machine replaces the node's
+ * certificate files too.
  */
 const everyMachine: Reporters = { server: isServer, node: (machine) => !machine.isServer };
 
@@ -146,8 +150,9 @@ async function enter(context: RotationContext, rotation: CaRotation): Promise<Ca
 }
 
 /**
- * Returns whether any server has no intermediate CA signed by the new root. That happens if the server joined
- * or came back online after the new root's private key was discarded.
+ * Returns whether some server lacks an intermediate CA from the new root CA. The new root's private key is
+ * discarded after it has signed the intermediate CAs. A server that joins or comes back online later cannot
+ * get one.
  */
 async function serverLeftOut(context: RotationContext, { authorities = {} }: CaRotation): Promise<boolean> {
   return (await machinesOf(context)).some((machine) => machine.isServer && !authorities[machine.address]);

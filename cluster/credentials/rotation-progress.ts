@@ -127,9 +127,11 @@ export function withoutReports(data: RecordData, { reportPrefix }: RotationNames
 }
 
 /**
- * Waits until the selected machines report that they completed the current phase, and returns the data of the
- * ConfigMap that tracks the rotation. Throws ApiError Timeout, which lists the lagging machines, or Conflict
- * if another command changed the rotation.
+ * Waits until the selected machines report that they have completed the current rotation phase. Returns the
+ * data of the ConfigMap that tracks the rotation.
+ *
+ * On timeout, throws ApiError Timeout with a list of the machines that have not reported. Throws ApiError
+ * Conflict if another command changed the rotation.
  */
 export async function awaitReports(
   context: RotationContext,

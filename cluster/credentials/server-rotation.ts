@@ -46,8 +46,8 @@ import { refreshCopies } from './renew-admin.ts';
 export interface ServerFollower {
   home: MachineHome;
   /**
-   * Makes the supervisor recompute the components' command lines, which contain the paths of the controllers'
-   * signing CA files.
+   * Makes the supervisor rebuild the command lines of the components that it runs. This is needed because the
+   * controllers' command line contains the paths of the signing CA's files.
    */
   reload: () => Promise<void>;
   clock: Clock;
@@ -127,7 +127,8 @@ export async function followOnce(
   if (rotation.root === undefined) report.request = await prepare(home, machine, rotation);
   else {
     await replaceFiles(follower, machine, { ...rotation, root: rotation.root });
-    // Wait for components to reload the new files, except in ReissueNodes, which changes nothing on a server.
+    // Give the components time to reload the new certificate files. The ReissueNodes phase needs no wait,
+    // because it changes no files on a server.
     if (rotation.phase !== 'ReissueNodes') await sleep(clock, settleMs, signal);
   }
   if (signal.aborted) return true;
@@ -185,8 +186,8 @@ async function switchAuthority(
       'Conflict',
       "this server has no intermediate CA under the new root; run 'gantry certificate rotate-ca --restart'",
     );
-  // Cross-sign the new root with the previous CA, so that programs that read ca.crt only at startup can still
-  // verify the new certificates.
+  // Cross-sign the new root CA with the previous CA. Some programs read ca.crt only at startup, and so trust
+  // only the previous CA. The cross-signed certificate lets them verify certificates from the new CA.
   const link = await crossSign(
     root,
     { certificate: current.certPem, key: current.keyPem },

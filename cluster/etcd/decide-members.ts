@@ -8,8 +8,8 @@ import type { KnownMember } from '../../api/store/etcd-members.ts';
 
 export interface JoinChanges {
   /**
-   * The existing etcd members that the new member replaces. They belong to the same machine, which has since
-   * lost its data or changed its address.
+   * The etcd members to remove because the new member replaces them. They are earlier registrations of the
+   * same machine, from before it lost its data or changed its address.
    */
   remove: readonly KnownMember[];
   /** The existing learners to promote first, because etcd allows only one learner at a time. */

@@ -28,9 +28,9 @@ const pauseMs = 200;
 const changeTimeoutMs = 120_000;
 
 /**
- * Adds a member that has no data: a new server, a server that lost its disk, or the replacement for a dead
- * server of the same name. Returns the value for etcd's `--initial-cluster`. Throws ApiError Conflict if the
- * member to be replaced is still running.
+ * Adds an etcd member that has no data yet. The member may be a new server, a server that lost its disk, or a
+ * server that replaces a dead server of the same name. Returns the value for etcd's `--initial-cluster` flag.
+ * Throws ApiError Conflict if the new member would replace a member that is still running.
  */
 export async function addMember(store: EtcdEndpoints, member: StoreMember, clock: Clock): Promise<string> {
   const wanted = { name: member.name, peerUrl: peerUrl(member) };

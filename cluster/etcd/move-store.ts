@@ -1,10 +1,10 @@
 /**
- * Copies all data from one store into an empty one, for example from the embedded store of a single server
- * into etcd. Nothing may write to either store during the move.
+ * Copies all data from one store into an empty store. A typical use is moving a single server from its
+ * embedded store to etcd. Nothing may write to either store during the move.
  *
- * A marker key in the target records the revision to continue from (api/store/migrated-store.ts). The marker
- * is written first and flagged as complete last, so an interrupted move is detected and starts over on the
- * next run.
+ * The move writes a marker key to the target store. The marker records the revision from which the target
+ * continues counting (api/store/migrated-store.ts). It is written before the data, and flagged as complete
+ * after the data. The next run can therefore detect an interrupted move, and starts over.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import {
@@ -19,8 +19,8 @@ const pageSize = 1000;
 const maxOperations = 100;
 const maxBytes = 1024 * 1024;
 /**
- * The TTL for copied keys that had an etcd lease, which are the keys of Events. It equals the maximum
- * lifetime of an Event.
+ * The TTL given to a copied key if the original key had an etcd lease. Only Events have leases, so this TTL
+ * is the maximum lifetime of an Event.
  */
 const leaseTtlSeconds = 3600;
 

@@ -95,8 +95,8 @@ export function tlsFlags(pki: string): Record<string, string> {
 }
 
 /**
- * Returns the value for the API server's `--store` flag. The API server uses the first member for as long as
- * it responds.
+ * Returns the etcd URL for the API server's `--store` flag. The order of `members` matters: the API server
+ * keeps using the first member until that member stops responding.
  */
 export function storeUrl(members: readonly Omit<StoreMember, 'name'>[], pki: string): string {
   const query = new URLSearchParams({

@@ -8,9 +8,12 @@ import { ApiError } from '../../api/meta/api-error.ts';
 const address = '127.0.0.1';
 
 /**
- * Reserves TCP ports for components that are not listening yet, so that clusters starting concurrently choose
- * different ports. A reservation binds the UDP port of the same number, which no component uses. The kernel
- * grants that port to only one process on the machine, and releases it when the process exits.
+ * Reserves TCP ports for components that are not listening yet. This keeps clusters that start concurrently
+ * from choosing the same port.
+ *
+ * A TCP port is reserved by binding the UDP port with the same number. No component uses those UDP ports. The
+ * kernel lets only one process on the machine bind each of them, and releases the port when that process
+ * exits.
  */
 export class ReservedPorts {
   readonly #sockets: Socket[] = [];

@@ -2,8 +2,8 @@
  * Identifies a process by PID and start time, because PIDs are reused. This module never signals a process by
  * name, or without first checking its start time.
  */
-// This module uses node:child_process instead of the execa library. It runs a command synchronously, so it
-// could not import execa lazily.
+// This module uses node:child_process instead of the execa library. Loading execa lazily needs an
+// asynchronous import, but this module must run its command synchronously.
 import { execFileSync } from 'node:child_process';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { procStatSync } from '../../lib/proc-stat.ts';

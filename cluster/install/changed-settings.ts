@@ -13,9 +13,11 @@ import type { MachineHome, MachineRecord } from './machine-home.ts';
 const graceMs = 5000;
 
 /**
- * Terminates the controllers, scheduler and node agent after the API server's URL changed, so that the
- * supervisor restarts them. The supervisor would not notice the change itself: it compares flags, and these
- * components read the URL from a kubeconfig. `parts` lists the components that were running when the command
+ * Terminates the controllers, the scheduler and the node agent, so that the supervisor restarts them. Call
+ * this after the API server's URL has changed.
+ *
+ * The supervisor does not notice such a change, because it only compares command-line flags. These components
+ * read the URL from a kubeconfig instead. `parts` lists the components that were running when the command
  * started.
  */
 export async function restartClients({ parts }: ComponentsRecord, clock: Clock): Promise<void> {

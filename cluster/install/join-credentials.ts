@@ -37,8 +37,9 @@ export interface JoinRequest {
 }
 
 /**
- * Returns the connection settings for joining, or undefined if the cluster still accepts this node's
- * certificate. Throws an ApiError that explains what is missing.
+ * Returns the connection settings with which this machine joins the cluster. Returns undefined if no join is
+ * needed, because the cluster still accepts this node's certificate. If the machine cannot join, throws an
+ * ApiError that explains why.
  */
 export async function joinCredentialsFor(
   home: MachineHome,
@@ -70,9 +71,11 @@ export async function joinCredentialsFor(
 }
 
 /**
- * Returns whether the join token belongs to this machine's cluster, by comparing the CA hash in the token
- * with the local CA certificate. If this node missed a CA rotation, the local certificate is outdated. The
- * hash is then compared with the server's current CA, provided that the outdated CA cross-signed it.
+ * Returns whether the join token belongs to this machine's cluster. The token contains a hash of its
+ * cluster's CA certificate, which is compared with this machine's copy of that certificate.
+ *
+ * The copy is outdated if this node missed a CA rotation. So if the hash does not match, it is also compared
+ * with the server's current CA. That CA is trusted only if the outdated CA cross-signed it.
  */
 async function isForOwnCluster(home: MachineHome, token: JoinToken, server?: string): Promise<boolean> {
   const ca = await readFile(join(home.pki, 'ca.crt'), 'utf8');

@@ -1,8 +1,10 @@
 /**
  * Implements `gantry join --server`, which adds this machine as another server of an existing cluster. The
- * machine uses the join token to obtain an intermediate CA, signs its own certificates with it, and joins
- * etcd as an administrator. Afterwards it is equivalent to the first server, and `gantry server` starts it. A
- * server whose etcd member was removed rejoins the same way.
+ * machine uses the join token to obtain an intermediate CA, and signs its own certificates with that CA. It
+ * then uses administrator credentials to add itself to etcd.
+ *
+ * After the join, this server is equivalent to the first server, and is likewise started with `gantry
+ * server`. A server whose etcd member was removed uses the same steps to rejoin.
  */
 import { existsSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
@@ -145,7 +147,8 @@ async function joinStore(
       await requestCertificate(client, serverCaSpec(machine.name, 'store')),
     );
     await ensureOwnCertificates(home, { ...machine, server: { ...joined, member: {} } });
-    // Keep a removed member's data, because it may contain writes that were never replicated.
+    // If this server was removed from etcd earlier, move its old etcd data aside instead of deleting it. The
+    // data may contain writes that were never replicated.
     if (member?.isRemoved && existsSync(home.store))
       await rename(home.store, besideStore({ home, clock }, 'removed'));
     // Data from an earlier failed join is safe to delete, because that member never became active.
@@ -161,7 +164,10 @@ async function joinStore(
   }
 }
 
-/** Waits for the local etcd member to start and catch up, then promotes the learners that should vote. */
+/**
+ * Waits for this machine's etcd member to start and catch up. The member starts as a non-voting learner. This
+ * function then promotes each learner that should become a voting member.
+ */
 async function awaitPromotion(
   { name }: MachineRecord,
   others: readonly StoreMember[],

@@ -21,7 +21,8 @@ export async function otherMembers(
   { name, server }: MachineRecord,
 ): Promise<StoreMember[]> {
   if (!server?.member) return [];
-  // A removed server no longer runs an API server, so use the saved member list.
+  // If this server was already removed from etcd, it no longer runs an API server to query. Use the etcd
+  // member list that is saved on disk instead.
   if (server.member.isRemoved) {
     const { peers = [] } = (await readSavedMembers(home)) ?? {};
     return peers.map((peer) => ({ name: peer.name, address: addressIn(peer.peerUrl) }));
@@ -42,8 +43,8 @@ export async function leaveStore(
   others: readonly StoreMember[],
   { home, clock }: Pick<MachineContext, 'home' | 'clock'>,
 ): Promise<void> {
-  // If this server's etcd member is already removed, do nothing: a member with the same name would belong to
-  // a replacement server.
+  // Do nothing if this server was already removed from etcd. Any etcd member that has the same name now
+  // belongs to a different server, which replaced this one.
   if (server?.member?.isRemoved) return;
   // Update the server list first, because the local API server stops responding once its etcd member is
   // removed.

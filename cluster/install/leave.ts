@@ -39,8 +39,8 @@ import { removeUnit, usesSystemd } from './start-supervisor.ts';
 const deadlineMs = 5000;
 const pollMs = 200;
 /**
- * The termination grace period for containers that are still running. It applies only if the machine's volume
- * data is kept.
+ * The termination grace period for containers that are still running when the machine leaves. Containers get
+ * this grace period only if the machine's volume data is kept.
  */
 const containerGraceMs = 5000;
 const ownKubeconfig = /^(admin|controllers|scheduler|node)\.kubeconfig(\.\w+\.tmp)?$/;

@@ -18,8 +18,9 @@ export interface ComponentOptions {
 }
 
 /**
- * Returns the installation that the machine's components run from: the release set by an upgrade, or else
- * `own`.
+ * Returns the Gantry installation from which the machine's components run. After `gantry upgrade`, this is
+ * the release directory that the upgrade recorded. Otherwise it is `own`, the installation of the calling
+ * process.
  */
 export function installationOf(machine: MachineRecord | undefined, own: Installation): Installation {
   return machine?.release === undefined ? own : { ...own, dist: join(machine.release, 'dist') };
@@ -55,8 +56,9 @@ function storeMember(home: MachineHome, { name, address, server }: MachineRecord
 }
 
 /**
- * Returns the base path (without extension) of the CA files that a server signs with. The first server signs
- * with the root CA until a rotation gives it an intermediate CA like the other servers.
+ * Returns the path, without extension, of the CA files with which a server signs certificates. Servers that
+ * joined later each use an intermediate CA. The first server uses the root CA, until a CA rotation gives it
+ * an intermediate CA too.
  */
 export function signingCaPath(directory: string, { hasJoined }: Pick<ServerRecord, 'hasJoined'>): string {
   return join(directory, hasJoined || existsSync(join(directory, 'authority.crt')) ? 'authority' : 'ca');

@@ -53,8 +53,8 @@ export interface ServerRecord extends ApiServerSettings {
    */
   member?: MemberRecord;
   /**
-   * Whether this server joined an existing cluster, and therefore signs with intermediate CAs issued by the
-   * existing servers.
+   * Whether this server joined an existing cluster instead of creating the cluster. Such a server signs
+   * certificates with intermediate CAs, which the existing servers issued to it.
    */
   hasJoined?: boolean;
 }

@@ -22,8 +22,9 @@ import { writeComponentKubeconfig } from './machine-certificates.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord } from './machine-home.ts';
 
 /**
- * Requests the node's client certificate and writes its kubeconfig. machine.json is written only after the
- * request is approved, because the node name may already be in use.
+ * Requests the node's client certificate and writes the node's kubeconfig. The machine's configuration
+ * (machine.json) is saved only after the request is approved. The request may be denied if another node
+ * already has the same name.
  */
 export async function fetchIdentity(
   home: MachineHome,
@@ -61,8 +62,8 @@ export function explainTokenError(error: unknown): never {
 }
 
 /**
- * Requests a serving certificate for the node's name and address, unless the current one matches the address
- * and CA. Authenticates as the node.
+ * Requests a serving certificate for the node's name and address, using the node's own credentials. Does
+ * nothing if the existing certificate covers that address and comes from the current CA.
  */
 export async function ensureServingCertificate(
   home: MachineHome,

@@ -16,8 +16,9 @@ import { endpointsOf, readSavedMembers, saveMembers } from './saved-members.ts';
 import { forgetMember, publishMember, storeDirectory } from './store-directory.ts';
 
 /**
- * Replaces the etcd endpoints in the API server's `--store` URL with the saved list of etcd members. Changing
- * the URL restarts the API server, so this is done only if the URL lists a member that was removed.
+ * Updates the etcd endpoints in the API server's `--store` URL from the etcd member list that is saved on
+ * disk. A changed URL restarts the API server. The URL is therefore updated only if it lists a member that
+ * was removed.
  */
 export async function withCurrentPeers(machine: MachineRecord, home: MachineHome): Promise<MachineRecord> {
   const { server } = machine;
@@ -31,8 +32,8 @@ export async function withCurrentPeers(machine: MachineRecord, home: MachineHome
 }
 
 /**
- * Publishes this member's address to etcd and to the cluster's server list, and removes listed servers that
- * are no longer etcd members.
+ * Registers this server's address with etcd, and in the ConfigMap that lists the cluster's servers. Also
+ * removes servers from that ConfigMap if they are no longer etcd members.
  */
 export async function announceMember(
   client: Client,

@@ -66,9 +66,11 @@ export function planServer(
 }
 
 /**
- * Throws ApiError Conflict unless the machine's IP families match the cluster's, in the same order. All
- * servers allocate addresses from the same ranges, and the first family is the default. The first argument is
- * the `kubernetes` Service.
+ * Checks that the machine has the same IP families as the cluster, in the same order. Throws ApiError
+ * Conflict otherwise. The families must match because all servers allocate addresses from the same ranges.
+ * The order must match because the first family is the default.
+ *
+ * The first argument is the `kubernetes` Service, from which the cluster's families are read.
  */
 export function checkIpFamilies(
   { metadata: { annotations = {} }, spec }: Pick<Service, 'metadata' | 'spec'>,

@@ -53,8 +53,9 @@ const connectMs = 2000;
 /** The timeout for etcd to start. It is long because etcd replays its log before it serves requests. */
 const startMs = 300_000;
 /**
- * How far the store revision jumps ahead after a recovery. The lost etcd members may have had newer writes
- * than this member, and the jump exceeds any such lead.
+ * The amount added to the store's revision after a quorum recovery. The lost etcd members may have reached
+ * higher revisions than the surviving member. This amount is large enough to skip past all of those
+ * revisions.
  */
 const revisionGap = 1_000_000_000;
 
@@ -111,8 +112,8 @@ async function checkQuorumIsLost(
     examine(local, context),
     Promise.all(members.map((member) => examinePeer(member, context))),
   ]);
-  // If an earlier recovery was interrupted, it may already have changed etcd's data, so resume it. The
-  // exception is when this member has a quorum together with other members again.
+  // Resume an interrupted recovery, because it may already have changed etcd's data. Do not resume it if this
+  // member and other members have since formed a quorum again.
   if (begun && !(own.hasQuorum && peers.length > 0)) return begun.lost;
   const refusal = recoveryRefusal(own, peers);
   if (refusal === undefined) return peers.map(({ name }) => name);
@@ -236,9 +237,11 @@ async function forceNewCluster(
 }
 
 /**
- * Makes the API servers add a large offset to etcd's revisions from now on, as after `gantry store move`.
- * Clients may have seen revisions that only the lost members had; the offset expires all earlier watches and
- * ensures that no resourceVersion is used twice.
+ * Makes the API servers add a large offset to etcd's revisions from now on. `gantry store move` uses the same
+ * mechanism.
+ *
+ * Clients may have seen revisions that existed only on the lost etcd members. The offset ensures that no such
+ * resourceVersion is used again. It also expires all earlier watches.
  */
 async function skipRevisions(url: string, { clock }: OnMachine): Promise<void> {
   const store = await openStore(url, { clock, logger: silentLogger, isMoveTarget: true });

@@ -1,6 +1,6 @@
 /**
- * Re-registers a node that was deleted or removed. Its agent does not register again until it restarts, so
- * `gantry server` and `gantry join` restart it.
+ * Registers this machine's node again after its Node object was deleted. A node agent registers its node only
+ * at startup. `gantry server` and `gantry join` therefore restart the agent.
  */
 import { Node } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -14,8 +14,8 @@ import type { MachineRecord } from './machine-home.ts';
 const graceMs = 10_000;
 
 /**
- * Terminates the node agent if its Node no longer exists, so that the supervisor restarts it. `before` lists
- * the components that were running when the command started.
+ * Terminates the node agent if its Node object no longer exists. The supervisor then restarts the agent,
+ * which registers the node again. `before` lists the components that were running when the command started.
  */
 export async function reregisterNode(
   client: Pick<Client, 'get'>,

@@ -1,9 +1,9 @@
 /**
- * Caches the etcd member list in a file in etcd's data directory. The list is needed exactly when etcd cannot
- * serve it: after a start without a quorum, or after the member's removal.
+ * Caches the etcd member list in a file in etcd's data directory. A server needs the list in two cases where
+ * etcd cannot provide it: etcd has started without a quorum, or the server's own member was removed.
  *
  * Invariant: once a server knows that its member was removed, it never starts that member again. Otherwise
- * two removed members could form a second cluster when they cannot reach the real one.
+ * two removed members could form a second cluster while the real cluster is unreachable.
  */
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -29,8 +29,11 @@ export const endpointsOf = (members: readonly KnownMember[]): string[] =>
   members.flatMap(({ endpoint }) => endpoint ?? []);
 
 /**
- * Saves the current member list, and returns whether the local member responds and has a leader. A learner
- * cannot list members, so the endpoints in `others` are the fallback.
+ * Saves the current etcd member list to disk. Returns whether this machine's etcd member responds and has a
+ * leader.
+ *
+ * `others` holds the endpoints of other members. They serve as a fallback, because the local member cannot
+ * list members while it is a non-voting learner.
  */
 export function saveMembers(context: OnMachine, others: readonly string[] = []): Promise<boolean> {
   return withEtcd(context, [localEndpoint, ...others], async (etcd) => {
@@ -74,8 +77,8 @@ export async function checkMembership(context: OnMachine): Promise<boolean> {
 }
 
 /**
- * Returns whether a peer reports that this member was removed. Only a known peer that has a quorum is
- * trusted.
+ * Asks another etcd member, `peer`, whether this machine's member was removed. The response counts only if it
+ * comes from the expected peer, and that peer has a quorum.
  */
 async function hasRemoved(
   etcd: EtcdEndpoints,

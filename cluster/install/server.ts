@@ -110,8 +110,8 @@ function ownUrl({ address, server }: MachineRecord): string {
 }
 
 /**
- * Throws if the local etcd member must not start (removed, disk full, or an interrupted recovery). Runs the
- * quorum recovery if `--recover-quorum` is set.
+ * Checks that this machine's etcd member may start. Throws if the member was removed, if the disk is full, or
+ * if an earlier quorum recovery was interrupted. With `--recover-quorum`, runs the quorum recovery.
  */
 async function prepareMember(
   known: MachineRecord | undefined,

@@ -1,6 +1,7 @@
 /**
- * A ConfigMap that lists the etcd members for servers that join later. Each server publishes its own address.
- * Only administrators can read it, and it is useless without a certificate from the etcd CA.
+ * Maintains a ConfigMap that lists the etcd members, so that a joining server can find them. Each server
+ * publishes its own address there. Only administrators can read the ConfigMap. The addresses alone grant no
+ * access, because etcd requires a certificate from its own CA.
  */
 import {
   memberKeyPrefix,

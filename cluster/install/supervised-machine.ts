@@ -54,8 +54,8 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
     return machine ? machineComponents(home, machine, supervision) : [];
   };
   /**
-   * Returns whether this is a server without a node agent, running as root. Such a machine has no service
-   * proxy to handle Service IPs.
+   * Returns whether the supervisor runs as root on a server that has no node agent. Without a node agent, the
+   * machine has no service proxy to handle traffic to Service IPs.
    */
   const isWithoutAgent = (machine: MachineRecord | undefined): machine is MachineRecord =>
     supervision.isRoot && machine !== undefined && !machine.agent;
@@ -116,8 +116,9 @@ export function superviseMachine(home: MachineHome, supervision: Supervision): S
   };
   return {
     start: async () => {
-      // Restrict the log directory, because logs name objects from all namespaces. Doing it at supervisor
-      // start also covers upgraded machines.
+      // Make the log directory accessible only to its owner, because the logs mention objects from all
+      // namespaces. This runs at every supervisor start, so it also fixes machines that were upgraded from an
+      // older version.
       await chmod(home.logs, 0o700).catch((error: unknown) =>
         logger.warn({ err: error, directory: home.logs }, 'cannot set mode 0700 on the log directory'),
       );

@@ -1,6 +1,6 @@
 /**
- * Seeds the image cache that the nodes of a local cluster share. `gantry up` builds a busybox image from the
- * host's busybox binary, so that examples run without a registry.
+ * Preloads the image cache that is shared by the nodes of a local cluster. `gantry up` builds a busybox image
+ * from the host's busybox binary and adds it to the cache. The examples can then run without a registry.
  */
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';

@@ -37,8 +37,8 @@ export interface NodeRecord {
   /** The node's network namespace. Unset if the host does not allow creating namespaces. */
   networkNamespace?: string;
   /**
-   * The IPv4 range for the node's tasks that have their own network namespace. It is routable only inside the
-   * cluster.
+   * The node's IPv4 task CIDR, like a pod CIDR in Kubernetes. A task gets an address from this range if it
+   * has its own network namespace. The range is routable only inside the cluster.
    */
   taskCidr?: string;
   /** The IPv6 counterpart of `taskCidr`. */
@@ -61,8 +61,8 @@ export interface EtcdMember {
   clientPort: number;
   peerPort: number;
   /**
-   * Whether peer traffic uses TLS. Unset for members created by earlier versions, whose data lists the peers
-   * with http URLs.
+   * Whether traffic between etcd members uses TLS. Unset for members that an earlier Gantry version created.
+   * Such members have plain http peer URLs stored in their data directories.
    */
   peerTls?: boolean;
 }
@@ -117,8 +117,8 @@ export interface ClusterHome extends ClusterNames, SupervisedHome {
   kubeconfigFile: string;
   pki: string;
   /**
-   * The directory of etcd's certificates. etcd has a separate CA, because it grants full access to every
-   * certificate that it trusts.
+   * The directory of etcd's certificates. etcd has its own CA, because any certificate that etcd trusts gives
+   * full access to the data.
    */
   storePki: string;
   kubeconfigs: string;

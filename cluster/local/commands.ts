@@ -47,8 +47,9 @@ export async function down(
 }
 
 /**
- * Prints the status of a local cluster. If no local cluster exists, or `--context` selects a cluster that is
- * not local, prints the control plane health of the cluster that `connect` returns a client for.
+ * Prints the status of a local cluster. If there is no local cluster, or `--context` selects a cluster that
+ * is not local, prints only control plane health. In that case, `connect` provides the client for the
+ * cluster.
  */
 export async function status(
   choice: ClusterChoice,

@@ -81,8 +81,8 @@ function controllersArgs(home: ClusterHome, { controllers = '*', bridge }: Clust
     ...['--machine-providers', home.machineProviders],
     ...['--dns-programs', home.dnsPrograms],
     ...['--cluster-cidr', [taskRange, (bridge && ipv6TaskRange(bridge)) ?? []].flat().join(',')],
-    // Allow alert webhooks to loopback and the bridge subnet, because users who try out alerts run the
-    // receiver on this host or in a task.
+    // Allow alert webhooks to reach loopback addresses and the subnet of the cluster's network bridge. Users
+    // who try out alerts typically run the webhook receiver on this host or in a task.
     ...['--notify-addresses', ['127.0.0.0/8', '::1', ...(bridge ? [`${bridge.subnet}.0/24`] : [])].join(',')],
     ...(bridge ? ['--load-balancer-addresses', balancerAddresses(bridge)] : []),
     ...(controllers === '*' ? [] : ['--controllers', controllers]),
@@ -184,8 +184,8 @@ export function agentArgs(home: ClusterHome, record: ClusterRecord, node: NodeRe
     ...['--driver', record.driver],
     '--shared-machine',
     ...['--network-bandwidth', nominalBandwidth.network, '--disk-bandwidth', nominalBandwidth.disk],
-    // Do not taint a node for being unable to run containers. All nodes of a local cluster are identical, so
-    // all would be tainted and no task could be scheduled.
+    // Do not taint nodes that cannot run containers. All nodes of a local cluster are identical, so the taint
+    // would apply to every node, and no task could be scheduled.
     '--plain-for-all',
     ...(record.mounts?.length ? ['--mount', record.mounts.join(',')] : []),
     ...[...(record.agentFlags ?? []), ...(node.machine?.agentFlags ?? [])].map((flag) => `--${flag}`),

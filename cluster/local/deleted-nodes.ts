@@ -12,9 +12,9 @@ import { type ClusterRecord, ownNodes } from './cluster-home.ts';
 const graceMs = 10_000;
 
 /**
- * Terminates the agents whose Node no longer exists, so that the supervisor restarts them. Only agents in
- * `before` (running when the command started) are considered, because a newer agent may not have registered
- * yet.
+ * Terminates each node agent whose Node object no longer exists, so that the supervisor restarts the agent.
+ * `before` lists the components that were running when the command started. Agents that started later are
+ * left alone, because they may not have registered their Node yet.
  */
 export async function reregisterNodes(
   client: Client,

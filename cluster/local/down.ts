@@ -1,8 +1,10 @@
 /**
- * Implements `gantry down`, which stops a local cluster and removes its processes, containers, mounts,
- * cgroups, network namespaces, kubeconfig context and (without `--keep-data`) its store. Persistent volume
- * data is deleted only on request (retained-volumes.ts). Only recorded resources are touched, and a process
- * only if its PID and start time still match.
+ * Implements `gantry down`, which stops a local cluster. It removes the cluster's processes, containers,
+ * mounts, cgroups, network namespaces and kubeconfig context. It also deletes the store, unless `--keep-data`
+ * is set. Persistent volume data is deleted only on request (retained-volumes.ts).
+ *
+ * The command removes only resources that are listed in the cluster's state files. It terminates a process
+ * only if both the PID and the start time match the saved values.
  */
 import { rm, rmdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -19,7 +21,10 @@ import { withMachineLock } from './machine-lock.ts';
 import { removeBridge, removeNamespace } from './network.ts';
 import { clusterVolumes, keepVolumes } from './retained-volumes.ts';
 
-/** The termination grace period for containers whose data is retained, so that they can flush it. */
+/**
+ * The termination grace period for containers when their data is retained. It gives the containers time to
+ * flush that data.
+ */
 const containerGraceMs = 5000;
 
 export interface DownOptions {

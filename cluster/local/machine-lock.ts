@@ -1,7 +1,9 @@
 /**
- * A machine-wide lock that serializes `gantry up` and `gantry down`, so that each command sees the subnets,
- * names, ports and processes of the previous one. The lock is a UDP port that no component uses. The kernel
- * grants it to only one process, across all users, and releases it when that process exits.
+ * A machine-wide lock that lets only one `gantry up` or `gantry down` run at a time. Each command can then
+ * see which subnets, names, ports and processes the previous command used.
+ *
+ * A process takes the lock by binding a fixed UDP port, which no component uses. The kernel lets only one
+ * process bind the port, across all users. It releases the port when that process exits.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';

@@ -94,9 +94,9 @@ interface PrometheusConfig {
 }
 
 /**
- * Replaces Kubernetes service discovery in a Prometheus configuration with static targets, because Debian
- * builds Prometheus without it. All targets of a local cluster except pods are known in advance, and get the
- * labels that discovery would add.
+ * Replaces Kubernetes service discovery with static targets in a Prometheus configuration. Debian's build of
+ * Prometheus does not support that kind of discovery. In a local cluster, all targets except pods are known
+ * in advance. Each static target gets the labels that discovery would have added.
  */
 export function withKnownTargets(text: string, nodes: readonly string[]): string {
   const config = parse(text) as PrometheusConfig;

@@ -43,8 +43,9 @@ export async function networkNamespacesProblem(): Promise<string | undefined> {
 }
 
 /**
- * Chooses a bridge with a /24 from 10.200.0.0/13 that no host route uses. The search starts at a subnet
- * derived from the cluster's name, so the choice is usually stable.
+ * Chooses the name and subnet of the cluster's network bridge. The subnet is a /24 within 10.200.0.0/13 for
+ * which the host has no route yet. The search starts at a subnet derived from the cluster's name, so a
+ * cluster usually gets the same subnet each time.
  */
 export async function chooseBridge(machineName: string): Promise<Bridge> {
   const routes = JSON.parse((await ip('-json', 'route', 'show')).stdout) as { dst: string }[];
@@ -86,8 +87,8 @@ function prefixOf(digest: Buffer): string {
 }
 
 /**
- * Returns the IPv6 address on the bridge that ends in `last` (1 for the host), or undefined if the cluster
- * has no IPv6.
+ * Returns the IPv6 address `<prefix>::<last>` in the bridge's network. The host's own address has `last`
+ * equal to 1. Returns undefined if the cluster has no IPv6.
  */
 export function ipv6AddressOf({ prefix }: Bridge, last: number): string | undefined {
   return prefix && `${prefix}::${last}`;
@@ -116,8 +117,8 @@ export async function ensureBridge(bridge: Bridge): Promise<void> {
 }
 
 /**
- * Returns whether a network interface exists. Reads /proc instead of /sys/class/net, which shows the network
- * namespace of the process that mounted it and is therefore wrong under `nsenter --net`.
+ * Returns whether a network interface exists. Reads /proc instead of /sys/class/net. /sys shows the network
+ * namespace of the process that mounted it, so it lists the wrong interfaces under `nsenter --net`.
  */
 export function hasLink(device: string): boolean {
   const lines = readFileSync('/proc/self/net/dev', 'utf8').split('\n');

@@ -1,7 +1,7 @@
 /**
- * Holds the port reservations (ports.ts) of a running cluster, so that another cluster cannot take a port
- * while its component restarts. `gantry up` holds the reservations until the components listen, and the
- * supervisor holds them afterwards.
+ * Reserves the ports of a running local cluster (see ports.ts). Otherwise another cluster could take a port
+ * while the component that listens on it is restarting. `gantry up` holds the reservations until the
+ * components are listening. After that, the supervisor holds them.
  */
 import type { Socket } from 'node:dgram';
 import { claimUdpPort, isPortFree, listensOn } from '../host/ports.ts';
@@ -49,8 +49,9 @@ export function machinePorts({
 }
 
 /**
- * Returns whether the port belongs to the named component. It does if the component listens on it. A free
- * port also does, as long as the component or its supervisor is running.
+ * Returns whether the port belongs to the named component. This is true in two cases:
+ * - The component is listening on the port.
+ * - The port is free, and the component or its supervisor is running.
  */
 export async function componentHasPort(
   { supervisor, parts }: ComponentsRecord,

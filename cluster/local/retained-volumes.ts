@@ -48,8 +48,8 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
   const own = ownNodes(record).map(({ name }) => name);
   const kept: NodeVolume[] = [];
   for (const volume of volumes) {
-    // Nodes from node pools will not exist in the next cluster, so assign their volumes to the first regular
-    // node. Every local node can access the directory.
+    // A node that a node pool provisioned will not exist in the next cluster. Assign its volumes to the first
+    // node that `gantry up` creates. This works because every local node can access the volume's directory.
     const node = own.includes(volume.node) ? volume.node : (own[0] ?? volume.node);
     const moved = { ...volume, node, path: join(directory, volume.name) };
     const manifest = manifestOf(moved);
@@ -66,8 +66,9 @@ export async function keepVolumes(home: ClusterHome, record: ClusterRecord): Pro
 }
 
 /**
- * Returns a manifest with the PersistentVolume and its claim. The claim is included because otherwise a claim
- * applied together with a task could be bound to a new, empty volume first.
+ * Returns a manifest that contains the PersistentVolume and its PersistentVolumeClaim. If the claim were
+ * omitted, the user would apply it together with a task. The claim could then be bound to a new, empty volume
+ * instead of this one.
  */
 function manifestOf({ name, path, node, spec }: NodeVolume): object | undefined {
   if (!spec?.claimRef) return undefined;

@@ -76,8 +76,8 @@ export async function chooseServiceRange(machineName: string): Promise<string | 
 export function routeTables(networks: Networks): RouteTable[] {
   const { bridge, nodes, serviceRange, agentFlags = [] } = networks;
   if (!bridge) return [];
-  // If the user overrides `task-cidr`, the agents set up their own task routes, and routes to the default
-  // ranges would be wrong.
+  // Add no routes to the nodes' default task CIDRs if the user has set the `task-cidr` agent flag. Those
+  // routes would be wrong, and the node agents then set up the task routes themselves.
   const hasOwnRanges = !agentFlags.some((flag) => flag.startsWith('task-cidr'));
   const routed = nodes.flatMap(({ networkNamespace: namespace, ...node }) =>
     namespace === undefined ? [] : [{ ...node, namespace }],
@@ -114,8 +114,8 @@ async function putRoutes({ node, gateways }: RouteTable): Promise<void> {
 }
 
 /**
- * Returns a loop that restores missing routes. `pidOf` returns the PID of a node's agent (undefined if it is
- * not running), through which the node's routing table is read.
+ * Returns a loop that restores missing routes. A node's routing table is read through the process of its node
+ * agent. `pidOf` returns the PID of that agent, or undefined if the agent is not running.
  */
 export function keepRoutes(
   networks: () => Promise<Networks | undefined>,

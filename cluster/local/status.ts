@@ -23,8 +23,8 @@ export interface StatusContext {
   clock: Clock;
   output: Output;
   /**
-   * Connects to the cluster of the current kubeconfig context. Used if no local cluster has the selected
-   * name.
+   * Connects to the cluster of the current kubeconfig context. The command falls back to this cluster if the
+   * selected local cluster does not exist.
    */
   connect?: () => Promise<Client>;
 }

@@ -52,8 +52,8 @@ export const adminUser: User = { name: 'gantry-admin', groups: ['system:masters'
 
 export async function testCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const { clock = new VirtualClock(), seed = 1, logger = silentLogger } = options;
-  // Do not create Secret encryption keys for a store passed by the caller, because another API server may
-  // share that store.
+  // Create Secret encryption keys only if this function also creates the store. A store that the caller
+  // passes in may be shared with another API server.
   const secretKeys = options.secretKeys ?? (options.store ? undefined : new KeyRing({ clock }));
   const store = options.store ?? openMemoryStore({ clock, logger });
   const random = seededRandom(seed);

@@ -16,8 +16,8 @@ type PackageLocations = Map<string, string>;
 export async function packRelease(directory: string, file: string): Promise<void> {
   const places: PackageLocations = new Map();
   await findPackages(directory, places);
-  // The .npmignore file lists JavaScript chunks left by earlier builds. Exclude them from the archive: the
-  // checkout keeps them only for processes that still run those builds.
+  // A source checkout keeps the JavaScript chunks of earlier builds, because running processes may still need
+  // them. The .npmignore file lists those chunks. Exclude them from the archive.
   const leftovers = join(directory, 'dist/chunks/.npmignore');
   const packages = [...places].flatMap(([name, at]) => ['-C', at, join('node_modules', name)]);
   const { exitCode, stderr } = await execa(
@@ -34,8 +34,9 @@ export async function packRelease(directory: string, file: string): Promise<void
 }
 
 /**
- * Adds the transitive runtime dependencies of the package in `directory` to `places`. Nested node_modules are
- * packed with their parent, so they are not listed.
+ * Finds the transitive runtime dependencies of the package in `directory`, and adds their locations to
+ * `places`. Skips dependencies inside another package's node_modules directory, because they are packed
+ * together with that package.
  */
 async function findPackages(directory: string, places: PackageLocations): Promise<void> {
   const { dependencies = {} } = JSON.parse(await readFile(join(directory, 'package.json'), 'utf8')) as {

@@ -49,8 +49,8 @@ export interface UpgradeContext {
 
 const pollMs = 500;
 /**
- * How long to wait for a machine's result. It exceeds the time that a machine needs to try the build and roll
- * back (upgrade-machine.ts).
+ * How long to wait for a machine to report the result of its upgrade. This is longer than a machine needs to
+ * try the new build and then roll back (upgrade-machine.ts).
  */
 const outcomeTimeoutMs = 180_000;
 

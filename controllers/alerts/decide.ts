@@ -1,8 +1,10 @@
 /**
- * Decides which notifications to send about an object. Computes the new `status.notifications` from the
- * object's notify rules, its health and the notifications already recorded. No state is stored elsewhere: an
- * alert is new if `status.notifications` has no entry for it, and is never raised again once it has one. Pure
- * functions.
+ * Decides which alert notifications to send about an object. The result is the object's new
+ * `status.notifications`. The inputs are the rules in `spec.notify`, the object's health, and the
+ * notifications already in the status. Pure functions.
+ *
+ * The status is the only stored state. An alert is new if `status.notifications` has no entry for it. Once it
+ * has an entry, the alert is not raised again.
  */
 import type { Notification, NotifyRule } from '../../api/kinds/alerts/notify.ts';
 import {
@@ -19,13 +21,13 @@ export interface AlertingObject extends KubeObject {
   status: { notifications?: Notification[] };
 }
 
-/** When a CronJob's jobs fail one after another, a receiver is notified at most once per this interval. */
+/** The minimum interval between notifications to a receiver when a CronJob's jobs fail repeatedly. */
 const repeatMs = 3_600_000;
 /** The number of resolved notifications that are retained in the status as history. */
 const maxResolved = 10;
 /**
- * The maximum number of resolved but unsent notifications per receiver. Prevents a flapping alert from
- * filling the status while the receiver is unreachable.
+ * The maximum number of unsent notifications to keep per receiver for alerts that are already resolved.
+ * Without this limit, a flapping alert would fill the object's status while the receiver is unreachable.
  */
 const maxUnsent = 10;
 /**
@@ -83,8 +85,9 @@ function newNotifications(
 }
 
 /**
- * Returns the key by which alerts are deduplicated. AtRisk alerts are distinct per reason, because several
- * risks can apply at once. Other alert types are sent once, regardless of the reason.
+ * Returns the key by which alerts are deduplicated. For most alerts the key is just the alert type, so each
+ * type is sent once. For the AtRisk type the key also includes the reason, because an object can be at risk
+ * for several reasons at the same time.
  */
 function subjectOf({ on, reason }: Pick<Notification, 'on' | 'reason'>): string {
   return on === 'AtRisk' ? `${on} ${reason}` : on;
@@ -143,8 +146,9 @@ function withFewUnsent(all: readonly Notification[]): Notification[] {
 
 function withoutOld(all: readonly Notification[], receivers: readonly string[]): Notification[] {
   /**
-   * Returns whether an unsent Recovered notification refers to this entry. If so, the entry must be retained,
-   * because the recovery message lists the alerts that were resolved.
+   * Returns whether this notification's alert is resolved, but the matching Recovered notification has not
+   * been sent yet. Such a notification must stay in the status, because the recovery message lists the
+   * resolved alerts.
    */
   const awaitsRecoveryMessage = ({ receiver, endTime }: Notification): boolean =>
     all.some(
@@ -165,10 +169,7 @@ function withoutOld(all: readonly Notification[], receivers: readonly string[]):
   return all.filter((each) => !surplus.has(each) && !superseded.has(each));
 }
 
-/**
- * Returns the notifications that exceed the limit of `most` per receiver. The oldest ones count as the
- * excess.
- */
+/** Returns the notifications to drop so that each receiver keeps only its newest `most` notifications. */
 function surplusOf(all: readonly Notification[], most: number): Set<Notification> {
   const counts = new Map<string, number>();
   return new Set(

@@ -16,13 +16,13 @@ export interface ActiveAlert {
 export interface ObjectHealth {
   troubles: ActiveAlert[];
   /**
-   * Whether there is positive evidence that the object is healthy, apart from the listed alerts. An object
-   * that merely has no alerts does not count as healthy.
+   * Whether there is positive evidence that the object is healthy. This is independent of the active alerts
+   * in `troubles`. The mere absence of alerts is not such evidence.
    */
   isWell: boolean;
   /**
-   * The next time at which the object's health can change without any update to the object, such as a
-   * deadline.
+   * The next time at which the object's health can change even though the object itself is unchanged. For
+   * example, a deadline may pass at that time.
    */
   changesAtMs?: number | undefined;
 }
@@ -36,7 +36,10 @@ export class NextDeadline {
     this.#nowMs = nowMs;
   }
 
-  /** Returns whether `momentMs` has passed. If not, records it as an upcoming deadline. */
+  /**
+   * Returns whether the deadline `momentMs` has passed. A deadline that is still in the future is remembered,
+   * so that `ms` can return the earliest one.
+   */
   isPast(momentMs: number): boolean {
     if (momentMs <= this.#nowMs) return true;
     this.#firstMs = Math.min(this.#firstMs, momentMs);

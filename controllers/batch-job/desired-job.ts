@@ -35,8 +35,9 @@ export function changedJobSpec(batchJob: BatchJob, { spec }: Job): JobSpec | und
 }
 
 /**
- * Returns the fields that stay in sync after the Gantry Job is created; all other fields keep their initial
- * values. ttlSecondsAfterFinished is not copied, because it applies only to the batch/v1 Job.
+ * Returns the batch/v1 Job's fields that are copied to the Gantry Job on every update. All other fields of
+ * the Gantry Job keep the values that they had at creation. ttlSecondsAfterFinished is never copied, because
+ * it applies only to the batch/v1 Job.
  */
 function mutableFields({ spec }: BatchJob) {
   const { parallelism, completions, backoffLimit, maxFailedIndexes, suspend, activeDeadlineSeconds } = spec;

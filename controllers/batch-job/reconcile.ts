@@ -1,8 +1,10 @@
 /**
- * The controller for batch/v1 Jobs. It keeps a Gantry Job in sync with each batch/v1 Job and copies the pods'
- * results into the batch/v1 status. Only the Gantry job controller creates tasks. A job that is suspended and
- * has never started has no Gantry Job yet, so that an external queueing controller can still change where its
- * pods will run.
+ * The controller for batch/v1 Jobs. It does not create pods itself. For each batch/v1 Job it maintains a
+ * Gantry Job, and Gantry's job controller creates the tasks (pods) for that job. This controller copies the
+ * pods' results into the batch/v1 status.
+ *
+ * If a batch/v1 Job is suspended and has never started, its Gantry Job is not created yet. An external
+ * queueing controller can therefore still change where the pods will run.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';

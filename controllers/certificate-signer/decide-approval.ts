@@ -29,7 +29,7 @@ export interface ApprovalInput {
   asked: RequestedCertificate;
   /** Returns whether a node with this name exists and its agent is reporting status. */
   isLiving: (node: string) => boolean;
-  /** The task that a task certificate is requested for. Undefined if there is no such task. */
+  /** If the request asks for a task's certificate, that task. Undefined if there is no such task. */
   task?: Task | undefined;
 }
 
@@ -66,8 +66,9 @@ function decideNodeClient({ request, asked, isLiving }: ApprovalInput): Approval
 }
 
 /**
- * Decides on a node's serving certificate. Only verified hosts are approved, because a certificate from the
- * cluster CA lets its holder impersonate the API server at that address.
+ * Decides whether to approve a request for a node's serving certificate. Every host name and address in the
+ * request must be verified as the node's own. Otherwise a node could obtain a certificate for the API
+ * server's address, and impersonate the API server.
  */
 function decideNodeServer({ request, asked }: ApprovalInput): ApprovalDecision | undefined {
   const own = nodeOf(request);
@@ -98,8 +99,8 @@ function decideAuthority({ request }: ApprovalInput): ApprovalDecision | undefin
 }
 
 /**
- * Decides on a task certificate. The requested names need no check, because the signer determines the task's
- * identity itself.
+ * Decides whether to approve a request for a task's certificate. Only the node that runs the task may request
+ * it. The names in the request need no check, because the signer works out the task's identity on its own.
  */
 function decideTask({ request, task }: ApprovalInput): ApprovalDecision {
   const own = nodeOf(request);

@@ -1,7 +1,7 @@
 /**
- * Issues the certificates with which tasks authenticate each other. The node agent holds the key and
- * specifies only the task. This module determines the task's identity: the Services that select it, and its
- * service account.
+ * Issues the certificates with which tasks authenticate each other. The node agent holds the private key, and
+ * its request only names the task. This module then determines the identity to put in the certificate. That
+ * identity consists of the task's service account and the Services that select the task.
  */
 import { serviceCaConfigMap } from '../../api/kinds/certificates/certificate-names.ts';
 import type { SigningRequest } from '../../api/kinds/certificates/signing-request.ts';

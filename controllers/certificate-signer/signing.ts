@@ -49,9 +49,9 @@ export interface IssueOptions {
 }
 
 /**
- * Certificates are backdated: normally both the start time and the expiry move earlier. For a certificate
- * whose lifetime is at most this long, only the start time moves, so that backdating does not shorten its
- * remaining validity.
+ * A certificate counts as short-lived if its lifetime is at most this long. The distinction matters for
+ * backdating. For a normal certificate, backdating moves both the start time and the expiry earlier. For a
+ * short-lived certificate it moves only the start time, so that the remaining validity is not shortened.
  */
 const shortMs = 8 * 3_600_000;
 
@@ -145,9 +145,11 @@ export async function issue(parsed: ParsedRequest, files: CaFiles, options: Issu
 }
 
 /**
- * Cross-signs another root CA: returns a certificate chain for the name and key of `root`, signed by
- * `authority`. With this chain, a client that trusts only `authority` also trusts certificates signed by
- * `root`. Throws ApiError BadRequest if the path length constraint of `authority` forbids intermediate CAs.
+ * Cross-signs the root CA certificate `root` with the CA `authority`. Returns a certificate chain that has
+ * the name and public key of `root`, but is signed by `authority`. With this chain, a client that trusts only
+ * `authority` can verify certificates that `root` signed.
+ *
+ * Throws ApiError BadRequest if the path length constraint of `authority` forbids intermediate CAs.
  */
 export async function crossSign(root: string, authority: CaKeyPair, nowMs: number): Promise<string> {
   const x509 = await loadX509();

@@ -28,8 +28,8 @@ interface Account {
 
 export class AcmeAccounts {
   /**
-   * The account load in progress. Concurrent certificate orders share it, so that only one account is
-   * created.
+   * The pending promise while the ACME account is being loaded or created. Concurrent certificate orders wait
+   * for the same promise, so that only one account is created.
    */
   #opening: Promise<Account> | undefined;
 

@@ -1,7 +1,10 @@
 /**
- * Stores the state of a pending certificate order in a Secret next to the target Secret, such as
- * `shop-cert.order`. The state is written before the ACME server is contacted, so that a crash or restart
- * cannot exceed the server's rate limits. Deleting this Secret triggers an immediate retry.
+ * Stores the state of a pending certificate order in a separate Secret. For example, if the certificate goes
+ * into the Secret `shop-cert`, the state goes into `shop-cert.order`. Deleting the `.order` Secret triggers
+ * an immediate retry.
+ *
+ * The state is written before the ACME server is contacted. The controller therefore stays within the
+ * server's rate limits even if it crashes or restarts.
  */
 import { createHash } from 'node:crypto';
 import { Secret } from '../../api/kinds/resources.ts';
@@ -17,7 +20,7 @@ export interface Attempt {
   /** The issuer that the certificate was requested from. */
   issuer: string;
   triedMs: number;
-  /** The delay between `triedMs` and the next attempt. */
+  /** How long to wait before the next attempt, counted from the time of this attempt (`triedMs`). */
   pauseMs: number;
   /** The number of failed attempts. The current attempt counts as failed until it succeeds. */
   failures: number;

@@ -12,8 +12,9 @@ import type { Attempt } from './attempt.ts';
 export const issuerAnnotation = 'gantry.dev/issued-by';
 
 /**
- * The prefix of the issuer ID for certificates from the cluster's own ingress CA. The full ID is this prefix
- * plus a digest of the CA. In contrast, the ID of an ACME issuer is its directory URL.
+ * The prefix of the issuer ID that denotes the cluster's own ingress CA. An issuer ID is the value that
+ * `issuerAnnotation` records on a Secret. For the cluster's CA, the ID is this prefix plus a hash of the CA
+ * certificate. For an ACME server, the ID is the server's directory URL.
  */
 export const ownIssuer = 'cluster ';
 
@@ -66,14 +67,19 @@ export function decideCertificate({
 }
 
 /**
- * Returns whether the existing certificate's issuer is still acceptable. Removing the ACME configuration does
- * not replace ACME certificates early, because clients may not trust the cluster's own CA.
+ * Returns whether a certificate from the issuer `signedBy` can be kept now that `issuer` is configured.
+ * Normally the two must be equal. The exception is when the ACME configuration was removed and the cluster's
+ * own CA took over. An ACME certificate is then kept until its renewal, because clients may not trust the
+ * cluster's own CA.
  */
 function isIssuerAcceptable(signedBy: string, issuer: string): boolean {
   return signedBy === issuer || (issuer.startsWith(ownIssuer) && !signedBy.startsWith(ownIssuer));
 }
 
-/** Returns whether the attempt was for the same hosts and issuer. If not, its backoff does not apply. */
+/**
+ * Returns whether an earlier attempt requested a certificate for the same hosts from the same issuer. The
+ * retry backoff of that attempt applies only if it did.
+ */
 export function isSameRequest(
   attempt: Attempt,
   { hosts, issuer }: Pick<CertificateInput, 'hosts' | 'issuer'>,

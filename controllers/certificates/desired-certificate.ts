@@ -1,7 +1,7 @@
 /**
- * Determines which hosts a Secret's certificate should cover, from the objects that reference the Secret
- * (currently only Ingresses). If several Ingresses list a host, only the oldest Ingress gets a certificate
- * for that host. Pure functions.
+ * Determines which hosts the certificate in a TLS Secret should cover. The hosts come from the objects that
+ * reference the Secret. Currently those are only Ingresses. If several Ingresses list the same host, only the
+ * oldest Ingress gets a certificate for that host. Pure functions.
  */
 import { automatic, certificateAnnotation } from '../../api/kinds/certificates/certificate-names.ts';
 import { Ingress, type Resource } from '../../api/kinds/resources.ts';
@@ -31,8 +31,9 @@ interface Named {
 }
 
 /**
- * Returns the desired certificate for the Secret, or undefined if no Ingress requests an automatic one.
- * `served` holds all Ingresses of Gantry's ingress classes.
+ * Returns the certificate that the Secret should contain. Returns undefined if no Ingress requests an
+ * automatically issued certificate for this Secret. `served` must hold every Ingress whose IngressClass
+ * Gantry handles.
  */
 export function desiredCertificate(
   secret: string,

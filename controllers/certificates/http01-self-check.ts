@@ -25,8 +25,9 @@ const timeoutMs = 5_000;
 const token = 'is-it-you';
 
 /**
- * Waits until all ready proxies respond to the challenge, and returns an error message if none does. After
- * the timeout one responding proxy is enough, so that a broken node cannot block issuance forever.
+ * Waits until every ready ingress proxy responds to a test HTTP-01 challenge. Once the timeout expires, one
+ * responding proxy is enough, so that a broken node cannot block issuance forever. Returns an error message
+ * if no proxy responds, and undefined on success.
  */
 export async function checkProxiesRespond(check: SelfCheck, context: Context): Promise<string | undefined> {
   const { clock, signal } = context;

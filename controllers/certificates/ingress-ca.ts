@@ -10,7 +10,10 @@ import { ownIssuer } from './decide.ts';
 
 const leafSeconds = 90 * 86_400;
 
-/** The ingress CA, with an `id` that distinguishes it from the CAs that it replaced. */
+/**
+ * The certificate and key of the ingress CA. `id` contains a hash of the certificate, so it changes when the
+ * CA is replaced.
+ */
 export interface IngressCa extends CaKeyPair {
   id: string;
 }

@@ -56,8 +56,8 @@ export async function checkChallengePreconditions(
 }
 
 /**
- * Writes the account thumbprint to an annotation on the Ingress. The proxies watch it, and use it to respond
- * to HTTP-01 challenges.
+ * Writes the thumbprint of the ACME account key to an annotation on the Ingress. The ingress proxies watch
+ * that annotation, because they need the thumbprint to respond to HTTP-01 challenges.
  */
 async function announce(
   thumbprint: string,

@@ -61,8 +61,8 @@ import {
 const maxRequeueMs = 3_600_000;
 const soonMs = 10_000;
 /**
- * The requeue delay when none of the requested hosts can get a certificate. The controller checks again
- * because the conflicting Ingress or Secret may have been deleted by then.
+ * The requeue delay when none of the requested hosts can get a certificate. The cause may be a conflict with
+ * another Ingress or Secret. The controller checks again later, in case that object has been deleted.
  */
 const laterMs = 60_000;
 
@@ -144,8 +144,9 @@ class CertificateReconciler {
       attempt: readAttempt(cache(Secret).get(orderKey)),
     });
     if (known.type !== 'obtain') return this.#report(job, known);
-    // Read from the API server before ordering: the cache may miss the last attempt, and ACME servers enforce
-    // rate limits.
+    // Before ordering a certificate, repeat the decision with fresh data from the API server. The cache may
+    // not show the latest attempt yet, and a duplicate order would count against the ACME server's rate
+    // limits.
     const read = (at: ObjectKey) => client.get(Secret, at).catch(undefinedIfNotFound);
     const [secret, attempt] = [await read(secretKey), readAttempt(await read(orderKey))];
     const decision = decide(job, { secret, attempt });

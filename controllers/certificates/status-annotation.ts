@@ -17,8 +17,9 @@ export interface CertificateStatus {
 export const dayOf = (ms: number): string => timestamp(ms).slice(0, 10);
 
 /**
- * Returns the status of a certificate that could not be issued yet. While the old certificate is valid, the
- * short form shows its expiry date and only the message shows the problem.
+ * Returns the status of a certificate that could not be issued yet. If the previous certificate is still
+ * valid, the short status (for `kubectl get`) shows that certificate's expiry date. The problem then appears
+ * only in the full message.
  */
 export function pendingCertificateStatus(
   state: 'waiting' | 'failed',
@@ -33,8 +34,9 @@ export function pendingCertificateStatus(
 }
 
 /**
- * Formats the statuses as the annotation value. Only the first fits in a table column, so failures sort
- * first, then waiting certificates, then the earliest expiry.
+ * Combines the statuses of an Ingress's certificates into one annotation value. Only the first status fits in
+ * a table column, so the most urgent one is put first. The order is: failed certificates, waiting
+ * certificates, and then valid certificates by earliest expiry.
  */
 export function formatCertificateStatuses(statuses: readonly CertificateStatus[]): string {
   const rank = ({ short }: CertificateStatus): string => ({ failed: '0', waiting: '1' })[short] ?? short;

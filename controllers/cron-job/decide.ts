@@ -2,9 +2,9 @@
  * Decides which job a CronJob starts, which jobs it deletes, and what its status is at a given time. Pure
  * functions.
  *
- * If several scheduled times were missed (the CronJob was suspended, the controller was down, or the previous
- * job was still running), only the latest runs. The status records that time, so a job that has since been
- * deleted is not started twice.
+ * A CronJob can miss scheduled times while it is suspended, while the controller is down, or while its
+ * previous job is still running. If it missed several, it starts a job only for the latest time. The status
+ * records that time, so the job is not started again even after it has been deleted.
  */
 import { lastTime, nextTime, type Schedule } from '../../api/kinds/jobs/cron-schedule.ts';
 import { isFinished } from '../../api/kinds/jobs/job-state.ts';

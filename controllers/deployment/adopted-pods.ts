@@ -13,8 +13,9 @@ import type { PodCounts } from '../workloads/pod-counts.ts';
 import { orphansIndex, selectorOf } from '../workloads/pod-ownership.ts';
 
 /**
- * Returns a function that maps a standalone task (one without a job) to the workloads to reconcile: the
- * task's owner or, if it has none, the workloads whose selectors match it.
+ * Returns a function that maps a changed task to the workloads (such as ReplicaSets) that must be reconciled.
+ * A task that belongs to a Gantry Job maps to nothing. Any other task maps to its owner. If it has no owner,
+ * it maps to the workloads whose selectors match it.
  */
 export function adoptersOf<T extends KubeObject>(resource: Resource<T>): KeyMapping<Task> {
   return (task, caches) => {

@@ -45,8 +45,8 @@ export async function adoptSets(
 }
 
 /**
- * Returns whether the ReplicaSet was adopted, meaning that its pods are not created by the Deployment's own
- * Gantry Job.
+ * Returns whether the Deployment adopted this ReplicaSet instead of creating it. The pods of an adopted
+ * ReplicaSet do not come from the Deployment's own Gantry Job.
  */
 export function isAdoptedSet(set: ReplicaSet, { cache }: Caches): boolean {
   return hashOf(set) === '' || cache(Job).ownedBy(set).length > 0;

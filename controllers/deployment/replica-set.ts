@@ -25,9 +25,9 @@ function controllerFor<T extends Replicated>(resource: Resource<T>, name: string
 }
 
 /**
- * Returns a predicate that matches the Gantry Job left behind when this ReplicaSet's Deployment was deleted
- * with orphan propagation. That job still runs the pods, and a new Deployment with the same name can adopt
- * it.
+ * Returns a predicate that matches the Gantry Job of this ReplicaSet's former Deployment. That job is left
+ * behind if the Deployment is deleted with propagationPolicy Orphan. The job keeps running the pods, and a
+ * new Deployment with the same name can adopt the job.
  */
 function isOrphanedDeploymentJob({ metadata }: Replicated): (job: Job) => boolean {
   const hash = metadata.labels?.[podHashLabel];

@@ -75,8 +75,9 @@ function desiredReplicaSet(
     const annotations = { ...metadata.annotations, ...size };
     return { ...version, metadata: { ...metadata, annotations }, spec: { ...spec, replicas: pods } };
   }
-  // While older revisions still have pods, the current ReplicaSet's spec.replicas is the number of pods that
-  // it actually has. Once they have none, it is the Deployment's replica count.
+  // Choose spec.replicas for the current ReplicaSet. While older revisions still have pods, use the number of
+  // pods that the current revision actually has. After the old pods are deleted, use the Deployment's replica
+  // count.
   const isAlone = [...counts].every(([other, { replicas }]) => other === hash || replicas === 0);
   const replicas = isAlone ? deployment.spec.replicas : pods;
   const annotations = annotationsFor(deployment, revision, version);

@@ -55,8 +55,8 @@ function templateOf({ spec: { template } }: ReplicaSet): unknown {
 }
 
 /**
- * Returns the revision number for `current`. It is always the highest, so a ReplicaSet gets a new number
- * after a rollback to it.
+ * Returns the revision number for the Deployment's current ReplicaSet, which must always have the highest
+ * number. If a rollback makes an older ReplicaSet current again, that ReplicaSet therefore gets a new number.
  */
 export function revisionFor(current: ReplicaSet | undefined, versions: readonly ReplicaSet[]): bigint {
   const others = versions.filter((version) => version !== current).map(revisionOf);
@@ -125,8 +125,8 @@ function historyOf(version: ReplicaSet | undefined, revision: bigint): string {
 }
 
 /**
- * Returns the old ReplicaSets to delete: ones that have no pods and either exceed revisionHistoryLimit or
- * duplicate the current template.
+ * Returns the old ReplicaSets to delete. A ReplicaSet is deleted if it is beyond revisionHistoryLimit, or if
+ * it duplicates the current pod template. A ReplicaSet that still has pods is never deleted.
  */
 export function outdatedVersions(
   { spec }: Deployment,

@@ -1,10 +1,11 @@
 /**
- * Computes the changes to the EndpointSlices of a Service or job. An existing endpoint stays in its slice.
- * New endpoints go first into slices that change anyway, then into slices with free capacity, then into new
- * slices. This minimizes writes, which matters because every node watches them. Pure functions.
+ * Computes the changes to the EndpointSlices of a Service or job. Every node watches the slices, so the
+ * algorithm minimizes writes. An existing endpoint stays in its slice. A new endpoint preferably goes into a
+ * slice that must be updated anyway. The second choice is any slice with free capacity, and the last choice
+ * is a new slice. Pure functions.
  *
- * Invariant: a slice's name is derived from its owner, its ports and a sequence number, so repeating a create
- * is idempotent.
+ * Invariant: a slice's name is derived from its owner, its ports and a sequence number. Repeating a create
+ * request therefore cannot produce a duplicate slice.
  */
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -88,8 +89,8 @@ function decideGroup(
 }
 
 /**
- * Adds the endpoints first to slices that change anyway, then to the fullest slices with free capacity, then
- * to new slices.
+ * Distributes new endpoints among the slices. Slices that must be updated anyway are filled first. Next come
+ * the other slices that have free capacity, fullest first. Any remaining endpoints go into new slices.
  */
 function fill(drafts: Draft[], endpoints: readonly Endpoint[], names: Iterator<string>): void {
   const open = drafts.filter((draft) => draft.endpoints.length < maxEndpointsPerSlice);

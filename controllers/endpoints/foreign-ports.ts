@@ -1,7 +1,8 @@
 /**
- * Prevents a Service from exposing another namespace's host port. A host-network task has its node's address,
- * so a Service that selects the task could target any port on that node. A port is therefore excluded from
- * the endpoints while a running task in another namespace declares it. Pure functions.
+ * Prevents a Service from exposing a host port that belongs to another namespace. A task on the host network
+ * has the same address as its node. A Service that selects such a task could therefore target any port on
+ * that node. To prevent this, a port is left out of the Service's endpoints if a running task in another
+ * namespace declares that port on the node. Pure functions.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import { taskAddresses } from '../../api/kinds/tasks/task-address.ts';

@@ -58,8 +58,9 @@ export const jobEndpointsController = controller(Job)
   .reconcile(reconcileJob);
 
 /**
- * Returns the Services that select the task, and the Services in other namespaces that could target the
- * task's host ports.
+ * Returns the Services whose endpoints may change when this task changes. These include the Services that
+ * select the task. If the task has host ports, they also include Services that select another namespace's
+ * tasks on the same node, because those Services could target the host ports.
  */
 function affectedServices(task: Task, caches: Caches): string[] {
   const neighbours = taskHostPorts(task.spec).length > 0 ? neighboursOf(task, caches) : [];

@@ -1,7 +1,9 @@
 /**
- * The garbage collector deletes objects whose owners no longer exist, and implements foreground and orphan
- * deletion. There is one controller per kind. An object is enqueued when its own ownership metadata changes,
- * when one of its owners is deleted, and, while it is terminating, when its dependents change.
+ * The garbage collector deletes objects whose owners no longer exist. It also implements foreground and
+ * orphan deletion. There is one controller per kind. An object is enqueued in these cases:
+ * - Its own ownership metadata changes.
+ * - One of its owners is deleted.
+ * - It is terminating, and one of its dependents changes.
  */
 import type { Resource } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -46,8 +48,8 @@ interface Collector {
   /** Every kind that can be an owner or a dependent. */
   collected: readonly Resource<KubeObject>[];
   /**
-   * The enqueue function of every collector, by kind. Each collector watches only its own kind and enqueues
-   * related objects in the other collectors.
+   * Maps each kind to the function that enqueues an object in that kind's garbage collection controller. Each
+   * controller watches only its own kind. It uses this map to enqueue owners and dependents of other kinds.
    */
   queues: Map<Resource<KubeObject>, (key: string) => void>;
 }
@@ -77,8 +79,9 @@ function enqueueDependents(owner: KubeObject, { collected, queues }: Collector, 
 }
 
 /**
- * Enqueues the child's owners that are being deleted, because their deletion may be waiting for this child.
- * Other owners are skipped: if one is deleted later, its own watch event enqueues it.
+ * Enqueues each terminating owner of `child`, because the owner's deletion may be waiting for this child.
+ * Owners that are not terminating are skipped. If such an owner is deleted later, the watch event for that
+ * deletion enqueues it.
  */
 function enqueueTerminatingOwners(child: KubeObject, { collected, queues }: Collector, caches: Caches): void {
   for (const owner of child.metadata.ownerReferences ?? []) {

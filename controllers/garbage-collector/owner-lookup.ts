@@ -1,8 +1,10 @@
 /**
- * Checks whether an object's owner exists. An owner in the informer cache exists, but a cache miss must be
- * confirmed with the API server. Owners confirmed as deleted are remembered, so that collecting the tasks of
- * a large job costs one read instead of thousands. They are forgotten when an informer relists, because a
- * restore from backup can bring a deleted uid back.
+ * Checks whether an object's owner exists. If the owner is in the informer cache, it exists. Otherwise the
+ * API server is asked, because the cache may be stale.
+ *
+ * The UIDs of deleted owners are remembered. Garbage collecting the tasks of a large job then takes one read
+ * instead of thousands. The UIDs are forgotten whenever an informer relists, because a restore from backup
+ * can bring a deleted owner back.
  */
 import type { Resource } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

@@ -14,8 +14,8 @@ type Mirror = NonNullable<HttpFilter['requestMirror']>;
 export interface ResolvedBackendRef {
   share: WeightedBackend;
   /**
-   * The referenced Service port, as `namespace/name:port`. The next field, `isReady`, is true if that port
-   * has at least one endpoint.
+   * `service` is the referenced Service port, as `namespace/name:port`. `isReady` is true if that port has at
+   * least one endpoint.
    */
   service: string;
   isReady: boolean;
@@ -121,7 +121,7 @@ export function resolveMirror(
 }
 
 /**
- * The maximum number of mirror endpoints. This is enough to spread one proxy's mirrored requests, and keeps
- * the map entry short.
+ * The maximum number of endpoints to which a proxy mirrors requests. This many endpoints are enough to spread
+ * the load from one proxy. The limit keeps the HAProxy map entry that lists them short.
  */
 const maxMirrorEndpoints = 16;

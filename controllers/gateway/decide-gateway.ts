@@ -85,11 +85,12 @@ interface VirtualHost {
   host: string;
   candidates: MatchCandidate[];
   /**
-   * For TLSRoutes and TCPRoutes, where connections go: the name of a backend, or of a plan that splits them
-   * among backends (see ../ingress/plans.ts).
+   * The destination for connections to this host. Set only by TLSRoutes and TCPRoutes. The value is either a
+   * backend name or a plan name. A plan tells the proxy how to split the connections among several backends
+   * (see ../ingress/plans.ts).
    */
   target?: string;
-  /** The time at which the route that provides `target` first claimed this host. */
+  /** When the TLSRoute or TCPRoute that set `target` first claimed this host. */
   claimedMs?: number;
 }
 
@@ -103,8 +104,9 @@ interface VirtualHostClaim {
 interface ParsedRules {
   rules: (Rule | Problem)[];
   /**
-   * The rules that the proxy applies, by rule index. Each entry is the original rule, a substitute that
-   * denies the rule's requests, or undefined if the rule is dropped.
+   * The rules as the proxy applies them, indexed like the route's rules. An entry is normally the rule
+   * itself. For an unsupported rule, the entry is either a substitute rule that denies the matching requests,
+   * or undefined if the rule is dropped.
    */
   served: (Rule | undefined)[];
   unresolved: Problem | undefined;
@@ -131,8 +133,9 @@ class GatewayRoutesBuilder {
   readonly #sites = new Map<string, VirtualHost>();
   readonly #rules = new Map<object, ParsedRules>();
   /**
-   * Conflicts between an HTTPRoute and a GRPCRoute for the same host. Maps the rejected route's attachment to
-   * the route that claimed the host first.
+   * The conflicts in which an HTTPRoute and a GRPCRoute want the same host. Each key is the rejected route's
+   * attachment, which links that route to this Gateway. The value is the winning route, which claimed the
+   * host first.
    */
   readonly #conflicts = new Map<Attachment, Route>();
   /** The backends that each route references, keyed by route object. */
@@ -195,8 +198,8 @@ class GatewayRoutesBuilder {
   finish(): void {
     for (const [name, { listener, host, candidates, target }] of this.#sites) {
       const { port, protocol, isPassedOn } = listener;
-      // Skip a host if all routes that list it are rejected or have no rules. Routes with a less specific
-      // hostname, such as a wildcard, then keep serving the host.
+      // Skip a host that has no usable rules, because every route for it is rejected or empty. Requests for
+      // the host then go to routes with a less specific hostname, such as a wildcard.
       if (host !== listener.hostname && candidates.length === 0 && target === undefined) continue;
       if (protocol === 'TCP') {
         this.routes.exact.set(`${port}/`, target ?? refused);
@@ -225,8 +228,9 @@ class GatewayRoutesBuilder {
   }
 
   /**
-   * Returns the virtual hosts that the route claims on the Gateway listeners that it is attached to. Omits a
-   * host if another listener on the same port matches that host more specifically.
+   * Returns the virtual hosts that a route claims. A virtual host is a hostname on one of the Gateway's
+   * listeners. Only the listeners to which the route is attached are considered. A hostname is omitted if
+   * another listener on the same port matches it more specifically.
    */
   #claimsOf(attachment: Attachment): VirtualHostClaim[] {
     const { listeners, parent } = attachment;
@@ -260,9 +264,9 @@ class GatewayRoutesBuilder {
   }
 
   /**
-   * Assigns the listener's certificates to hosts. The TLS handshake reveals only the host name (SNI), so each
-   * host is served by the listener with the most specific hostname, using that listener's first certificate
-   * that covers the host.
+   * Assigns the listener's certificates to hosts. The TLS handshake reveals only the host name (SNI), so a
+   * certificate must be chosen by host name alone. A host belongs to the listener whose hostname matches it
+   * most specifically. The host gets the first of that listener's certificates that is valid for it.
    */
   #addCertificates({ certificates, hostname }: ValidatedListener): void {
     const taken = new Set([...this.routes.certificates.values()].flatMap(({ hosts }) => hosts));

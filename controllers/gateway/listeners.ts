@@ -36,8 +36,8 @@ export interface ValidatedListener {
   kinds: readonly Route['kind'][];
   certificates: readonly ServedCertificate[];
   /**
-   * Set if the listener conflicts with another listener. The listener is not served if this field or
-   * `refusal` (an unsupported setting) is set.
+   * `conflict` is set if the listener conflicts with another listener. `refusal` is set if the listener has
+   * an unsupported setting. In either case, the proxy does not serve the listener.
    */
   conflict: Problem | undefined;
   refusal: Problem | undefined;

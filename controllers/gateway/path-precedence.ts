@@ -1,9 +1,13 @@
 /**
- * Merges the rules of several routes into entries of the proxies' path maps, in Gateway API precedence: exact
- * path, longest prefix, method match, most header matches, most query parameter matches, oldest claim to the
- * host, route name, and rule order. Pure functions.
+ * Merges the rules of several routes into HAProxy's path maps, which look up how to handle a request by its
+ * host and path. Pure functions.
  *
- * Each entry points to the first rule that may match. A rule with conditions falls through to the next rule.
+ * Rules are ordered by Gateway API precedence. The criteria, in order, are: exact path, longest prefix,
+ * method match, most header matches, most query parameter matches, the route that claimed the host first,
+ * route name, and rule order.
+ *
+ * Each map entry points to the first rule that may match. If a request does not meet that rule's other
+ * conditions, it falls through to the next rule.
  */
 import { byAge } from '../by-age.ts';
 import { type Plan, planName } from '../ingress/plans.ts';
@@ -31,8 +35,9 @@ export interface PathMaps {
 }
 
 /**
- * What an HAProxy map entry routes to: either a backend, with the name of the route rule that selects it, or
- * a plan for more complex handling (see ../ingress/plans.ts).
+ * The destination of an HAProxy map entry. `name` is the name of a backend or of a plan. A plan describes
+ * handling that is more complex than forwarding to one backend (see ../ingress/plans.ts). For a backend,
+ * `rule` names the route rule that selected it.
  */
 interface Target {
   name: string;
@@ -72,8 +77,9 @@ export function addPathEntries(site: string, candidates: readonly MatchCandidate
 }
 
 /**
- * Links the candidates in order of precedence. The chain ends at the first candidate without conditions,
- * which matches every request.
+ * Links the route matches for one path into a chain, in order of precedence. A request that fails one match's
+ * conditions falls through to the next match. The chain ends at the first match that has no conditions,
+ * because that match accepts every request.
  */
 function chain(
   site: string,
@@ -103,9 +109,9 @@ function byPrecedence(left: MatchCandidate, right: MatchCandidate): number {
 }
 
 /**
- * Returns the routing target for a rule. If the rule only forwards to one backend, the target is that
- * backend. Otherwise it is a new plan, which describes the rule's conditions, weights and filters to the
- * proxy.
+ * Returns the destination of the HAProxy map entry for a rule. If the rule does nothing but forward to one
+ * backend, the destination is that backend. Otherwise this function creates a plan and returns that. The plan
+ * describes the rule's conditions, weights and filters to the proxy.
  */
 function targetOf(
   site: string,

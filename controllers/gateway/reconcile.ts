@@ -91,8 +91,8 @@ const lacksResources = ({ status }: Gateway): boolean =>
   status.conditions?.some(({ reason }) => reason === 'NoResources') === true;
 
 /**
- * How long to wait before retrying a rejected write. No watch event signals when, for example, a webhook
- * stops rejecting it.
+ * How long to wait before retrying a write that the API server rejected. A timer is needed because the cause
+ * can disappear without any watch event. For example, an admission webhook may start allowing the write.
  */
 const rejectedRetryMs = 60_000;
 
@@ -256,8 +256,8 @@ async function ensureProxies(decision: GatewayDecision, { cache, client }: Conte
     const body = { spec: { ports: list, ipFamilyPolicy, loadBalancerIP } };
     await ignoringChanges(() => client.patch(Service, place, { type: 'merge', body }));
   }
-  // Create the proxy job only once the Service has an address. Addresses are finite, which limits how many
-  // proxies users can start by creating Gateways.
+  // Create the Gateway's proxy job only after its Service has a load balancer address. The supply of
+  // addresses is limited, so users cannot start unlimited proxies by creating Gateways.
   if (addressesOf(service).length === 0 || cache(Job).get(`${namespace}/${name}`)) return;
   await client.create(ServiceAccount, { metadata: { ...ingressProxy } }).catch(ignoreAlreadyExists);
   const queue = cache(Namespace).get(gateway.metadata.namespace ?? '')?.metadata.labels?.[queueLabel];

@@ -9,7 +9,10 @@ import type { Retry } from '../ingress/routes.ts';
 /** The only status codes that HAProxy can retry on. */
 const knownCodes: readonly number[] = [401, 403, 404, 408, 425, 500, 501, 502, 503, 504];
 const defaultAttempts = 3;
-/** Retries have no backoff and hit a Service that is already failing, so their number is capped. */
+/**
+ * The upper limit for a rule's retry attempts. Retries have no backoff, so they add load to a Service that is
+ * already failing.
+ */
 const maxAttempts = 10;
 
 interface RawRule {
@@ -19,8 +22,8 @@ interface RawRule {
 }
 
 /**
- * Returns the rule's retry policy, and in `passedOver` a message for each ignored setting. Each message omits
- * its subject, because the caller prefixes it with "rule N".
+ * Returns the rule's retry policy. The result's `passedOver` field has one message for each setting that is
+ * ignored. Each message starts with a verb, because the caller puts "rule N" in front of it.
  */
 export function retryOf(rule: RawRule): { retry?: Retry; passedOver: string[] } {
   const passedOver = rule.sessionPersistence ? ['sets sessionPersistence, which is not supported'] : [];
@@ -49,8 +52,8 @@ export function retryOf(rule: RawRule): { retry?: Retry; passedOver: string[] } 
     passedOver.push(`has unknown fields in retry: ${shown(Object.keys(unknown))}`);
   const { request = '0s', backendRequest = '0s' } = rule.timeouts ?? {};
   const [allMs, eachMs] = [sumDurationMs(request), sumDurationMs(backendRequest)];
-  // HAProxy has no timeout across all attempts, so retry after a timeout only if all attempts fit in
-  // timeouts.request.
+  // HAProxy can time out a single attempt, but cannot limit the total time of all attempts. So retry
+  // timed-out attempts only if all attempts together cannot exceed timeouts.request.
   const afterSilence = eachMs > 0 && (allMs === 0 || (attempts + 1) * eachMs <= allMs);
   if (eachMs > 0 && !afterSilence)
     passedOver.push(

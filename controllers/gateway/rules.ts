@@ -81,10 +81,12 @@ export function ruleOf(
 }
 
 /**
- * If the rule has an unsupported filter that may control access, returns a substitute rule that denies the
- * matching requests. Otherwise returns undefined. The Gateway API requires such requests to fail instead of
- * falling through to another rule. If the rule also has an unsupported match, the substitute uses a broader
- * match, so that no request escapes the denial.
+ * Returns a substitute rule that denies requests, if `rule` has an unsupported filter that may be used for
+ * access control. Returns undefined otherwise. The Gateway API requires requests that match such a rule to
+ * fail. They must not fall through to another rule.
+ *
+ * If the rule's match is unsupported too, the substitute uses a broader match. That way it still denies every
+ * request that the original rule would have matched.
  */
 export function denyingRuleOf(route: Route, rule: AnyRule): Rule | undefined {
   const filters = [rule, ...(rule.backendRefs ?? [])].flatMap((each) => (each.filters ?? []) as Filters);
@@ -114,8 +116,8 @@ export function denyingRuleOf(route: Route, rule: AnyRule): Rule | undefined {
 const denial = ({ when }: Match): Plan => ({ ...(Object.keys(when).length > 0 ? { when } : {}), shares: [] });
 
 /**
- * Returns the matches that `read` parses. If they are unsupported, falls back to a broader match: a path
- * prefix made of the literal segments at the start of `pattern`.
+ * Calls `read` to parse a rule's matches, and returns them. If they are unsupported, returns one broader path
+ * prefix match instead. The prefix consists of the literal path segments at the start of `pattern`.
  */
 function orWider(pattern: string, read: () => Match[]): Match[] {
   try {

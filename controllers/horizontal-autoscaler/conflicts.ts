@@ -1,7 +1,7 @@
 /**
- * Detects autoscalers that target the same workload. They would override each other's replica counts forever,
- * so all of them stop scaling and report the conflict. An autoscaler's selector is known only after it has
- * been reconciled once.
+ * Detects autoscalers that target the same workload. Such autoscalers would keep overriding each other's
+ * replica counts. Instead, all of them stop scaling and report the conflict. The detector learns the pod
+ * selector of an autoscaler's target only when that autoscaler is first reconciled.
  */
 import type { HorizontalPodAutoscaler, Job, Task } from '../../api/kinds/resources.ts';
 import { matchesLabels, parseLabelSelector } from '../../api/meta/label-selector.ts';

@@ -32,8 +32,8 @@ export interface SizeInput {
   /** The time since a client last connected to one of the job's Services. */
   idleMs: number;
   /**
-   * Whether a Service with a cluster IP selects the job, so that a new connection can scale the job up from
-   * zero.
+   * Whether a new connection can scale the job up from zero. This requires a Service that has a cluster IP
+   * and selects the job's tasks.
    */
   canWake: boolean;
   /** The current time on the monotonic clock that `history` uses. `nowMs` is the wall-clock time. */
@@ -89,8 +89,8 @@ export function idleAfterMs({ idleAfter }: Pick<JobScale, 'idleAfter'>): number 
 
 function withinLimits({ job, metrics, answers, history, atMs }: SizeInput, current: number): ScalingDecision {
   const { min, max, behavior } = job.spec.scale!;
-  // Always apply the defaults for `behavior`. If `behavior` is unset, the Kubernetes HPA algorithm keeps
-  // doubling the replicas for five minutes after a single metric spike.
+  // Fill in the default `behavior` even if the job specifies none. Without any `behavior`, the Kubernetes HPA
+  // algorithm keeps doubling the replicas for five minutes after a single metric spike.
   const limits = {
     minReplicas: Math.max(1, min),
     maxReplicas: max,
@@ -103,7 +103,8 @@ function withinLimits({ job, metrics, answers, history, atMs }: SizeInput, curre
 function scaledToZero(question: SizeInput, reason?: string): Size {
   const message = 'the job is scaled to zero; the next connection to its Service starts a task';
   const { scale } = sized(question, { replicas: 0, reason });
-  // Clear lastDemandTime, so that the next connection sets it again and scales the job up.
+  // Clear lastDemandTime, the time at which a client last connected. The next connection sets the field
+  // again, which scales the job up.
   const { lastDemandTime: _answered, metrics: _old, ...left } = scale;
   return {
     scale: left,

@@ -28,8 +28,9 @@ class AutoscalingState {
   readonly #demands = new Map<string, { time: string | undefined; sinceMs: number }>();
 
   /**
-   * Returns how long `time` (the job's lastDemandTime) has been unchanged. Uses the local clock, so clock
-   * skew between nodes has no effect.
+   * Returns how long the job has been idle. `time` is the job's lastDemandTime, which records the last client
+   * connection. The result is how long this process has seen the same value. It is measured with the local
+   * clock, so clock skew between nodes has no effect.
    */
   idleMs(key: string, time: string | undefined, atMs: number): number {
     const known = this.#demands.get(key);

@@ -77,8 +77,8 @@ function stabilised({ limits: { behavior }, current, wanted, history, atMs: nowM
   };
   const lowest = Math.min(...since(behavior?.scaleUp, 0));
   const highest = Math.max(...since(behavior?.scaleDown, defaultWindowSeconds));
-  // If the autoscaler has no `behavior` field, use the highest recommendation in the stabilization window,
-  // even if the workload now has fewer replicas than that.
+  // Without a `behavior` field, use the highest replica count that was recommended during the stabilization
+  // window. This applies even if that count is above the workload's current replica count.
   if (!behavior) return highest;
   return Math.min(Math.max(current, lowest), highest);
 }
@@ -139,8 +139,8 @@ function downLimit(question: LimitInput): number {
 type Policy = NonNullable<ScalingRules['policies']>[number];
 
 /**
- * Returns the replica limit that each policy allows, relative to the replica count at the start of the
- * policy's period.
+ * Returns one replica limit for each scaling policy. A policy restricts how much the replica count may change
+ * within its period. Each limit is therefore computed from the replica count at the start of that period.
  */
 function limitsOf(
   { current, history, atMs: nowMs }: LimitInput,

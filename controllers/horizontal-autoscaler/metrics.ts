@@ -258,8 +258,8 @@ class MetricEvaluator {
   }
 
   /**
-   * Runs `read` and wraps its errors with the Kubernetes messages. Reports separately the case where no
-   * adapter serves the metrics API.
+   * Calls `read` to fetch metrics, and rethrows any error with the wording that Kubernetes uses. If no
+   * adapter serves the metrics API, the error says that the API is not registered.
    */
   async #served(type: 'custom' | 'external', read: () => Promise<unknown>): Promise<MetricValues> {
     const group = `${type}.metrics.k8s.io`;

@@ -1,6 +1,7 @@
 /**
- * Annotates each Service with the names of the jobs that it selects and that can scale to zero. Node agents
- * read the annotation and hold connections to the Service's address until a task is available (see
+ * This controller lets a connection to a Service scale a job up from zero. It writes an annotation on each
+ * Service that selects jobs whose minimum size is zero. The annotation lists the names of those jobs. Node
+ * agents read it, and keep connections to the Service waiting until a task is available (see
  * nodeagent/network/waker.ts).
  */
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -30,8 +31,9 @@ export const scaleFromZeroController = controller(Service)
   });
 
 /**
- * Returns the Services to reconcile when a job changes: all Services in its namespace if the job can scale to
- * zero, and none otherwise, because other jobs never appear in the Services' annotation.
+ * Returns the Services to reconcile when a job changes. If the job can scale to zero, these are all Services
+ * in its namespace. Otherwise there are none, because the Services' annotation lists only jobs that can scale
+ * to zero.
  */
 function servicesOf(job: Job, caches: Caches): string[] {
   if (!canScaleToZero(job)) return [];

@@ -88,9 +88,10 @@ export class TaskMetricsScraper {
 }
 
 /**
- * Computes a counter's rate series by series, as Prometheus does. A series that decreased was reset, and a
- * series that appeared or disappeared is skipped because its increase is unknown. Computing the rate from the
- * sum would turn either case into a false spike.
+ * Computes the rate of a counter. Like Prometheus, it computes the increase of each series separately and
+ * then adds them up. A series whose value decreased is treated as having been reset. A series that appeared
+ * or disappeared is skipped, because its increase is unknown. If the series were summed first, either case
+ * would look like a spike.
  */
 function nextReading(before: Reading | undefined, series: Series, atMs: number): Reading {
   if (!before) return { series, atMs };

@@ -110,8 +110,8 @@ function serversOf(
 }
 
 /**
- * Address ranges that may not be backends. The proxy uses the host network, so they would expose node-local
- * services.
+ * IP ranges that a backend's address must not be in. The proxy uses the host network, so forwarding to these
+ * addresses would expose node-local services.
  */
 const notPublic = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3'].map(parseRange);
 

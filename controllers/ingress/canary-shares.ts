@@ -1,8 +1,10 @@
 /**
- * Parses the Service annotation that specifies how much traffic canaries get while a rollout awaits
- * promotion, and converts it to HAProxy server weights. Pure functions.
+ * Converts a Service's canary traffic annotation to HAProxy server weights. The annotation specifies the
+ * percentage of traffic that canary tasks get until their rollout is promoted. Pure functions.
  *
- *   gantry.dev/canary-traffic: web:0-1=5    tasks web-0 and web-1 (any attempt) together get 5%
+ * In this example, tasks 0 and 1 of the job `web` together get 5% of the traffic, even if they are recreated:
+ *
+ *   gantry.dev/canary-traffic: web:0-1=5
  */
 import type { Service } from '../../api/kinds/resources.ts';
 import type { Server } from './routes.ts';
@@ -55,8 +57,9 @@ export function weighted(
   const weights = new Map(
     all.flatMap(({ percent, names }) => {
       const whole = Math.round(percent * scale);
-      // If the weight does not divide evenly, the first servers get one extra. With many servers and a small
-      // share, some get weight 0.
+      // Divide the group's total weight among its servers. If there is a remainder, the first servers each
+      // get 1 more. If the group has many servers and a small share of the traffic, some servers get weight
+      // 0.
       return names.map((name, index): [string, number] => [
         name,
         Math.min(maxWeight, Math.floor(whole / names.length) + (index < whole % names.length ? 1 : 0)),

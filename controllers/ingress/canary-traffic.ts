@@ -1,7 +1,10 @@
 /**
- * The canary traffic controller passes a job's `spec.update.canaryTraffic` to the proxies, through an
- * annotation on each Service that selects the job's tasks. The annotation is set when the template changes.
- * It is removed when the update is promoted, or once it has been rolled back and the canaries are deleted.
+ * The canary traffic controller tells the ingress proxies how much traffic a job's canary tasks should get.
+ * It copies the job's `spec.update.canaryTraffic` into an annotation on each Service that selects the job's
+ * tasks.
+ *
+ * The annotation is set when the job's template changes, and removed when the update is promoted. If the
+ * update is rolled back instead, the annotation is removed once the canary tasks are deleted.
  */
 import { firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import { Job, Service } from '../../api/kinds/resources.ts';

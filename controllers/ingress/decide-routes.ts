@@ -1,8 +1,10 @@
 /**
- * Computes the proxies' routing tables from Ingresses and the objects that they reference. The controller,
- * which reports the problems, and every proxy run this same code. A host belongs to one namespace (see
- * host-owners.ts), and within it the older Ingress wins a path. An invalid rule does not affect other rules.
+ * Computes the ingress proxies' routing tables from Ingresses and the objects that they reference. Every
+ * proxy runs this code to configure itself. The ingress controller runs the same code to report problems.
  * Pure functions.
+ *
+ * Each host belongs to one namespace (see host-owners.ts). If two Ingresses in that namespace list the same
+ * host and path, the older Ingress wins. An invalid rule does not affect other rules.
  *
  * Invariant: every value in the result was validated or generated here, so it is safe to write to HAProxy's
  * files and control socket.
@@ -137,8 +139,8 @@ class IngressRoutesBuilder implements IngressDecision {
   /** The Ingresses with access control annotations, which Gantry does not enforce. */
   readonly #protected = new Set<Ingress>();
   /**
-   * Maps each host that appears only in a certificate, and in no Ingress spec, to the first Ingress that uses
-   * such a certificate.
+   * Tracks the hosts that are named in a certificate but not in any Ingress spec. Maps each such host to the
+   * first Ingress that uses a certificate for it.
    */
   readonly #certificateHosts = new Map<string, Ingress>();
   /** Maps each host and path in the routing maps to the Ingress that owns it. */
@@ -172,9 +174,9 @@ class IngressRoutesBuilder implements IngressDecision {
   }
 
   /**
-   * Denies requests for the paths of Ingresses whose access control annotations Gantry cannot enforce. Runs
-   * after all rules are added, so that such requests cannot reach the backend through an equal or less
-   * specific rule.
+   * Denies requests for this Ingress's paths if they are protected by access control annotations, which
+   * Gantry cannot enforce. This step runs after all routing rules are added. Otherwise such a request could
+   * still reach the backend through another rule, with the same path or a less specific path.
    */
   denyProtectedPaths(ingress: Ingress): void {
     for (const [index, { host, http }] of (ingress.spec?.rules ?? []).entries()) {
@@ -263,9 +265,9 @@ class IngressRoutesBuilder implements IngressDecision {
   }
 
   /**
-   * Configures the responses to ACME HTTP-01 challenges for the Ingress's hosts. This step runs after all
-   * routing rules are added. Otherwise an Ingress that lists a host only to get a certificate could take the
-   * host from an Ingress that has rules for the host.
+   * Configures the proxy to respond to ACME HTTP-01 challenges for the Ingress's hosts. This step must run
+   * after all routing rules are added. An Ingress may list a host only to get a certificate for it. If this
+   * step ran earlier, that Ingress could take the host away from another Ingress that has rules for it.
    */
   addChallenges(ingress: Ingress): void {
     const thumbprint = ingress.metadata.annotations?.[challengeAnnotation];
@@ -291,9 +293,9 @@ class IngressRoutesBuilder implements IngressDecision {
   }
 
   /**
-   * Given a `host` name from a certificate, returns the hosts for which the Ingress may serve that
-   * certificate. If `host` is a wildcard that belongs to another namespace, returns only the Ingress's own
-   * hosts that match the wildcard.
+   * Returns the hosts for which the Ingress may serve a certificate. `host` is one of the names in that
+   * certificate. Normally the result is just `host`. If `host` is a wildcard that another namespace owns, the
+   * result is limited to the Ingress's own hosts that match the wildcard.
    */
   #certifiableHosts(ingress: Ingress, host: string): string[] {
     const first = this.#certificateHosts.get(host) ?? ingress;

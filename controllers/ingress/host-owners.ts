@@ -1,7 +1,8 @@
 /**
- * Determines which namespace owns each Ingress host: the one with the oldest claim (see
- * api/kinds/networking/host-claims.ts). A wildcard rule also reserves the hosts under it, except those that
- * were claimed before it. Pure functions.
+ * Determines which namespace owns each Ingress host. An Ingress claims a host by listing it, and the
+ * namespace with the oldest claim owns the host (see api/kinds/networking/host-claims.ts). A rule with a
+ * wildcard host also reserves all hosts that match the wildcard. Hosts that were claimed before the wildcard
+ * keep their owner. Pure functions.
  */
 import {
   creationMs,
@@ -34,9 +35,9 @@ export interface HostClaim {
 export class HostOwners {
   readonly #owners = new Map<string, HostClaim>();
   /**
-   * Maps each wildcard host to the claims that Ingresses in its owning namespace make in `spec.rules`. A
-   * wildcard in `spec.tls` is not included and reserves no hosts, because teams often share a wildcard
-   * certificate.
+   * Maps each wildcard host to the claims on it. Only claims from the namespace that owns the wildcard are
+   * included, and only if they come from `spec.rules`. A wildcard in `spec.tls` reserves no hosts, because
+   * teams often share a wildcard certificate.
    */
   readonly #wildcardRules = new Map<string, HostClaim[]>();
 
@@ -47,7 +48,8 @@ export class HostOwners {
   }
 
   /**
-   * Returns the claim of another namespace that prevents the Ingress from using this host, if there is one.
+   * Checks whether another namespace has claimed this host, so that the Ingress may not use it. Returns the
+   * conflicting claim, or undefined if there is none.
    */
   rivalOf({ metadata: { namespace = '' } }: Ingress, host: string): HostClaim | undefined {
     const owner = this.#owners.get(host);
@@ -63,8 +65,9 @@ export class HostOwners {
   }
 
   /**
-   * Finds a host that matches the wildcard but that another namespace claimed before the wildcard was
-   * claimed. Returns that host's claim, if there is one.
+   * Looks for a host that matches the wildcard but belongs to a different namespace than the wildcard does.
+   * The host must have been claimed before the wildcard. Returns the claim on that host, or undefined if
+   * there is none.
    */
   olderHostUnder(wildcard: string): HostClaim | undefined {
     const owner = this.#owners.get(wildcard);

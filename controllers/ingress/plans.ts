@@ -14,8 +14,8 @@ export interface HeaderChanges {
 }
 
 /**
- * A path rewrite. If `instead` is set, it is the path prefix to replace with `path`. Otherwise `path`
- * replaces the whole request path.
+ * Describes how to rewrite a request's path. `path` is the replacement text. If the `instead` field is set,
+ * it holds a path prefix, and only that prefix is replaced. Otherwise the whole path is replaced.
  */
 export interface PathRewrite {
   path: string;
@@ -67,8 +67,9 @@ export interface WeightedBackend extends RequestModifiers {
 
 export interface Plan extends RequestModifiers {
   /**
-   * The conditions that a request must all satisfy. For a repeated query parameter the first value is
-   * compared, and for a repeated header the last. If unset, every request matches.
+   * The match conditions. A request must satisfy all of them. If unset, every request matches. If a request
+   * repeats a query parameter, its first value is compared. If a request repeats a header, its last value is
+   * compared.
    */
   when?: { method?: string; headers?: readonly Header[]; query?: readonly Header[] };
   /**
@@ -76,8 +77,8 @@ export interface Plan extends RequestModifiers {
    */
   otherwise?: string;
   /**
-   * The name of the route rule that this plan implements, for logs and metrics. The next field, `otherRule`,
-   * names the rule that applies when a request falls through to the `otherwise` backend.
+   * The names of route rules, for logs and metrics. `rule` names the rule that this plan implements.
+   * `otherRule` names the rule that applies if a request does not match and goes to the `otherwise` backend.
    */
   rule?: string;
   otherRule?: string;

@@ -174,8 +174,8 @@ async function ensureProxyJob(areWanted: boolean, { cache, client }: Context): P
 }
 
 /**
- * Returns the addresses of the nodes whose proxy is ready, and a problem that explains why other proxies are
- * not.
+ * Returns the addresses of the nodes that run a ready ingress proxy. If some proxies are not running, the
+ * result also has a `problem` that explains why.
  */
 function proxiesOf({ cache }: Context): { addresses: string[]; problem?: Problem } {
   const job = cache(Job).get(jobKey);
@@ -194,7 +194,8 @@ function proxiesOf({ cache }: Context): { addresses: string[]; problem?: Problem
     .filter((task) => !ready.includes(task))
     .flatMap(({ metadata, spec, status }) => {
       const why = whyNotRunning(status);
-      // Prefer the container's termination message, which explains more than the fact that it is restarting.
+      // Prefer the container's termination message. It explains why the container exited, whereas the task
+      // status shows only that the container is restarting.
       const terminationMessages = (status.containerStatuses ?? []).map(
         ({ lastState }) => lastState?.terminated?.message,
       );

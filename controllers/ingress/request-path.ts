@@ -36,9 +36,9 @@ export function asPrefix(path: string): string {
 }
 
 /**
- * Returns path prefixes, shortest first, that together cover every request that this Ingress path could
- * match. Other ingress controllers may interpret the path as a regular expression or a glob, so those matches
- * are covered too. If `isPathPrefix` is set, a path without special characters matches whole segments only.
+ * Returns path prefixes, shortest first. Every request that could match this Ingress path starts with one of
+ * them. This holds even if the path is read as a regular expression or a glob, as other ingress controllers
+ * may do. If `isPathPrefix` is set, a path without special characters matches whole segments only.
  */
 export function patternPrefixes(pattern: string, { isPathPrefix }: { isPathPrefix: boolean }): string[] {
   const end = pattern.search(/[$()*+?[\\^{|]/);

@@ -20,8 +20,8 @@ export interface Server {
   /** The server's weight relative to the backend's other servers, up to 256. Defaults to 1. */
   weight?: number;
   /**
-   * For https, the name that the server's certificate must have, verified against the cluster's service CA.
-   * If unset, the certificate is not verified.
+   * For https, the name that the server's certificate must have. The proxy verifies the certificate against
+   * the cluster's service CA. If unset, the certificate is not verified.
    */
   verified?: string;
 }
@@ -67,9 +67,9 @@ export interface Routes {
    */
   ports?: ReadonlyMap<number, PortProtocol>;
   /**
-   * Maps a host name to its virtual host key ("site"), which prefixes the keys of `exact` and `prefixes`. A
-   * host name is either exact, such as `shop.example`, or a wildcard for one DNS label, written as
-   * `.example`.
+   * Maps each host name to the key of its virtual host (called a "site" in the code). Every key in the
+   * `exact` and `prefixes` maps starts with such a virtual host key. A host name is either exact, such as
+   * `shop.example`, or a wildcard for one DNS label, written as `.example`.
    */
   hosts: ReadonlyMap<string, string>;
   /**
@@ -83,9 +83,11 @@ export interface Routes {
    */
   prefixes: ReadonlyMap<string, string>;
   /**
-   * The name of the route rule behind each entry that routes directly to a backend. Uses the same keys as
-   * `prefixes` and `exact`, with `=` in front of the `exact` keys. Entries that route to a plan are omitted,
-   * because a plan contains its rule name.
+   * Maps entries of the `prefixes` and `exact` maps to the name of the route rule that produced them. The
+   * keys are the same as in those maps, except that keys from `exact` have a leading `=`.
+   *
+   * Only entries that route directly to a backend are listed. The other entries route to a request handling
+   * plan (see plans.ts), which already contains its rule name.
    */
   rules?: ReadonlyMap<string, string>;
   /** The request handling plans (see plans.ts), keyed by plan name. */

@@ -91,8 +91,9 @@ async function deleteTask(
   const { uid, resourceVersion } = metadata;
   const preconditions: DeleteParameters['preconditions'] = {
     ...(uid === undefined ? {} : { uid }),
-    // For a task on an unreachable node, add a resourceVersion precondition. The deletion then fails if the
-    // node has just recovered and updated the task's status.
+    // If the task is deleted because its node is unreachable, add a resourceVersion precondition. The node
+    // may have just recovered and updated the task's status. The precondition makes the deletion fail in that
+    // case.
     ...(reason === 'Lost' && resourceVersion !== undefined ? { resourceVersion } : {}),
   };
   try {
@@ -145,10 +146,12 @@ async function createTasks(
 }
 
 /**
- * Creates tasks for runPolicy AtMostOnce, in the same transaction as the job status that records their
- * attempt numbers. The transaction fails if the job has changed since the decision, so a delayed request
- * cannot create a duplicate of a later task. Tasks that do not fit in one transaction are left for the next
- * reconcile.
+ * Creates tasks for a job with runPolicy AtMostOnce. The same transaction writes the highest attempt number
+ * to the job's status.
+ *
+ * The transaction fails if the job has changed since the controller decided to create the tasks. A delayed
+ * request therefore cannot duplicate a task that was created later. Tasks that do not fit in one transaction
+ * are left for the next reconcile.
  */
 async function createReserved(
   job: Job,

@@ -22,8 +22,8 @@ import type { TaskFacts } from './task-facts.ts';
 
 /**
  * Returns the largest resource requests that a new task of this job can have. During a canary update, this is
- * the maximum over the current and previous templates. Vertically autoscaled tasks may request less for now,
- * but can grow back to this amount.
+ * the maximum over the current and previous templates. Vertical autoscaling may temporarily lower a task's
+ * requests, but can raise them to this amount again.
  */
 export function requestsOfTasks(job: Job): ResourceAmounts {
   const { template } = (heldBack(job) ?? job).spec;

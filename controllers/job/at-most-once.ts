@@ -10,10 +10,12 @@ import type { Action } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 /**
- * Drops the create actions for indexes whose task may still be running, and raises attempt numbers above the
- * highest used so far. A task on a lost node counts as running until it is marked for deletion. If that
- * node's agent reconnects at the same time, either the agent sees the deletion, or the agent's status update
- * makes the deletion fail with a conflict.
+ * Drops the create action for an index if an earlier task at that index may still be running. Gives each
+ * remaining create action an attempt number above the highest used so far.
+ *
+ * A task on a lost (long unreachable) node counts as running until it is marked for deletion. The node's
+ * agent may reconnect during that deletion. Then either the agent sees the deletion, or the agent updates the
+ * task's status first and the deletion fails with a conflict.
  */
 export function enforceAtMostOnce(
   job: Job,

@@ -1,8 +1,11 @@
 /**
- * Partial updates, which leave some indexes on another template. With `update.canary`, only the first indexes
- * are updated until a user promotes the update; the rest keep the last working template. With `update.keep`,
- * indexes below a threshold use a separate template. In both cases, a failed task at a held-back index is
- * recreated from the held-back template.
+ * Implements partial updates, in which only some of a job's task indexes get the new template.
+ *
+ * - With `update.canary`, only the first indexes are updated until a user promotes the update. The other
+ *   indexes keep the last working template.
+ * - With `update.keep`, indexes below a threshold use a separate template.
+ *
+ * In both cases, if a task that was not updated fails, it is recreated from the older template.
  */
 import { promotedTemplateAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';

@@ -93,8 +93,8 @@ function ownersWithJob(job: Job): OwnerReference[] {
 }
 
 /**
- * Returns the claim with the job's owner reference replaced by `owners`. Other owner references are
- * unchanged.
+ * Returns a copy of the claim with new owner references. The reference to `job` is removed, and the
+ * references in `owners` are added. Other owner references are unchanged.
  */
 function ownedBy(
   claim: PersistentVolumeClaim,

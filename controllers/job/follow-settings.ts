@@ -1,12 +1,14 @@
 /**
- * Implements `update.follow: settings`. The controller pins the revisions of a job's ConfigMaps and Secrets
- * ("settings") in the job's template (see config-pins.ts). Changing one then changes the template, so
- * canaries, disruption budgets and rollback apply as in any other update. If that update is rolled back,
- * tasks get the previous content again.
+ * Implements `update.follow: settings`, which updates a job's tasks when its ConfigMaps or Secrets change.
+ * The controller records ("pins") the revision of each ConfigMap and Secret in the job's template (see
+ * config-pins.ts). A new revision then changes the template, so canaries, disruption budgets and rollback
+ * apply as in any other update. If that update is rolled back, tasks get the previous content again.
  *
- * Invariants: each change is applied once, so a job that rolled back stays rolled back until the job or a
- * setting changes again. If a setting is deleted, tasks keep its last content. Only a limited number of the
- * jobs that share a setting update at the same time.
+ * Invariants:
+ * - Each change is applied once. A job that rolled back stays rolled back until the job, a ConfigMap or a
+ *   Secret changes again.
+ * - If a ConfigMap or Secret is deleted, tasks keep its last content.
+ * - If many jobs share a ConfigMap or Secret, only a limited number of them update at the same time.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
@@ -64,8 +66,9 @@ export class RecentSettings {
   /** The time when each job started rolling out a given ConfigMap or Secret revision. */
   readonly begunMs = new RecentMap<string, number>(10_000);
   /**
-   * For each ConfigMap or Secret revision, when the controller last found that the maximum number of jobs was
-   * already rolling it out. Caching this saves each waiting job from counting those jobs again.
+   * Only a limited number of jobs may roll out the same ConfigMap or Secret revision concurrently. For each
+   * revision, this map holds the time when the controller last found that limit reached. It saves counting
+   * those jobs again for every waiting job.
    */
   readonly fullMs = new RecentMap<string, number>(10_000);
 }
@@ -82,8 +85,8 @@ export async function followSettings(
   if (!follows(job) || isFinished(job) || job.metadata.deletionTimestamp !== undefined) return undefined;
   const pins = parseConfigPins(job.spec.template.metadata);
   const hasGoneBack = isConditionTrue(job.status.conditions, 'Reverted');
-  // The job rolled back to a template from before `update.follow` was enabled. Keep that template as it is,
-  // without pinning it to specific ConfigMap and Secret revisions.
+  // The job rolled back to a template that was written before `update.follow` was enabled. That template
+  // names no specific ConfigMap or Secret revisions. Leave it unchanged.
   if (pins.size === 0 && hasGoneBack) return undefined;
   const followed = new Map([...pins, ...parseConfigPins(job.metadata, followedAnnotation)]);
   const [wanted, changed] = [new Map<string, Pin>(), new Map<string, Pin>()];
@@ -107,8 +110,9 @@ export async function followSettings(
 }
 
 /**
- * Returns whether the current template or the rollback template references the ConfigMap or Secret. Pins for
- * other names are dropped, because some tools generate a new name for every change.
+ * Returns whether the job's current template or its last working template references the named ConfigMap or
+ * Secret. The controller forgets the recorded revisions of all other ConfigMaps and Secrets, because some
+ * tools generate a new name for every change.
  */
 function isNamed({ spec, status }: Job, name: string): boolean {
   const templates = [spec.template, ...(status.stableTemplate ? [status.stableTemplate] : [])];
@@ -127,8 +131,8 @@ interface FollowContext {
 }
 
 /**
- * Returns the revision of the ConfigMap or Secret that the job's template should now reference, or undefined
- * if the content is the same as in the `known` revision.
+ * Returns the new revision of a ConfigMap or Secret to record in the job's template. `known` is the revision
+ * that was recorded before. Returns undefined if the content has not changed since that revision.
  */
 async function nextPin(
   setting: Setting,

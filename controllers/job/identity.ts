@@ -12,8 +12,8 @@ import type { Action, DeleteTask } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';
 
 /**
- * Returns the actions that can run now. The other actions wait for an existing task, whose next change
- * triggers another reconcile.
+ * Filters the planned actions to those that can run now. Each omitted action has to wait for an existing
+ * task. The next change to that task triggers another reconcile.
  */
 export function applyIdentityOrder(
   job: Job,
@@ -52,8 +52,9 @@ function isWanted(job: Job, index = -1): boolean {
 }
 
 /**
- * Implements order OneByOne. Starts only the lowest unavailable index. Removes the highest surplus index only
- * when all desired indexes are available and no other surplus task is terminating.
+ * Filters the planned actions for a job whose `identity.order` is OneByOne. Of the unavailable indexes, only
+ * the lowest may start. A scale-down removes one task at a time, highest index first. Each removal waits
+ * until all desired indexes are available and the previously removed task has terminated.
  */
 function oneByOne(job: Job, actions: readonly Action[], facts: readonly TaskFacts[]): Action[] {
   const available = new Set(facts.filter((fact) => fact.available).map(({ index }) => index));

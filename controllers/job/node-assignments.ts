@@ -61,8 +61,8 @@ function homesOf(facts: readonly TaskFacts[]): Map<string, TaskFacts> {
 }
 
 /**
- * Returns whether every managed node has an available task that is up to date (any version with
- * `update.onDelete`).
+ * Returns whether every node in the assignment has an available task with the job's current template. If the
+ * job sets `update.onDelete`, a task with any template counts.
  */
 export function allNodesUpToDate(
   { spec }: Job,

@@ -45,8 +45,9 @@ export function nodeFit({ nodeSelector = {}, affinity, tolerations = [] }: TaskS
 }
 
 /**
- * Returns the task spec pinned to the given node. The required node affinity is replaced by the node's name,
- * since the node was already selected with that affinity.
+ * Returns a copy of the task spec that can be scheduled only on the given node. The required node affinity is
+ * replaced by one that matches the node's name. The original affinity is no longer needed, because the
+ * controller already applied it when choosing the node.
  */
 export function pinnedToNode(node: string, spec: TaskSpec): TaskSpec {
   const matchFields = [{ key: 'metadata.name' as const, operator: 'In' as const, values: [node] }];

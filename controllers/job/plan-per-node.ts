@@ -32,9 +32,9 @@ export function planPerNode(
 }
 
 /**
- * Returns the indexes with a task that is terminating, or about to be deleted, and may still be running. The
- * replacement must wait, because both tasks use the same host ports and directories. The old task's watch
- * event triggers another reconcile.
+ * Returns the task indexes at which a new task must not start yet. At these indexes, the old task is
+ * terminating or about to be deleted, and may still be running. The new task must wait, because it would use
+ * the same host ports and directories. The old task's watch event triggers another reconcile.
  */
 function endingIndexes(facts: readonly TaskFacts[], actions: readonly Action[]): ReadonlySet<number> {
   const deleted = new Set(actions.map((action) => (action.type === 'delete' ? action.task : undefined)));

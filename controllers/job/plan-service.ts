@@ -1,12 +1,15 @@
 /**
- * Plans a service job. Each index from 0 to replicas-1 has one live task, plus a second one only during a
- * surge update or while its task moves off a node. Each call decides which tasks to delete and create, and
- * advances a rolling update by one step.
+ * Plans a service job. Each index from 0 to replicas-1 has one live task. An index has a second live task
+ * only during a surge update, or while its task moves off a node. Each call decides which tasks to delete and
+ * create, and advances a rolling update by one step.
  *
- * Invariants: an update never takes an index down if that would leave fewer than replicas - maxUnavailable
- * indexes available, or fewer than that many that may be serving. At most maxSurge indexes have a second live
- * task, and only if the job's queue admits more tasks than its replicas. Deleting a task that is reported
- * unready does not count against maxUnavailable, so broken old tasks never block an update.
+ * Invariants:
+ * - An update takes an index down only if at least `replicas - maxUnavailable` indexes remain available. The
+ *   same minimum applies to the number of indexes that may be serving traffic.
+ * - At most maxSurge indexes have a second live task. If the job is in a queue, the queue must also admit
+ *   more tasks than the job has replicas.
+ * - Deleting a task that is reported unready does not count against maxUnavailable, so broken old tasks never
+ *   block an update.
  */
 import { admittedTasks, desiredTaskCount, firstIndex } from '../../api/kinds/jobs/job-state.ts';
 import type { Job } from '../../api/kinds/resources.ts';
@@ -106,8 +109,8 @@ function placeOf(slot: Slot): UpdateSlot {
 }
 
 /**
- * Returns deletions for the duplicate, superseded and replaced tasks of one index. None of them affects the
- * index's availability.
+ * Returns delete actions for the tasks that one task index no longer needs: duplicates, superseded attempts,
+ * and tasks that have been replaced. Deleting them does not affect the availability of the index.
  */
 function tidy(place: UpdateSlot): DeleteTask[] {
   const { slot, fresh, old } = place;
@@ -135,8 +138,8 @@ function replace(old: TaskFacts): DeleteTask {
 }
 
 /**
- * Returns deletions for surge tasks that the queue no longer admits. These tasks are not available yet, so
- * deleting them causes no downtime.
+ * Returns delete actions for surge tasks (the extra tasks of a rolling update) that exceed the number of
+ * tasks admitted by the job's queue. These tasks are not available yet, so deleting them causes no downtime.
  */
 function beyondAdmission(job: Job, places: readonly UpdateSlot[]): DeleteTask[] {
   const surging = places.filter(({ fresh, old }) => fresh && old);
@@ -148,8 +151,9 @@ function beyondAdmission(job: Job, places: readonly UpdateSlot[]): DeleteTask[] 
 }
 
 /**
- * Plans the next step of a rolling update for the indexes that have only an old task. A task that is only
- * moving off its node keeps running until its replacement is available.
+ * Plans the next step of a rolling update. It considers the task indexes whose old task has no replacement
+ * yet. If an old task is being replaced only to move it to another node, it keeps running until the new task
+ * is available.
  */
 function planUpdate(
   job: Job,

@@ -25,8 +25,8 @@ export interface Counts {
   /** For PerNode jobs, whether every reachable node has an available, up-to-date task. */
   isServed?: boolean | undefined;
   /**
-   * Whether some tasks are unavailable and all of those tasks have failed before. In that case, a task that
-   * becomes ready has only recovered from a failure, which does not count as rollout progress.
+   * True if the job has unavailable tasks and every one of them has failed before. When such a task becomes
+   * ready, it has only recovered from a failure. That does not count as rollout progress.
    */
   areReturning: boolean;
 }
@@ -73,9 +73,11 @@ function is(status: 'True' | 'False', reason: string, message: string): NewCondi
 }
 
 /**
- * Returns whether the progress deadline should restart. It restarts when the spec changes, the queue admits
- * the job, a completed rollout becomes incomplete, or more tasks are updated or ready (not counting retries
- * of failed tasks).
+ * Returns whether the progress deadline should restart. It restarts in these cases:
+ * - The job's spec has changed.
+ * - The job's queue has admitted the job.
+ * - A completed rollout has become incomplete.
+ * - More tasks are updated or ready than before. Retries of failed tasks do not count.
  */
 function madeProgress(job: Job, counts: Counts): boolean {
   const { observedGeneration, conditions, updatedReplicas = 0, readyReplicas = 0 } = job.status;

@@ -1,8 +1,11 @@
 /**
- * Chooses the template for tasks created during an update. Until a task of the new version is available, a
- * scale-up adds old and new tasks in their current proportion, and a task lost with its node is replaced by
- * the same version. A stuck update therefore does not prevent scaling. This matches proportional scaling in
- * Kubernetes Deployments.
+ * Chooses between the old and the new template for tasks that are created during an update. Two rules apply
+ * until a task of the new version is available:
+ * - A scale-up adds tasks of both versions, in their current proportion.
+ * - If a task is lost because its node failed, the new task has the same version as the lost one.
+ *
+ * A stuck update therefore does not prevent scaling. This matches proportional scaling in Kubernetes
+ * Deployments.
  */
 import { templateHashLabel } from '../../api/kinds/jobs/job-labels.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
@@ -30,10 +33,12 @@ export function isUnproven(places: readonly UpdateSlot[]): boolean {
 }
 
 /**
- * Takes `retries`, the tasks about to be created for indexes that have no live task, and marks some of them
- * to use the previous template. The rolling update leaves the marked tasks alone until a task of the new
- * version is available or no such task remains. Otherwise, if new tasks were unschedulable, the controller
- * would create and delete old-version tasks in a loop.
+ * Marks some of the tasks in `retries` to be created from the previous template. `retries` lists the tasks
+ * that are about to be created for indexes without a live task.
+ *
+ * The rolling update does not replace the marked tasks while tasks of the new version exist but none is
+ * available. Without this rule, unschedulable new tasks would make the controller create and delete
+ * old-version tasks in a loop.
  */
 export function withPreviousVersion(
   job: Job,

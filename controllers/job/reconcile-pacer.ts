@@ -47,12 +47,13 @@ export interface ReconcileSummary {
 
 export class ReconcilePacer {
   readonly #paces = new Map<string, Pace>();
-  /** For each job, the resourceVersion that the controller's last status write replaced. */
+  /** For each job, the resourceVersion that the job had just before the controller last wrote its status. */
   readonly #replaced = new Map<string, { version: string; untilMs: number }>();
 
   /**
-   * Returns how long to wait before reconciling the job, or 0 to proceed. If the cached `version` is the one
-   * that the last status write replaced, waits for that write's watch event. `nowMs` is monotonic time.
+   * Returns how long to wait before reconciling the job, or 0 to proceed. `version` is the job's
+   * resourceVersion in the cache. If the cache does not show the controller's last status write yet, the
+   * delay allows time for that write's watch event to arrive. `nowMs` is monotonic time.
    */
   pauseMs(key: string, nowMs: number, version?: string): number {
     const replaced = this.#replaced.get(key);

@@ -169,8 +169,8 @@ async function conclude(
     // A no-op write produces no watch event, so there is nothing to wait for.
     if (written && written.metadata.resourceVersion !== resourceVersion)
       pacer.noteWrite(key, resourceVersion, clock.monotonicMs());
-    // Skip the event for a job owned by a batch/v1 Job. That Job records its own, and both would be listed as
-    // job/NAME.
+    // Do not record a completion or failure event if a batch/v1 Job owns this Gantry Job. The batch/v1 Job
+    // records its own event, and both events would be listed under job/NAME.
     if (written && !isFinished(job) && isFinished({ status }) && !workloadOf(job))
       reportEnd({ ...job, status }, events);
     if (written && !stuckBy(job)) reportStuck(written, events);

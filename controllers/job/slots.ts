@@ -1,9 +1,10 @@
 /**
- * Groups a job's tasks by index. A slot is one index together with all of its attempts that still exist.
+ * Groups a job's tasks by index. A `Slot` holds one index and all of the existing tasks (attempts) at that
+ * index.
  *
- * A new attempt's number is one higher than the highest existing attempt, including terminated tasks and
- * tasks of an earlier job with the same name. If all tasks of an index are deleted at once, numbering
- * restarts at 0 with a new uid.
+ * A new attempt gets a number one higher than the highest existing attempt. Terminated tasks count, and so do
+ * tasks of an earlier job with the same name. If no task is left at an index, numbering restarts at 0. The
+ * new task then still has a different uid.
  */
 import { type CreateTask, earlier } from './plan.ts';
 import type { TaskFacts } from './task-facts.ts';

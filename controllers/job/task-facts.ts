@@ -37,20 +37,27 @@ export interface TaskFacts {
   /** Whether the task failed on its own rather than because it was deleted. */
   failed: boolean;
   /**
-   * Whether the task was disrupted, for example by a node-pressure eviction, or matches an Ignore rule. Such
-   * a failure normally does not count toward backoff.
+   * Whether the task was disrupted, for example by a node-pressure eviction. Also true if the task matches a
+   * podFailurePolicy rule with action Ignore. Such a failure normally does not count toward the retry
+   * backoff.
    */
   disrupted: boolean;
   lost: boolean;
   live: boolean;
-  /** Whether the task is live but should be deleted once its replacement is available on another node. */
+  /**
+   * Whether the task is being moved to another node. It is still live, and should be deleted once a new task
+   * is available on the other node.
+   */
   leaving: boolean;
   /**
-   * Whether a process of the task may still be running. False once the task has terminated, or is being
-   * deleted from a lost node.
+   * Whether a process of the task may still be running. False once the task has terminated. Also false if the
+   * task is being deleted and its node is lost (unreachable for longer than the job tolerates).
    */
   mayRun: boolean;
-  /** Whether the task was created from the template that its index should have. */
+  /**
+   * Whether the task is up to date: it was created from the template that currently applies to its task
+   * index.
+   */
   updated: boolean;
   /**
    * Whether the task was created from the job's current template. Differs from `updated` only during a canary
@@ -70,8 +77,8 @@ export interface TaskFacts {
   /** Whether an earlier attempt at the same index failed, or one of this task's containers was restarted. */
   hasFailed: boolean;
   /**
-   * Whether the task was deliberately created from the previous template (see proportional-scaling.ts) and
-   * has not failed.
+   * Whether the task deliberately uses the job's previous template and has not failed. The controller creates
+   * such tasks during an update, while no task of the new version is available (see proportional-scaling.ts).
    */
   kept: boolean;
   /**
@@ -182,9 +189,9 @@ function isPast(momentMs: number | undefined, nowMs: number): boolean {
 }
 
 /**
- * When a task is moved to another node, the minimum time that the old task keeps running after its
- * replacement is ready. New connections go only to the replacement (see controllers/endpoints) while existing
- * ones finish.
+ * The minimum overlap between the old and the new task when a task is moved to another node. The old task
+ * keeps running for this long after the new task is ready, so that existing connections can finish. New
+ * connections go only to the new task (see controllers/endpoints).
  */
 const handoverSeconds = 2;
 

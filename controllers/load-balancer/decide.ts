@@ -73,8 +73,9 @@ export function decideBalancing(view: BalancerView): BalancerStep[] {
 }
 
 /**
- * Returns steps that add, update or remove the condition that explains why a Service is waiting for an
- * address. Services that `steps` already modifies are skipped until the next reconcile.
+ * Returns the changes to each Service's pending condition, which explains why the Service has no address yet.
+ * A change adds, updates or removes the condition. If `steps` already modifies a Service, its condition is
+ * left for the next reconcile.
  */
 export function decideExplanations(
   services: readonly Service[],
@@ -156,8 +157,9 @@ function noAddressMessage(pool: AddressPool, family: Family): string {
 }
 
 /**
- * Returns the node that should announce the addresses: one whose subnets contain the most of them. Returns
- * undefined if no eligible node's subnets contain any.
+ * Returns the node that should announce the Service's addresses on the local network. It prefers the node
+ * whose subnets contain the largest number of these addresses. Returns undefined if no eligible node is on
+ * the subnet of any of the addresses.
  */
 function chooseNode(
   service: Service,

@@ -1,7 +1,9 @@
 /**
- * Tracks which nodes can announce load balancer addresses: those that are Ready and renewing their lease. A
- * node that already announces an address renews its lease more often (see `announcerTimeoutSeconds`), so its
- * failure is detected within seconds, long before the node is marked unreachable.
+ * Tracks which nodes can announce load balancer addresses on the local network. Such a node must be Ready and
+ * must be renewing its lease.
+ *
+ * A node renews its lease more often while it announces an address (see `announcerTimeoutSeconds`). Its
+ * failure is therefore detected within seconds, long before the node is marked unreachable.
  */
 
 import { rangeOrNone } from '../../api/kinds/nodes/node-ranges.ts';
@@ -24,8 +26,8 @@ import type { AnnouncingNode } from './decide.ts';
 const excludingLabel = 'node.kubernetes.io/exclude-from-external-load-balancers';
 
 /**
- * If the gap between two polls exceeds this, the controller process was paused, and heartbeats missed during
- * the gap do not count as node failures.
+ * The longest normal gap between two checks of the node heartbeats. A longer gap means that the controller
+ * process was paused. Heartbeats that were missed during such a pause do not count as node failures.
  */
 const longestPauseMs = 2_500;
 

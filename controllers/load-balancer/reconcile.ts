@@ -142,9 +142,11 @@ interface Refused {
 }
 
 /**
- * Applies all steps, even if some fail, and then throws the first transient error so that the reconcile is
- * retried. Writes that the API server rejects are returned instead: a rejection may be permanent, and backing
- * off would slow down the node heartbeat checks.
+ * Applies all changes to the Services, even if some fail. Afterwards, throws the first transient error so
+ * that the reconcile is retried.
+ *
+ * If the API server rejects a write, the rejection is returned instead of thrown. It may be permanent, and
+ * the retry backoff would slow down this controller's checks of node heartbeats.
  */
 async function writeAll(steps: readonly BalancerStep[], context: ReconcileContext): Promise<Refused[]> {
   const refused: Refused[] = [];

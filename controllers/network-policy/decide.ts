@@ -10,8 +10,8 @@ export interface Population {
 }
 
 /**
- * Returns the peers' addresses as EndpointSlice groups: one per IP family and, if the rule uses a named port,
- * per port number.
+ * Returns the addresses of the pods that a NetworkPolicy rule selects, grouped for EndpointSlices. There is
+ * one group per IP family. If the rule uses a named port, the groups are further split by port number.
  */
 export function peerAddresses(group: PeerGroup, { namespaces, tasksIn }: Population): EndpointGroup[] {
   const found = new Map<string, { addressType: FamilyName; number: number | undefined; all: Set<string> }>();

@@ -29,12 +29,16 @@ import { peerAddresses } from './decide.ts';
 const peersManager = 'network-policy-controller.gantry.dev';
 const byGroup = 'peer-group';
 /**
- * Indexes policies by the namespace of their peers, or by `*` if a namespace selector chooses the namespaces.
+ * The name of a cache index of NetworkPolicies. The index key is the namespace in which a policy's rules
+ * select peer pods. The key is `*` if a rule uses a namespace selector.
  */
 const byPeerNamespace = 'peer-place';
 const anywhere = '*';
 
-/** How long to batch changes. A peer group can be large, and many of its pods may change at once. */
+/**
+ * How long to batch changes before reconciling. One NetworkPolicy rule can select many pods, and many of them
+ * may change at the same time.
+ */
 const gatherMs = 50;
 
 /** Memoizes each policy's peer groups. This is safe because cached objects are immutable. */
@@ -46,7 +50,10 @@ function peersOf(policy: NetworkPolicy): ReadonlyMap<string, PeerGroup> {
   return groups;
 }
 
-/** Maintains the EndpointSlices of each peer group. The reconcile keys are peer group IDs. */
+/**
+ * Maintains the EndpointSlices of each peer group. A peer group is the set of pods that a selector in a
+ * NetworkPolicy rule matches. The reconcile keys are peer group IDs.
+ */
 export const networkPeersController = controller(NetworkPolicy)
   .when(() => false)
   .index(NetworkPolicy, byGroup, (policy) => [...peersOf(policy).keys()])

@@ -22,8 +22,9 @@ export const defaultClusterRange = {
 };
 
 /**
- * The command line flag and subnet size limits for each IP family. `longestMask` is the prefix length of the
- * smallest subnet that can hold the node, one task and the reserved addresses.
+ * The command line flag and subnet size limits for each IP family. `longestMask` is the longest prefix length
+ * allowed for a node's subnet. A subnet of that size just holds the node, one task and the reserved
+ * addresses.
  */
 const families = {
   4: { flag: 'node-cidr-mask-size', field: 'nodeCidrMaskSize', bits: 32, longestMask: 29 },

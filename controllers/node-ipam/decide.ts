@@ -1,12 +1,13 @@
 /**
  * Allocates a subnet of the cluster CIDR to each node, for its tasks. A node that registers with its own
- * subnet keeps it, and an allocated subnet stays with its node for as long as the node exists. Each IP family
- * is handled separately: a node gets one subnet for each family that both the cluster and the node have. Pure
+ * subnet keeps it. An allocated subnet stays with its node for as long as the node exists. Each IP family is
+ * handled separately: a node gets one subnet for each family that both the cluster and the node have. Pure
  * functions.
  *
- * Invariant: recorded subnets never overlap, and a node's own subnet is recorded only if it lies inside the
- * cluster CIDR. All agents route traffic by these records, so a compromised node must not be able to attract
- * traffic meant for others.
+ * The subnets are recorded in a ConfigMap, which all agents use to route traffic. A compromised node must not
+ * be able to attract traffic meant for other nodes, so two invariants hold:
+ * - Recorded subnets never overlap.
+ * - A subnet that a node registered with is recorded only if it lies inside the cluster CIDR.
  */
 import { taskNetworksCondition } from '../../api/kinds/names.ts';
 import {
@@ -113,8 +114,8 @@ function decideFamily({ family, nodes, recorded, cluster }: FamilyView): FamilyP
     const podCidrs = rangesOf(node);
     const own = podCidrs.find(ofFamily);
     if (range !== undefined && own === range) take(node, range);
-    // An earlier reconcile recorded the subnet but did not update the Node. The agent may already be using
-    // it.
+    // An earlier reconcile recorded this subnet in the ConfigMap but did not write it to the Node. Keep the
+    // subnet, because the node's agent may already be using it.
     else if (range !== undefined && podCidrs.length === 0 && wantsRange(node)) {
       take(node, range);
       plan.allotted.set(node, range);
@@ -202,8 +203,9 @@ function wantsRange(node: Node): boolean {
 }
 
 /**
- * Returns the node's internal IP address as a single-address range. No task subnet may contain this address.
- * Otherwise the node that got the subnet could no longer reach the hosts on that network.
+ * Returns the node's internal IP address as a single-address range, to exclude it from subnet allocation. If
+ * a task subnet contained this address, the node that got the subnet could no longer reach the hosts on that
+ * network.
  */
 function machineRange(node: Node, family: Family): AddressRange[] {
   const range = rangeOfAddress(internalAddress(node, family) ?? '');

@@ -1,7 +1,9 @@
 /**
- * Executes the actions that `decideNodes` returns. Caches may be stale, so an unreachable node's lease or a
- * deleted node is checked with a live read before any irreversible action. Writes that conflict are dropped;
- * the next decision, one second later, sees the newer version.
+ * Executes the actions that `decideNodes` returns. Caches may be stale, so a live read precedes every
+ * irreversible action. The read confirms that the node's lease was not renewed, or that the node was deleted.
+ *
+ * A write that fails with a conflict is not retried. The controller decides again one second later, and then
+ * sees the newer version of the object.
  */
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { taints } from '../../api/kinds/nodes/taints.ts';
@@ -108,8 +110,8 @@ async function markTask(
   if (isAtMostOnce(task) && (await liveRenewTime(task.spec.nodeName ?? '', client)) !== renewTime) return;
   const nowMs = clock.now();
   const wasUnknown = task.status.phase === 'Unknown';
-  // Drop any Disconnected condition from an earlier outage, so that the eviction countdown starts with this
-  // one.
+  // Drop any Disconnected condition that is left from an earlier outage of the node. The time until eviction
+  // must be counted from the current outage.
   const before = (task.status.conditions ?? []).filter(
     ({ type }) => wasUnknown || type !== disconnectedCondition,
   );

@@ -185,8 +185,8 @@ interface EvictionContext {
 }
 
 /**
- * Returns the unreachable nodes whose tasks may be replaced: the nodes already selected earlier, plus as many
- * more as the eviction rates allow.
+ * Returns the unreachable nodes whose tasks may be evicted and replaced. Nodes that an earlier call selected
+ * stay selected. Further nodes are added as far as each zone's eviction rate limit allows.
  */
 function selectNodesToEvict(
   facts: readonly NodeFacts[],
@@ -237,7 +237,8 @@ function taskActions(
   // its lease with a live read, so a paused or stale controller cannot affect the tasks of a healthy node.
   const isConfirmed = hearing === 'silent' && isMarkedUnreachable(node);
   for (const task of tasks) {
-    // Skip terminated tasks, and reservation placeholders, which run no process on the node.
+    // Skip terminated tasks. Also skip tasks that only hold capacity for a Reservation, because they run no
+    // process on the node.
     if (isTerminal(task.status.phase) || task.spec.reservation !== undefined) continue;
     const isUnknown = task.status.phase === 'Unknown';
     const disconnected = conditionOf(task.status.conditions, disconnectedCondition)?.status;

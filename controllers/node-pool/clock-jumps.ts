@@ -40,8 +40,9 @@ export class ClockJumps {
 }
 
 /**
- * Shifts the status times by `byMs`. Times that are still impossibly far in the future come from a jump that
- * this process did not observe, and are clamped.
+ * Shifts the timestamps in a pool's status by `byMs`. A timestamp may still be impossibly far in the future,
+ * if the clock jumped while this process was not observing it. Such a timestamp is clamped to the latest
+ * plausible time.
  */
 function shifted(
   status: NodePool['status'],

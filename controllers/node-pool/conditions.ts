@@ -10,8 +10,8 @@ export interface PoolSummary extends Pick<NodePool['status'], 'nodes' | 'arrivin
   /** The number of desired nodes that neither exist nor have been requested from the provider yet. */
   lacking: number;
   /**
-   * For each machine id, the reason why a machine that would otherwise be deprovisioned is retained for its
-   * volumes.
+   * The machines that would be deprovisioned if they did not hold volume data. Maps each machine id to a
+   * message that explains why the machine is retained.
    */
   keptForData: ReadonlyMap<string, string>;
   problem: string | undefined;

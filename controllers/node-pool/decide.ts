@@ -50,8 +50,8 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
   const matches = matchNodes(pool, view.nodes, nowMs);
   const leaving = new Set(status.leaving);
   /**
-   * For each machine id, the reason why a machine that would otherwise be deprovisioned is retained for its
-   * volume data.
+   * The machines that would be deprovisioned if they did not hold volume data. Maps each machine id to a
+   * message that explains why the machine is retained.
    */
   const keptForData = new Map<string, string>();
   const observe = ({ machine, node }: Match, at: number): MachineObservation => {
@@ -76,8 +76,9 @@ export function decidePool(pool: NodePool, view: PoolView): PoolDecision {
         keptForData.get(machine.id) ??
         unreachableMessage({ machine, node }, terms) ??
         statusMessageOf(machine, prefix, view),
-      // Check whether a node that joined without a machine id could be running on this machine. The list is
-      // ordered by request or join time, so only the entries after this machine need checking.
+      // A node can join the pool without a machine id label. Check whether such a node could be running on
+      // this machine. `matches` is ordered by request or join time, so only the entries after this machine
+      // need checking.
       mayBeAnother:
         machine.node === undefined &&
         matches.slice(at + 1).some((other) => lacksMachineId(other.machine, prefix)),
@@ -154,8 +155,8 @@ function statusMessageOf(machine: Machine, prefix: string, view: PoolView): stri
 }
 
 /**
- * Deprovisions machines whose provisioning failed and that are no longer needed, because the provider may
- * have partly created them.
+ * Marks surplus machines for deprovisioning if their provisioning has failed. They must be deprovisioned
+ * despite the failure, because the provider may have partly created them.
  */
 function withoutSurplus(matches: Match[], wanted: number, terms: MachineTimeouts): Match[] {
   let surplus =

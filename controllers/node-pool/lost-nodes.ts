@@ -1,8 +1,10 @@
 /**
- * Decides which of a pool's nodes are lost. A node is lost once it has been unreachable for `spec.lostAfter`
- * by both the wall clock and this process's monotonic clock, so a clock jump cannot deprovision a machine.
- * While much of the cluster is unreachable, a network failure is more likely and no node counts as lost (as
- * in node-lifecycle/zones.ts).
+ * Decides which of a pool's nodes are lost. A node is lost once it has been unreachable for `spec.lostAfter`.
+ * That time must have passed on both the wall clock and this process's monotonic clock, so that a clock jump
+ * cannot cause a machine to be deprovisioned.
+ *
+ * No node counts as lost while much of the cluster is unreachable, because a network failure is then the more
+ * likely cause (as in node-lifecycle/zones.ts).
  */
 
 import type { Node, NodePool } from '../../api/kinds/resources.ts';

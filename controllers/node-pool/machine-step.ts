@@ -120,7 +120,8 @@ function returned(
   terms: MachineTimeouts,
 ): Machine | undefined {
   const { node, answer, isCalled, mayBeAnother } = observed;
-  // The machine is deprovisioned. Keep its record until its Node object has been deleted.
+  // The provider has deprovisioned the machine. Keep the machine in the pool's status until its Node object
+  // has been deleted.
   if (answer?.ok) return node ? machine : undefined;
   if (observed.holdsData && !isCalled) return moved(machine, 'Joined', terms, observed.remark);
   if (!node && mayBeAnother) return undefined;

@@ -1,7 +1,11 @@
 /**
- * Matches nodes to the machines of a pool. A node matches a machine by its machine id label, by its name, or
- * by the node name that the provider returned. A node that has only the pool label counts as a machine whose
- * id is the node's name. Pure functions.
+ * Matches Node objects to the machines that a pool's status lists. Pure functions. A node matches a machine
+ * in any of these cases:
+ * - The node's machine id label has the machine's id.
+ * - The node's name is the machine's id.
+ * - The provider returned the node's name for the machine.
+ *
+ * A node that has only the pool label is treated as an additional machine, with the node's name as its id.
  */
 import { createHash } from 'node:crypto';
 import { machineLabel, poolLabel } from '../../api/kinds/nodes/node-labels.ts';
@@ -68,8 +72,9 @@ function labelled(nodes: Iterable<Node>, id: string): string | undefined {
 }
 
 /**
- * Returns an error if the provider responded to a provision request with a node that already exists. Such a
- * machine must be dropped without deprovisioning it, because the node is in use.
+ * Returns an error message if the provider, when asked for a new machine, returned the name of a node that
+ * already exists. The caller must then remove the new machine from the pool's status. It must not deprovision
+ * the machine, because the existing node is in use.
  */
 export function duplicateNodeError(
   match: Match,
@@ -101,8 +106,8 @@ interface MatchContext {
 const skewMs = 60_000;
 
 /**
- * Returns whether this status entry was created for a node that joined without a machine id from this pool.
- * Such a node could belong to any of the machines that are still being provisioned.
+ * Returns whether this entry in the pool's machine list represents a node that joined without one of the
+ * pool's machine ids. Such a node could be running on any of the machines that are still being provisioned.
  */
 export function lacksMachineId({ id, node }: Machine, prefix: string): boolean {
   return id === node && !id.startsWith(prefix);

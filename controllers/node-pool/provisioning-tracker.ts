@@ -62,8 +62,8 @@ export class ProvisioningTracker {
   }
 
   /**
-   * Returns the new machines to request. Each consecutive failure halves the number requested at once, down
-   * to a minimum of one.
+   * Returns the new machines to request from the provider. Each consecutive failure halves the number of
+   * machines that may be provisioned concurrently, down to a minimum of one.
    */
   ask(matches: readonly Match[], lacking: number, prefix: string): Machine[] {
     if (this.#retryTime !== undefined && Date.parse(this.#retryTime) > this.#nowMs) return [];
@@ -102,8 +102,9 @@ export class ProvisioningTracker {
   }
 
   /**
-   * Records a machine that did not join. It counts as a provider failure unless a machine that was requested
-   * later has joined. The status lists machines in request order.
+   * Records that a requested machine did not join the cluster. This normally counts as a provider failure. It
+   * does not count if another machine was requested later and has joined. The pool's status lists machines in
+   * request order.
    */
   #miss({ id }: Machine, message: string): void {
     const machines = this.#pool.status.machines ?? [];

@@ -82,8 +82,8 @@ function factsOf({ metadata, spec, status }: Node): unknown {
 }
 
 /**
- * Returns the pools whose status depends on this node's tasks, because the node is draining or may be
- * retained only for its volumes.
+ * Returns the pools to reconcile when the tasks on this node change. A pool is affected if it is draining the
+ * node. It is also affected if the node holds volume data, which may be the only reason to retain the node.
  */
 function leavingFrom(node: string | undefined, { cache }: Caches): string[] {
   if (node === undefined) return [];

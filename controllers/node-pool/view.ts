@@ -18,8 +18,8 @@ export interface PoolView {
   /** Returns the tasks that must leave a node before it is removed. */
   tasksOn: (node: string) => readonly Task[];
   /**
-   * Returns the volumes whose only copy is on a node, even if the Node was deleted. Such a machine is not
-   * deprovisioned.
+   * Returns the volumes that have their only copy on the named node. Works even if the Node object was
+   * deleted. A machine with such volumes is not deprovisioned.
    */
   volumesOn: (node: string) => readonly PersistentVolume[];
   /** Returns the reason why the task's last eviction was refused, if it was. */

@@ -73,9 +73,9 @@ export function outgoing({ namespace, ...options }: OutgoingOptions, { cache }: 
 }
 
 /**
- * Returns the addresses of tasks in other namespaces that a NetworkPolicy of type Ingress selects. Outgoing
- * connections to these addresses are refused here, because nodes may not enforce the policy on traffic from
- * the control plane.
+ * Returns the addresses of tasks that are protected by a NetworkPolicy of type Ingress. Tasks in `namespace`
+ * itself are excluded. The control plane refuses to connect to these addresses, because nodes may not enforce
+ * the policy on traffic from the control plane.
  */
 function policyProtectedAddresses(namespace: string, { cache }: Caches): string[] {
   return cache(NetworkPolicy)
@@ -103,8 +103,8 @@ function machineAddresses({ cache }: Caches): string[] {
 }
 
 /**
- * Returns whether a host-network task on the node with this address declares this port, as the ingress proxy
- * does. Such a port is considered public.
+ * Returns whether this port on a node's address is considered public. A port is public if a host-network task
+ * on that node declares it, as the ingress proxy does.
  */
 function isOffered({ address, port }: { address: string; port: number }, { cache }: Caches): boolean {
   const nodes = cache(Node)

@@ -1,7 +1,7 @@
 /**
- * The probe controller checks each Probe's target at its interval. It writes the status immediately when the
- * state changes, and otherwise once a minute. A crash loses up to a minute of unwritten results, which then
- * count as neither successes nor failures.
+ * The probe controller checks each Probe's target at the Probe's interval. It writes the status immediately
+ * when the state changes, and otherwise once a minute. If the controller crashes, up to a minute of check
+ * results is lost. The lost results count as neither successes nor failures.
  */
 import { Probe } from '../../api/kinds/resources.ts';
 import {

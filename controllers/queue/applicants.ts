@@ -1,6 +1,6 @@
 /**
- * Converts jobs, standalone tasks and the tasks of deleted jobs into the inputs of the queue admission
- * algorithm. Pure functions.
+ * Builds the inputs of the queue admission algorithm. They come from three sources: jobs, standalone tasks
+ * (tasks without a job), and tasks that remain from deleted jobs. Pure functions.
  */
 
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -118,8 +118,8 @@ function keptTasks(tasks: number, given: ResourceAmounts, requests: ResourceAmou
 }
 
 /**
- * Returns the active tasks that still use a queue's capacity although their job was deleted, moved to another
- * queue, or no longer owns them.
+ * Returns the active tasks that still use a queue's capacity but belong to no job in that queue. This happens
+ * when a task's job was deleted, was moved to another queue, or no longer owns the task.
  */
 export function leftoversOf(tasks: readonly Task[], jobs: readonly Job[]): Leftover[] {
   const queues = new Map(jobs.map(({ metadata, spec }) => [metadata.uid, spec.queue]));
@@ -144,9 +144,9 @@ export function launchedOf(tasks: readonly Task[]): Leftover[] {
 }
 
 /**
- * Returns whether a task or Pod has neither a job nor a queue label. In a namespace with a queue, such a task
- * was created before the namespace got its queue, or before Gantry was upgraded to a version that labels such
- * tasks.
+ * Returns whether a task or Pod has no job and no queue label. Such a task can exist even in a namespace that
+ * has a queue. It was then created before the namespace got its queue, or by an older Gantry version that did
+ * not add the label.
  */
 export function isUnqueued({ metadata: { labels = {} }, spec }: Task): boolean {
   return (
@@ -173,8 +173,8 @@ export function preexistingOf(
 }
 
 /**
- * Returns whether a Mesos framework launched the task. Also checks the task's labels, because users can
- * change its owner but not those labels.
+ * Returns whether a Mesos framework launched the task. The owner reference alone is not enough, because users
+ * can change it. So this function also checks labels that users cannot change, such as the job name label.
  */
 export function isOfFramework(task: Task): boolean {
   const isOfJob = task.metadata.labels?.[jobNameLabel] !== undefined;

@@ -90,9 +90,11 @@ export function decideQueues({
 }
 
 /**
- * For a placeholder task, which holds capacity for a Reservation, returns the lowest priority among the
- * admitted jobs and tasks that use that Reservation. Returns Infinity for other tasks. The result keeps a
- * placeholder that is waiting for admission from preempting those jobs and tasks.
+ * Returns the lowest priority among the admitted jobs and tasks that use a Reservation. `task` is one of the
+ * Reservation's placeholders: a task that only holds capacity. Returns Infinity if `task` is not a
+ * placeholder.
+ *
+ * The caller uses the result to stop a waiting placeholder from preempting the users of its own Reservation.
  */
 function lowestUser(task: Task, applicants: readonly Applicant[]): number {
   const reservation = reservationOf(task);
@@ -105,8 +107,9 @@ function lowestUser(task: Task, applicants: readonly Applicant[]): number {
 }
 
 /**
- * Allocates queue capacity to tasks, except those that fit inside a Reservation, for which the queue is
- * already charged. Those tasks are added to the result afterwards.
+ * Allocates queue capacity to tasks. Tasks that fit in the capacity of a Reservation are left out of the
+ * allocation, because the queue is already charged for the Reservation. Those tasks are added to the result
+ * afterwards.
  */
 function sharesOf(
   queues: readonly QueueTerms[],

@@ -1,17 +1,20 @@
 /**
  * The queue admission algorithm: decides how many tasks each queued job may run. Pure functions.
  *
- * 1. A job keeps its admitted and reserved tasks for as long as it needs them.
- * 2. Each queue gets its guarantee. Queues that have borrowed that capacity lose as many tasks as necessary.
- * 3. The remaining capacity goes, in small portions, to the queue that has borrowed the least (weighted DRF).
+ * 1. A job keeps the tasks that were admitted or reserved for it earlier, for as long as it needs them.
+ * 2. Each queue gets its guaranteed capacity. If other queues have borrowed that capacity, their tasks are
+ * preempted as necessary.
+ * 3. The remaining capacity goes, in small portions, to the queue that has borrowed the least (weighted
+ * Dominant Resource Fairness).
  * 4. A job that is still waiting preempts lower-priority jobs in its own queue, following the usual
  * preemption rules.
  *
  * Within a queue, jobs are ordered by priority and then by age. A job that does not fit does not block later
- * jobs. A gang gains and loses its first `minMember` tasks all at once.
+ * jobs. The first `minMember` tasks of a gang are admitted together and preempted together.
  *
- * Invariant: everything granted in steps 2 to 4 fits at the same time. Capacity that terminating tasks still
- * use is reserved for the receiving job, so no other job takes it and no further tasks are preempted for it.
+ * Invariant: everything granted in steps 2 to 4 fits at the same time. Some of the granted capacity may still
+ * be in use by terminating tasks. That capacity is reserved for the job that it was granted to, so no other
+ * job takes it and no further tasks are preempted for that job.
  */
 import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
@@ -90,7 +93,10 @@ class ShareAllocator {
   readonly #jobs = new Map<string, Applicant[]>();
   readonly #leftovers: readonly Leftover[];
   readonly #launched: readonly Leftover[];
-  /** The total admitted and reserved resources of all jobs before this round. */
+  /**
+   * The total resources that were admitted or reserved for all jobs before this run of the admission
+   * algorithm.
+   */
   readonly #had: ResourceAmounts = {};
   /** The projected usage after all preempted tasks have terminated. */
   readonly #ledger: Ledger;
@@ -181,9 +187,11 @@ class ShareAllocator {
   }
 
   /**
-   * Returns the last job in `jobs` that has admitted tasks and requests any of these resources. Also removes
-   * jobs without tasks from the end of `jobs`, to speed up later calls: this method runs once per preempted
-   * task.
+   * Finds a job to preempt, searching `jobs` from the end. The job must have at least one admitted task, and
+   * must request at least one of `resources`.
+   *
+   * As a side effect, removes jobs without admitted tasks from the end of `jobs`. This speeds up later calls,
+   * since this method runs once per preempted task.
    */
   #lastOf(jobs: Applicant[], resources: readonly string[]): Applicant | undefined {
     while (jobs.length > 0 && this.#countOf(jobs.at(-1)!) === 0) jobs.pop();
@@ -191,9 +199,9 @@ class ShareAllocator {
   }
 
   /**
-   * Preempts one task, or a whole gang, from the queue that is furthest above its guaranteed capacity. The
-   * victim is the last job in that queue's order. Returns false if no queue is above its guarantee for the
-   * resources in `short`.
+   * Preempts one task, or a whole gang, from the queue that is furthest above its guaranteed capacity. Within
+   * that queue, the victim is the last job in admission order. `short` lists the resources that are needed.
+   * Returns false if no queue uses more than its guarantee of those resources.
    */
   #reclaim(borrowers: readonly Borrower[], short: readonly string[]): boolean {
     const inTurn = borrowers.toSorted(
@@ -251,8 +259,9 @@ class ShareAllocator {
   }
 
   /**
-   * Frees capacity for `portion` more tasks by preempting lower-priority jobs, last in queue order first. If
-   * that is not enough, undoes the preemptions and returns false.
+   * Frees capacity for `portion` more tasks of `job` by preempting lower-priority jobs. It starts with the
+   * job that is last in the queue. If it cannot free enough capacity, it undoes the preemptions and returns
+   * false.
    */
   #freeCapacity(
     queue: QueueTerms,
@@ -278,8 +287,9 @@ class ShareAllocator {
   }
 
   /**
-   * Applies the grants in order, as far as they fit alongside the tasks that have not terminated yet. The
-   * remainder becomes reserved.
+   * Computes how many of the granted tasks can be admitted now. Tasks that have not terminated yet still use
+   * capacity, so the grants are applied in order for as long as they fit. Granted tasks that do not fit yet
+   * are recorded as reserved, to be admitted later.
    */
   #immediateShares(): Shares {
     const ledger = new Ledger(this.#queues, this.#had);

@@ -1,8 +1,9 @@
 /**
- * Tracks each queue's usage of the shared capacity, which is the sum of all queue guarantees. A resource that
- * no queue has a guarantee for is constrained only by limits. If jobs already use more than the sum, because
- * a guarantee was lowered or newly added, the shared capacity is raised to their usage. No task is then
- * preempted until another queue claims its guarantee.
+ * Tracks each queue's usage of the shared capacity, which is the sum of all queue guarantees. If no queue has
+ * a guarantee for a resource, only the queues' limits constrain that resource.
+ *
+ * Jobs may already use more than the sum when a guarantee is lowered or newly added. The shared capacity is
+ * then raised to their usage. No task is preempted until another queue claims its guarantee.
  */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 

@@ -37,7 +37,10 @@ const all = (): string[] => ['queues'];
 const gatherMs = 50;
 /** The name of the cache index of tasks by their queue label. */
 const queueIndex = 'queue';
-/** The name of the cache index, by namespace, of tasks that have neither a job nor a queue label. */
+/**
+ * The name of a cache index that groups tasks by namespace. It contains only the tasks that have no job and
+ * no queue label.
+ */
 const unqueuedIndex = 'unqueued';
 /** A transaction allows 100 writes, one of which updates the queue's status. */
 const changesPerWrite = 99;
@@ -61,9 +64,9 @@ const whenUnqueuedChanges: Predicate<Task> = (change) => {
 };
 
 /**
- * Returns the task properties whose changes trigger a reconcile. For a task that belongs to a job, the result
- * omits whether the task has terminated, because the resulting update of the job's status already triggers a
- * reconcile.
+ * Returns the task properties that the queue controller watches. A change to any of them triggers a
+ * reconcile. Termination is not watched for a task that belongs to a job. When such a task terminates, the
+ * job's status changes, and that already triggers a reconcile.
  */
 function taskFactsOf(task: Task): unknown {
   const { metadata, spec, status } = task;
@@ -157,8 +160,9 @@ function needsWrite(decision: QueueDecision): boolean {
 }
 
 /**
- * Returns whether the job's `status.admission` needs to be written. For a job that needs tasks, it is written
- * even if no task is admitted, because its presence shows that the job's queue exists.
+ * Returns whether the job's `status.admission` needs to be written. If the job needs tasks, the field is
+ * written even when the queue admits none of them. The presence of the field shows that the job's queue
+ * exists.
  */
 function isChange({ job, admission }: Admission): boolean {
   const { admission: before } = job.status;

@@ -1,11 +1,11 @@
 /**
- * Avoids charging a queue twice for a Reservation. A Reservation holds capacity with placeholder tasks, and
- * the queue is charged for those. Tasks that fit inside the placeholders are "covered", and are not charged
- * again. Pure functions.
+ * Avoids charging a queue twice for a Reservation. A Reservation holds capacity with placeholder tasks, which
+ * run no process. The queue is charged for those placeholders. A real task that fits in the held capacity is
+ * "covered", and is not charged again. Pure functions.
  *
- * The scheduler may still place a covered task elsewhere, and the task is then charged in full. If that puts
- * the queue over its limit, the queue gives up its placeholders, so that a Reservation never increases what a
- * queue can hold.
+ * The scheduler may still place a covered task outside the held capacity. The task is then charged in full.
+ * If that puts the queue over its limit, the queue gives up its placeholders. A Reservation therefore never
+ * increases what a queue can hold.
  */
 
 import { isStandalone } from '../../api/kinds/jobs/queued-task.ts';
@@ -45,8 +45,8 @@ export interface QueueContent {
   applicants: readonly Applicant[];
   tasks: readonly Task[];
   /**
-   * Other usage that is charged to the queue and is not about to terminate, such as tasks of Mesos
-   * frameworks.
+   * Other tasks that are charged to the queue, such as tasks of Mesos frameworks. They are not expected to
+   * terminate soon.
    */
   launched: readonly Leftover[];
 }
@@ -115,8 +115,8 @@ function applicantUid(task: Task): string | undefined {
 }
 
 /**
- * Simulates placing tasks inside the Reservation's placeholder tasks, as binding would. Returns how many fit,
- * up to the limit `most`.
+ * Returns how many tasks with these requests fit in the capacity that a Reservation holds, up to `most`. It
+ * simulates placing the tasks one by one, in the same way as binding would.
  */
 function fill(rooms: readonly UnitCapacity[], requests: ResourceAmounts, most: number): number {
   let count = 0;

@@ -25,7 +25,10 @@ interface Suggestion {
   view: QueueView;
 }
 
-/** The maximum number of jobs suggested as "if this job finished". At most `maxTries` jobs are evaluated. */
+/**
+ * `maxJobs` is the maximum number of suggestions of the form "if this job finished". `maxTries` is the
+ * maximum number of jobs that are evaluated to find those suggestions.
+ */
 const maxJobs = 3;
 const maxTries = 100;
 

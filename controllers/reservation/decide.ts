@@ -43,7 +43,10 @@ export interface ReservationView {
    * reachable.
    */
   silentSince: (unit: Task) => number | undefined;
-  /** Returns whether a placeholder task is on a node that its node pool would deprovision when idle. */
+  /**
+   * Returns whether the task is on a node that the node pool would deprovision when idle. The task is a
+   * placeholder, which only holds capacity for the Reservation.
+   */
   isOnPassingNode: (unit: Task) => boolean;
   nowMs: number;
 }
@@ -59,8 +62,8 @@ export interface ReservationDecision {
 }
 
 /**
- * How long before the Reservation's start time its placeholder tasks begin to preempt other tasks, so that
- * those have terminated in time.
+ * How long before a Reservation's start time it begins to preempt other tasks. The lead time lets the
+ * preempted tasks terminate before the Reservation starts.
  */
 const leadMs = 60_000;
 /** A placeholder task is replaced once its node has been unreachable for this long. */

@@ -31,8 +31,8 @@ export interface ForecastCluster {
 }
 
 /**
- * The input of a forecast: the number, size and placement constraints of the Reservation's placeholder tasks,
- * and the priority that determines which tasks they can preempt.
+ * The input of a forecast. `spec` gives the number, size and placement constraints of the placeholder tasks
+ * that hold the Reservation's capacity. `priority` determines which other tasks they can preempt.
  */
 export interface ForecastRequest {
   spec: Reservation['spec'];
@@ -127,8 +127,8 @@ function suits({ spec }: ForecastRequest, pool: NodePool): boolean {
 }
 
 /**
- * Returns the capacity that a pool can still provision. Starting, draining and unreachable machines count as
- * provisionable, because they will soon be ready or be replaced.
+ * Returns the additional capacity that a node pool can still provision. Machines that are starting, draining
+ * or unreachable are included in this capacity, because they will soon be ready or be replaced.
  */
 function provisionableCapacity({ metadata, spec }: NodePool, nodes: readonly Node[]): MachineCapacity {
   const there = nodes.filter((node) => node.metadata.labels?.[poolLabel] === metadata.name && isOpen(node));

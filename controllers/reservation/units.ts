@@ -52,8 +52,9 @@ function placementOf(spec: Placement): Placement {
 }
 
 /**
- * Returns whether a placeholder task is active and matches the Reservation's count and placement constraints.
- * Its resource requests are not checked.
+ * Returns whether a placeholder (a task that only holds capacity for a Reservation) still matches the
+ * Reservation's spec. The task must be active, have an index below the Reservation's count, and have the same
+ * placement constraints. Its resource requests are not checked.
  */
 export function matchesSpec({ metadata, spec, status }: Task, wanted: Reservation['spec']): boolean {
   return (

@@ -18,8 +18,8 @@ import { ignoringChanges } from '../ignoring-changes.ts';
 export type RootCertificates = string | (() => Promise<string>);
 
 /**
- * Returns the controller. Without a certificate it publishes nothing, because clients then use their system
- * trust store.
+ * Returns the controller. If `certificate` is unset, the controller publishes no ConfigMaps, and clients use
+ * their system trust store instead.
  */
 export const rootCertificatesController = (certificate?: RootCertificates) =>
   controller(Namespace)

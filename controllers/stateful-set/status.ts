@@ -18,8 +18,8 @@ export function statefulSetStatus(
   const updateRevision = update.metadata.name;
   const updatedReplicas = of(updateRevision);
   const isRolling = spec.updateStrategy.type === 'RollingUpdate';
-  // Require all counts to match, so that the rollout does not look complete between the deletion of the last
-  // old pod and the start of its replacement.
+  // The rollout is complete only if the total, updated and ready pod counts all equal `spec.replicas`.
+  // Otherwise it would look complete after the last old pod is deleted but before the new pod starts.
   const numbers = [replicas, updatedReplicas, counts.readyReplicas];
   const isComplete = isRolling && numbers.every((number) => number === spec.replicas);
   const currentRevision = isComplete ? updateRevision : current.metadata.name;

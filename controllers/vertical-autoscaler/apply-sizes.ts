@@ -1,6 +1,6 @@
 /**
- * Applies the resizes and moves that decide.ts plans for running tasks. Each write is independent, and the
- * next reconcile handles any that remain.
+ * Resizes running tasks, or moves them to other nodes, as planned by decide.ts. The writes are independent of
+ * each other. The next reconcile handles any that were not made.
  */
 import { type Job, Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

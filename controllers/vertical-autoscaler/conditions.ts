@@ -19,9 +19,11 @@ export interface Progress {
 }
 
 /**
- * Returns the job's conditions with the vertical autoscaling conditions updated, or removed if vertical
- * autoscaling is off. A condition is not updated if only its message differs, unless its reason is
- * ScaledByUse, whose message names the resources involved.
+ * Returns the job's conditions after updating those of the vertical autoscaler. If vertical autoscaling is
+ * off, its conditions are removed.
+ *
+ * A condition is normally left unchanged if only its message differs. The exception is the reason
+ * ScaledByUse, because that message names the resources involved.
  */
 export function withSizing(
   job: Job,

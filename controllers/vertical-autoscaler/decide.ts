@@ -49,8 +49,8 @@ const ownMargin = 1.15;
 const worthwhile = 0.9;
 
 /**
- * Caches the tasks that need no change under a given recommendation, which is true of most tasks in most
- * reconciles.
+ * Maps a task to a recommendation that the task already satisfies, so that the task is not checked again. In
+ * most reconciles, most tasks need no change.
  */
 const fitting = new WeakMap<Task, Recommendation>();
 
@@ -135,8 +135,9 @@ function pairs(before: Task['spec'], next: Task['spec']): [Container, Container]
 }
 
 /**
- * Returns whether a task can be moved: the job must be fully ready and able to start a replacement first, so
- * that it loses nothing if no other node has capacity.
+ * Returns whether one of the job's tasks can be moved to another node. The job must be fully ready, and must
+ * be able to start a new task before it stops the old one. The job then keeps all its tasks even if no other
+ * node has capacity.
  */
 function mayMove(job: Job): boolean {
   const { replicas = 0, readyReplicas = 0, updatedReplicas = 0, leavingReplicas = 0 } = job.status;

@@ -32,8 +32,9 @@ export function historyOf({ atMs, runs, containers }: UsageHistory): string {
 }
 
 /**
- * Restores the usage history from a recommendation, with no decay for the time since it was written. Returns
- * undefined if the string is missing or malformed.
+ * Restores the usage history from the `history` string of a stored recommendation. The samples do not decay
+ * for the time that has passed since the string was written. Returns undefined if the string is missing or
+ * malformed.
  */
 export function evidenceOf({ history = '', since }: Recommendation, nowMs: number): Restored | undefined {
   const stored = parsed(history);

@@ -76,8 +76,9 @@ interface Gathered {
 }
 
 /**
- * Returns the usage per container during `span`, omitting containers without measurements. The last argument
- * returns whether an OOM kill has not been counted yet.
+ * Returns the usage of each container during the period `span`. Containers without measurements are omitted.
+ * An OOM kill is included only if `isNewKill` returns true, meaning that the kill has not been counted
+ * before.
  */
 export function measuredUse(
   tasks: readonly Task[],
@@ -141,8 +142,9 @@ export function longRunningContainers({
 }
 
 /**
- * Returns how many seconds of the span a task's usage report covers. An unreachable task contributes nothing.
- * A task that terminated during the span contributes its final report once.
+ * Returns the number of seconds for which a task's reported usage counts during the measured period. A
+ * running task counts for the whole period, and an unreachable task does not count. If the task terminated
+ * during the period, its final usage report counts once.
  */
 function countedSeconds({ status }: Task, { fromMs, toMs }: Span): number {
   const passed = (toMs - fromMs) / 1000;

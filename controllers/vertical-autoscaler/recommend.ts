@@ -43,8 +43,8 @@ import type { ContainerUsageHistory, UsageHistory } from './usage-history.ts';
 
 export interface RecommendOptions {
   /**
-   * The minimum (`least`) and maximum (`most`) container requests that the namespace's LimitRanges and the
-   * node sizes allow.
+   * The allowed range for a container's requests: `least` is the minimum and `most` is the maximum. The range
+   * comes from the namespace's LimitRanges and from the node sizes.
    */
   least: ResourceAmounts;
   most: ResourceAmounts;
@@ -76,8 +76,9 @@ const tolerated = 0.12;
 const runsPerDay = 10;
 const [daySeconds, leastDays] = [86_400, 1 / 1440];
 /**
- * Hysteresis thresholds, as ratios of the new recommendation to the current one. The threshold for increases
- * is tighter, because too few resources is worse than waste.
+ * How much a new recommendation must differ from the current one to replace it. Each threshold is a ratio of
+ * the new value to the current value. An increase needs a smaller difference than a decrease, because a
+ * shortage of resources is worse than waste.
  */
 const hysteresis = { missing: 1.045, wasted: 0.9, upper: 0.8 };
 
@@ -139,9 +140,9 @@ export function recommend(
 }
 
 /**
- * Returns the container's requests from the job's template, which cap the recommendation for a job in a
- * queue. The queue is charged for the template's requests, so a higher recommendation could reduce the number
- * of admitted tasks.
+ * Returns the container's requests as written in the job's template. If the job is in a queue, the
+ * recommendation may not exceed these requests. The queue is charged for the template's requests, so a higher
+ * recommendation could reduce the number of admitted tasks.
  */
 function countedFor({ resources }: Container): ResourceAmounts {
   return { cpu: 0, memory: 0, ...resourceAmounts(resources.requests) };

@@ -37,7 +37,10 @@ const intervalMs = 60_000;
 /** The requeue delay when work remains after a reconcile. */
 const soonMs = 2000;
 
-/** Passes a task change if a container was OOM-killed and the container statuses have changed. */
+/**
+ * An event filter that detects OOM kills. It accepts a task event if one of the task's containers was
+ * OOM-killed and the container statuses have changed.
+ */
 const whenKilled: Predicate<Task> = (change) => {
   const { containerStatuses = [] } = change.object.status;
   if (change.type === 'deleted' || !containerStatuses.some(wasOomKilled)) return false;

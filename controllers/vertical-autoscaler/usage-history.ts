@@ -37,7 +37,10 @@ const fading: Record<'cpu' | 'memory', ForecastDecay> = {
   memory: { halfLifeMs: 24 * hourMs, peakHalfLifeMs: 48 * hourMs },
 };
 
-/** The most observation time that one reconcile can add, however long ago the previous reconcile was. */
+/**
+ * The longest period of usage that one reconcile can add to the history. The limit applies even if more time
+ * has passed since the previous reconcile.
+ */
 export const maxObservationMs = 300_000;
 
 export function withMeasured(
@@ -48,8 +51,8 @@ export function withMeasured(
   if (measured.size === 0) return evidence && paused(evidence, nowMs);
   const before = evidence ?? { sinceMs: nowMs, atMs: nowMs, runs: 0, containers: {} };
   const { sinceMs, atMs } = before;
-  // Decay the history by at most `maxObservationMs`, however long ago the last update was. A longer gap may
-  // be a clock jump, which must not erase the recorded peaks at once.
+  // Treat at most `maxObservationMs` as having passed since the last update. A longer gap may be a clock
+  // jump. Applying decay for the whole gap could erase the recorded peaks in a single step.
   const watched = paused(before, Math.max(atMs, nowMs - maxObservationMs)).containers;
   const passedSeconds = Math.min(maxObservationMs, Math.max(0, nowMs - atMs)) / 1000;
   const seen = [...measured].map(([name, { cpu, memory }]): [string, ContainerUsageHistory] => {

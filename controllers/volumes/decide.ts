@@ -118,8 +118,8 @@ function claimStatus(
 }
 
 /**
- * Returns whether a volume can be bound to the claim: it is unclaimed or reserved for this claim's name, and
- * its storage class, volume mode and access modes match.
+ * Returns whether a volume can be bound to the claim. The volume's claimRef must be unset or must name this
+ * claim. The storage class, volume mode and access modes must also match.
  */
 function isFreeFor({ metadata, spec }: PersistentVolume, claim: PersistentVolumeClaim): boolean {
   const { claimRef, storageClassName = '', accessModes, volumeMode } = spec;

@@ -25,7 +25,10 @@ import { withoutFinalizer } from '../garbage-collector/decide.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 import { type ClaimAction, decideClaim, decideVolume, type VolumeAction } from './decide.ts';
 
-/** Passes a task change only if the task has claims and starts or stops using them. */
+/**
+ * An event filter for tasks that have PersistentVolumeClaims. It accepts an event only if the task starts or
+ * stops using its claims.
+ */
 const whenItStopsUsing: Predicate<Task> = (change) =>
   claimKeysOf(change.object).length > 0 &&
   (change.type !== 'updated' || isUsing(change.old) !== isUsing(change.object));

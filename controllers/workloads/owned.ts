@@ -53,8 +53,9 @@ async function writeJob(
 }
 
 /**
- * Creates an object for `owner`. Returns false if an unrelated object already has that name. An existing
- * object without an owner, such as one left by an orphaning delete, is adopted.
+ * Creates an object that `owner` owns. Returns false if an unrelated object already has that name. If the
+ * existing object has no owner, it is adopted instead. This happens, for example, when the previous owner was
+ * deleted with the Orphan propagation policy.
  */
 export async function createOwned<T extends KubeObject>(
   owner: KubeObject,
@@ -76,8 +77,8 @@ export async function createOwned<T extends KubeObject>(
   if (holder?.uid === owner.metadata.uid) return true;
   const isPredecessor = holder?.name === owner.metadata.name && holder.kind === owner.kind;
   if (isPredecessor && holder.apiVersion === owner.apiVersion) {
-    // The garbage collector is about to delete the old object. Retry afterwards, so that the new object gets
-    // the same name.
+    // The existing object belongs to a deleted workload with the same name, so the garbage collector is about
+    // to delete it. Fail now and retry later, so that the new object can use the same name.
     const what = `${existing.kind} ${existing.metadata.name}`;
     throw new ApiError(
       'Conflict',

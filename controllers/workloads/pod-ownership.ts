@@ -1,7 +1,7 @@
 /**
- * Keeps pod ownership consistent with labels, as Kubernetes does. A pod that no longer matches its workload's
- * selector is released and replaced, which lets users take a pod out of service for debugging. A matching pod
- * of the workload's job that has no owner is adopted again.
+ * Keeps pod ownership consistent with labels, as Kubernetes does. If a pod no longer matches its workload's
+ * selector, the pod loses its owner reference and is replaced. This lets users take a pod out of service for
+ * debugging. If such an ownerless pod matches the selector again, the workload's Gantry Job adopts it again.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { jobNameLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -16,7 +16,10 @@ import { controllerOf, type KubeObject, ownerReference } from '../../api/meta/ob
 import type { Predicate, ReconcileContext } from '../../client/controller.ts';
 import { ignoringChanges } from '../ignoring-changes.ts';
 
-/** The name of the cache index of tasks by the job that created them, regardless of their current owner. */
+/**
+ * The name of a cache index that groups tasks by the job that created them. A task stays under that job even
+ * if its owner changes.
+ */
 export const madeForIndex = 'made-for';
 export const madeFor = ({ metadata, spec }: Task): string[] =>
   spec.job === undefined ? [] : [`${metadata.namespace}/${spec.job}`];
@@ -29,7 +32,10 @@ export const affectsOwnership: Predicate<Task> = (change) =>
   (!isDeepStrictEqual(change.object.metadata.labels, change.old.metadata.labels) ||
     controllerOf(change.object)?.uid !== controllerOf(change.old)?.uid);
 
-/** The name of the cache index, by namespace, of tasks that have no job and no owner. */
+/**
+ * The name of a cache index that groups tasks by namespace. It contains only the tasks that have no job and
+ * no owner.
+ */
 export const orphansIndex = 'orphans';
 export const orphansOf = (task: Task): string[] =>
   task.spec.job === undefined && !controllerOf(task) ? [task.metadata.namespace ?? ''] : [];

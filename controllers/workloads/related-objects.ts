@@ -15,8 +15,8 @@ export function ownersOfJob<T extends KubeObject>({ kind }: Resource<T>): KeyMap
 }
 
 /**
- * Returns whether every node can give tasks their own network. Otherwise, a pod that needs one could get
- * stuck on a node that cannot.
+ * Returns whether every node can give tasks their own network. If some nodes cannot, a pod that needs its own
+ * network could get stuck on one of them.
  */
 export function allNodesSupportNetworks(nodes: readonly Node[]): boolean {
   return (

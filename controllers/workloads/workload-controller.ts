@@ -1,7 +1,7 @@
 /**
- * The shared scaffolding for Kubernetes workload controllers. It reconciles a workload when its job, pods or
- * revisions change, batches changes for longer as the pod count grows, and writes the status if it has
- * changed.
+ * The code that the Kubernetes workload controllers share. It reconciles a workload when the workload's
+ * Gantry Job, pods or revisions change, and writes the status if it has changed. Changes are batched. The
+ * more pods a workload has, the longer the batching delay.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { Job, Node, type Resource, Task } from '../../api/kinds/resources.ts';

@@ -1,8 +1,9 @@
 /**
  * The response to `POST /actions`: lines of plain text, sent as the action produces them.
  *
- * The status is held back until the action ends or first reports progress, so a failure up to then gets a 4xx or 5xx
- * response. Only a drain reports progress. If it fails afterwards, the text ends with a line that starts with `error: `.
+ * The HTTP status is not sent until the action ends or first reports progress. An earlier failure therefore
+ * gets a 4xx or 5xx response. The only action that reports progress is a node drain. If a drain fails after
+ * reporting progress, the last line of the response starts with `error: `.
  */
 import { PassThrough, type Readable } from 'node:stream';
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';

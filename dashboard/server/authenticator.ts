@@ -1,6 +1,7 @@
 /**
- * Authenticates requests to the dashboard by their key (bearer token). `gantry dashboard` accepts only the
- * key that it generated; the dashboard at an API server's `/ui` accepts cluster tokens.
+ * Authenticates requests to the dashboard. Each request has a bearer token, which the code calls the key. The
+ * `gantry dashboard` command generates one key and accepts only that key. The dashboard that an API server
+ * serves at `/ui` accepts the cluster's tokens instead.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Viewer } from './viewer.ts';

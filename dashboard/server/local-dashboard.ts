@@ -2,9 +2,9 @@
  * Implements `gantry dashboard`, which serves the dashboard on a local port with the caller's own
  * credentials.
  *
- * Every request except those for the static pages needs the key from the printed URL as a bearer token. The
- * key is in the URL fragment and not in a cookie, because browsers send cookies to every port of a host,
- * including other users' servers.
+ * The command prints a URL whose fragment contains a secret key. Requests must send this key as a bearer
+ * token, except requests for the static pages. The key is not stored in a cookie, because browsers send
+ * cookies to every port of a host. Other users' servers on this machine would receive it.
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';

@@ -47,8 +47,9 @@ export class ResponseCache {
   }
 
   /**
-   * Sends the cached response if it is younger than the request's `cache-control: max-age`, and otherwise
-   * calls `make`. If `whose` is set, the cache entry is private to that user.
+   * Sends the cached response if it is younger than the request's `cache-control: max-age`. Otherwise calls
+   * `make` to produce a new response. `whose` optionally identifies a user. If it is set, the cached response
+   * is served only to that user.
    */
   async send(reply: HttpReply, make: Make, whose?: string): Promise<HttpReply> {
     const { url } = reply.request;
@@ -66,8 +67,8 @@ export class ResponseCache {
     const { url } = reply.request;
     const proof = `${reader} ${url}`;
     const nowMs = this.#forgetOld();
-    // The shared request may have failed because another user lost a permission, so retry with this user's
-    // credentials.
+    // The shared response may have been requested with another user's credentials, and that user may have
+    // lost a permission. If that request fails, retry with this user's credentials.
     const shared =
       this.#authorizedAtMs.has(proof) && (await this.#latest(url, reply, make).catch(() => undefined));
     if (shared) return sendResponse(reply, shared);

@@ -77,8 +77,9 @@ const readable = [
   ...['jobs', 'frameworks', 'tasks'].map((kind) => `${own}/namespaces/:namespace/${kind}/:name`),
 ];
 /**
- * The query parameters that read past state. Responses to such requests are cached per user. They may contain
- * objects from an earlier, deleted namespace with the same name, which not every user may see.
+ * The query parameters that read the past state of objects. Responses to such requests are cached separately
+ * for each user. A past state can include objects from a deleted namespace that had the same name as a
+ * current one. Not every user is allowed to see those objects.
  */
 const pastParameters = ['at', 'versions', 'resourceVersion', 'continue'];
 const logPath = `${own}/namespaces/:namespace/tasks/:name/log`;
@@ -122,8 +123,8 @@ export function dashboardServer(setting: DashboardServerOptions): HttpServer {
 }
 
 /**
- * Checks the method, key and origin of a request. Actions must come from the dashboard's own pages; scripts
- * cannot forge the Origin header.
+ * Checks the method, bearer token and origin of a request. A request for an action must come from the
+ * dashboard's own pages. The Origin header proves this, because scripts in a browser cannot forge it.
  */
 function admit(request: IncomingMessage, { door, open = [] }: DashboardServerOptions): void {
   const { method, url = '' } = request;
@@ -144,8 +145,8 @@ function admit(request: IncomingMessage, { door, open = [] }: DashboardServerOpt
 function servePages(server: HttpServer, files: string, cache: ResponseCache): void {
   for (const [path, [file, type]] of pages)
     server.get(path, async (_request, reply) => {
-      // Allow inline styles in the Content Security Policy of the shell page only, because its terminal
-      // emulator needs them. That page contains nothing but the terminal.
+      // The shell page's terminal emulator needs inline styles, so allow them in that page's Content Security
+      // Policy. Other pages keep the stricter policy. The shell page contains nothing but the terminal.
       if (file === 'shell.html')
         reply.header('content-security-policy', `${policy}; style-src 'self' 'unsafe-inline'`);
       reply.type(type).header('cache-control', 'no-cache');

@@ -1,6 +1,8 @@
 /**
- * Connects a browser's WebSocket to a shell in a task. Browsers let any page open a WebSocket to any server,
- * and cannot add headers to it. So the server checks the origin, and the key is sent as the second
+ * Connects a browser's WebSocket to a shell in a task.
+ *
+ * Browsers let any page open a WebSocket to any server, so this server checks the Origin header. A page
+ * cannot add headers to a WebSocket request, so it sends its bearer token as the second WebSocket
  * subprotocol.
  */
 import type { IncomingMessage } from 'node:http';

@@ -20,8 +20,9 @@ export class TokenAuthenticator implements Authenticator {
   readonly #open: (token: string) => Promise<Viewer>;
   readonly #clock: Clock;
   /**
-   * The cached authenticated users by ID, least recently used first. Evicting a user does not close that
-   * user's API connections: log streams continue, and idle connections time out.
+   * The cache of authenticated users, keyed by ID. The least recently used entry comes first. Evicting a user
+   * does not close that user's connections to the API server. Log streams continue, and idle connections time
+   * out.
    */
   readonly #known = new Map<string, CachedViewer>();
 

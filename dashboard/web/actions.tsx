@@ -76,7 +76,8 @@ function ConfirmDialog({ action, target, namespace, replicas, close }: ConfirmDi
   }, [leaving]);
   const [type = ''] = target.split('/');
   const { button, text, command } = actionTexts[type]![action]!;
-  // A drain that fails after its response has begun ends the text with an error line.
+  // Split the output into progress text and an error. If a node drain fails after the server has begun to
+  // respond, the output ends with a line that starts with `error: `.
   const [, progress, failure] = /^(.*?)((?<=^|\n)error: .*)?$/s.exec(output ?? '') ?? [];
   const flags = [
     ...(action === 'scale' ? [`--replicas ${count}`] : []),

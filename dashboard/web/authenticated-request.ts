@@ -5,8 +5,8 @@ import { logOut, renewLogin } from './login/provider.ts';
 import { RequestError, sendRequest } from './request.ts';
 
 /**
- * Sends a request with the current key, and renews an expired login if possible. Throws an Error with the
- * server's message.
+ * Sends a request with the stored bearer token. If the login has expired, tries to renew it and sends the
+ * request again. If the request fails, throws an Error with the server's message.
  */
 export async function authenticatedRequest(path: string, request: RequestInit = {}): Promise<Response> {
   const key = currentKey();
@@ -18,8 +18,8 @@ export async function authenticatedRequest(path: string, request: RequestInit = 
     if (currentKey() === '') throw error;
   }
   return sendRequest(path, request, currentKey()).catch((error: unknown) => {
-    // Log out if the retry is also unauthorized, because the identity provider may keep issuing tokens that
-    // the cluster no longer accepts.
+    // If the retry is also unauthorized, log the user out. Renewing again might not help: the identity
+    // provider may keep issuing tokens that the cluster no longer accepts.
     if (endsLogin(error)) logOut();
     throw error;
   });

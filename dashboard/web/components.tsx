@@ -50,8 +50,8 @@ export function Loaded<T>({
 }
 
 /**
- * Renders the children with the items of a list, and a note if the list is truncated. The server counts the
- * remaining items only for lists without a selector.
+ * Passes the items of a polled list to the `children` render function. If the list is truncated, also shows a
+ * note about the remaining items. The server reports their number only if the list request has no selector.
  */
 export function Listed<T>({
   of,

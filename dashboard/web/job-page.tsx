@@ -65,8 +65,8 @@ function WhyUnplaced({
 }
 
 /**
- * Returns the actions that do not apply to the job: only services can be scaled, and only an update whose
- * canaries are ready can be promoted.
+ * Returns the actions that do not apply to the job. `scale` applies only to service jobs. `promote` applies
+ * only during a canary update, once the canary tasks are ready.
  */
 function inapplicableActions({ spec, status }: Job): string[] {
   const isWaiting = conditionOf(status.conditions, 'Progressing')?.reason === 'CanariesReady';

@@ -54,7 +54,8 @@ export function Jobs() {
   const api = `/apis/gantry.dev/v1${namespace && `/namespaces/${encodeURIComponent(namespace)}`}`;
   const isWanted = ({ metadata }: { metadata: { name: string; namespace?: string } }): boolean =>
     `${metadata.namespace}/${metadata.name}`.includes(wanted);
-  // A search must cover all objects, so it removes the limit on the list.
+  // List requests normally return a limited number of objects. Remove that limit while the user is searching,
+  // so that the search covers all objects.
   const query: Record<string, string> = wanted === '' ? {} : { limit: '0' };
   return (
     <>

@@ -1,6 +1,6 @@
 /**
- * The namespace that the start page lists, for users who cannot read all namespaces. The choice is kept in
- * local storage.
+ * Stores the namespace that the user has selected on the start page. The page lists only that namespace,
+ * which helps users who cannot read all namespaces. The choice is kept in local storage.
  */
 import { useState } from 'preact/hooks';
 

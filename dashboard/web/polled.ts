@@ -18,8 +18,8 @@ export interface PollOptions {
 }
 
 /**
- * The polling rate limit, in response characters per millisecond. Large responses cost the cluster more, so
- * they are polled less often.
+ * Limits how often large responses are polled, because they cost the cluster more. The pause between polls
+ * grows with the response: one millisecond for this many characters.
  */
 const mostCharactersPerMs = 10;
 const longestPauseMs = 60_000;
@@ -32,7 +32,8 @@ export function usePolled<T>(path: string, { everyMs = 3000 }: PollOptions = {})
     let tag: string | null = null;
     let pauseMs = everyMs;
     const answer = async (): Promise<Polled<T>> => {
-      // Except on the first request, accept a response that the server cached for another viewer.
+      // Allow the server to respond from its cache, which all dashboard users share. The first request does
+      // not allow this.
       const again = { 'cache-control': `max-age=${Math.floor(pauseMs / 1000) - 1}` };
       const given = await authenticatedRequest(
         path,
@@ -68,8 +69,8 @@ export function usePolled<T>(path: string, { everyMs = 3000 }: PollOptions = {})
 
 interface ListOptions extends PollOptions {
   /**
-   * The property names to request, at any depth, in addition to each object's name. Defaults to all
-   * properties.
+   * The names of the properties that the server should include in the response. A name matches at any depth
+   * of an object. Each object's name is always included. Defaults to all properties.
    */
   properties?: readonly string[];
 }

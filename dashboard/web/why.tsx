@@ -1,6 +1,7 @@
 /**
- * Shows the result of `gantry why`: how many nodes each filter rejected, what the closest node lacks, and
- * which changes would let the task run.
+ * Shows the result of `gantry why`, which explains why a task is pending. It shows how many nodes each
+ * scheduler filter rejected, and what is missing on the node that came closest to fitting. It also lists
+ * changes that would let the task run.
  */
 import { percent, UtilizationBar } from './bars.tsx';
 import { Loaded } from './components.tsx';
@@ -15,7 +16,7 @@ interface WhyResponse {
   explanation?: Explanation;
   /** Changes that would let the queue admit the job. */
   ideas?: { text: string; tasks: number }[];
-  /** Changes that let the task fit in the scheduler's simulation. */
+  /** Suggested changes that would make the task schedulable, according to a simulation of the scheduler. */
   counterfactuals?: { text: string; node: string }[];
 }
 

@@ -89,7 +89,8 @@ async function unpack(
       return true;
     case 'symlink':
       if (pointsOutside(entry.linkPath, path)) {
-        // The symlink is the only entry that was requested, so fail instead of skipping it.
+        // The caller asked to extract only this symlink, and it points outside the target directory. Skipping
+        // it would extract nothing, so fail instead.
         if (path === '') throw escapes(entry.path);
         onSkip(
           `skipped ${entry.path}: it is a symbolic link to ${entry.linkPath}, which is outside the directory being copied`,

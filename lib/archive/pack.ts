@@ -46,7 +46,10 @@ function addHeader(archive: Pack, header: Partial<Header> & { name: string }): P
   });
 }
 
-/** Yields exactly the size given in the header, even if the file grows. */
+/**
+ * Reads a file's contents for its tar entry. Yields exactly `size` bytes, as declared in the entry's header,
+ * even if the file grows in the meantime.
+ */
 async function* bodyOf(source: string, size: number): AsyncGenerator<Buffer> {
   if (size === 0) return;
   let sent = 0;

@@ -1,8 +1,9 @@
 /**
  * Reads an untrusted tar archive as a stream of entries, in bounded memory.
  *
- * Image layers are checked with this reader but unpacked by another program. Constructs that tar-stream reads
- * differently from other implementations could hide an entry from that check, so they are rejected.
+ * Gantry checks image layers with this reader, but another program unpacks them. This reader uses the
+ * tar-stream library, which interprets some unusual headers differently from other tar implementations. An
+ * archive could use such a header to hide an entry from the check, so this reader rejects those headers.
  */
 import { Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
@@ -72,8 +73,8 @@ export async function* readTar(source: AsyncIterable<Buffer>): AsyncGenerator<Ar
 }
 
 /**
- * Returns whether the last block that the parser accepted was an end-of-archive marker (all zeros). tar-stream
- * keeps parsing after the marker, and has no public way to tell.
+ * Returns whether the parser has just read an end-of-archive marker (a block of zeros). The tar-stream
+ * library keeps parsing after the marker, and has no public API that reports it.
  */
 function isPastEnd(parser: Extract): boolean {
   const { _header: header, _offset: offset = 0 } = parser as { _header?: Header | null; _offset?: number };

@@ -9,7 +9,8 @@ const directoryType = 0o04;
 
 /** Throws for a malformed archive, and for an encrypted entry or an unsupported compression method. */
 export async function* readZip(file: string): AsyncGenerator<ArchiveEntry> {
-  // yauzl would decode names without the UTF-8 flag as CP437, but Unix tools write UTF-8 without setting it.
+  // Decode entry names here instead of in the yauzl library. yauzl decodes a name as CP437 unless the entry
+  // has the UTF-8 flag. Unix tools write UTF-8 names without setting that flag.
   const zip = await openPromise(file, { decodeStrings: false });
   for await (const entry of zip.eachEntry()) {
     const path = entry.fileNameRaw.toString();

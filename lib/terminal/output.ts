@@ -49,8 +49,8 @@ export function processOutput(
 }
 
 /**
- * Returns writers that allow Gantry's own colors and cursor movements. The caller must pass any other text
- * through `printable`.
+ * Returns writers that do not escape control characters, so that Gantry can print its own colors and cursor
+ * movements. The caller must escape all other text with `printable` before writing it.
  */
 export function styled<Stream extends 'out' | 'err'>(
   io: Pick<Output, Stream | 'unescaped'>,

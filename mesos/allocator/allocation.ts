@@ -1,7 +1,8 @@
 /**
- * Runs one allocation cycle: visits the nodes in random order and offers each node's remaining resources to
- * the next eligible framework in fair-share order (share-tree.ts). Roles below their guarantee are served
- * first, then all roles.
+ * Runs one allocation cycle, which offers free resources to Mesos frameworks. The cycle visits the nodes in
+ * random order. Each node's remaining resources are offered to the next eligible framework in fair-share
+ * order (see share-tree.ts). Roles that use less than their guaranteed quota are served first, and then all
+ * roles are served.
  */
 import { gpuMilli } from '../../api/kinds/tasks/devices.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
@@ -163,8 +164,8 @@ class Allocation {
   }
 
   /**
-   * Offers the node's remaining reserved resources to the roles that own them, together with any unreserved
-   * resources that are left.
+   * Offers the node's remaining reserved resources. Each Mesos role is offered the resources that are
+   * reserved for it. The offer also includes any unreserved resources that are left on the node.
    */
   #offerReserved(name: string, node: NodeView): void {
     const left = node.left();
@@ -204,9 +205,9 @@ class Allocation {
   }
 
   /**
-   * Returns the cached result of an earlier search in which no framework wanted these resources of the node.
-   * Returns undefined if that result has expired. The caller must still check whether any framework's demand
-   * has changed since that search.
+   * Checks whether an earlier search found that no framework wants these resources on this node. Returns that
+   * cached result, or undefined if there is none or it has expired. A framework may have started to want the
+   * resources since that search, so the caller must still check for changes in demand.
    */
   #unwantedOf({ unwanted }: NodeView, amounts: ResourceAmounts): Unwanted | undefined {
     const holds = unwanted && unwanted.untilMs > this.#view.nowMs && covers(unwanted.amounts, amounts);
@@ -241,8 +242,9 @@ class Allocation {
       return most !== undefined;
     });
     if (!choice && !isGuaranteed) node.unwanted = { amounts, untilMs, news: news.count };
-    // When serving roles that are below their guaranteed quota, skip frameworks that have repeatedly declined
-    // offers, so that unused quota does not block other roles.
+    // While serving only the roles that are below their guaranteed quota, skip frameworks that have
+    // repeatedly declined offers. Otherwise a role that does not use its quota would block offers to other
+    // roles.
     return isGuaranteed && choiceTurn !== firstRank ? undefined : choice;
   }
 

@@ -35,7 +35,9 @@ export interface AllocatorOptions {
   offerTimeoutMs?: number;
 }
 
-/** How long a framework that lets offers expire is throttled, as a multiple of the offer timeout. */
+/**
+ * A framework is throttled after it lets offers expire. The throttling lasts for this many offer timeouts.
+ */
 const timeoutsRemembered = 10;
 
 export class Allocator {
@@ -102,8 +104,8 @@ export class Allocator {
   }
 
   /**
-   * Creates offers for all available resources. They count as offered until the offer is returned with
-   * `giveBack` or rescinded.
+   * Creates offers for all available resources. The resources count as offered until their offer is rescinded
+   * or is returned with `giveBack`.
    */
   allocate(): OfferedResources[] {
     const now = this.#options.clock.monotonicMs();
@@ -124,9 +126,12 @@ export class Allocator {
   }
 
   /**
-   * Returns an accepted or declined offer to the allocator. Its unused resources can be offered to other
-   * frameworks immediately, and to this framework after `refuseSeconds`. If tasks were launched on the offer,
-   * call `setNode` first, so that only the remainder counts as declined.
+   * Returns an offer to the allocator after the framework has accepted or declined it. The offer's unused
+   * resources can be offered to other frameworks immediately. They can be offered to the same framework after
+   * `refuseSeconds`.
+   *
+   * If the framework launched tasks with the offer, call `setNode` first. Then only the unused resources
+   * count as declined.
    */
   giveBack(offer: OfferedResources, { refuseSeconds = 0 }: { refuseSeconds?: number } = {}): void {
     this.#forget(offer);
@@ -134,8 +139,8 @@ export class Allocator {
     if (!free || !this.#frameworks.has(offer.framework)) return;
     const isWhole = covers(free, offer.amounts);
     const left = isWhole ? offer.amounts : smallerAmounts(offer.amounts, free);
-    // If the framework launched tasks on part of the offer, the rest does not count as declined, unless the
-    // framework set `refuseSeconds`.
+    // The framework may have used only part of the offer to launch tasks. In that case, the unused part
+    // counts as declined only if the framework set `refuseSeconds`.
     if (refuseSeconds > 0 || isWhole) this.#refusals.add(offer, left, refuseSeconds);
     if (!isWhole) this.#refusals.endRound(offer.node);
   }

@@ -10,9 +10,11 @@ import {
 } from './offered-resources.ts';
 
 /**
- * A cached search result: no framework wants `amounts` (or less) from a node. The result is valid until
- * `untilMs`. `news` is the sequence number of the latest demand change when the result was cached. A
- * framework whose demand changed after that must be checked again.
+ * Records that no framework wants an offer of `amounts` (or less) from a node. The record saves repeating the
+ * search for a framework, and is valid until `untilMs`.
+ *
+ * Every change that may increase a framework's demand gets a sequence number. `news` is the latest such
+ * number at the time of the search. A framework with a later change must be checked again.
  */
 export interface Unwanted {
   amounts: ResourceAmounts;
@@ -45,8 +47,9 @@ export class NodeView {
   }
 
   /**
-   * Returns the object that the previous call returned if it equals `amounts`. Otherwise returns `amounts`
-   * itself. Reusing one object for equal amounts lets decline filters compare them by reference.
+   * Interns resource amounts. If `amounts` equals the result of the previous call, returns that earlier
+   * object. Otherwise returns `amounts` itself. Equal amounts then share one object, so the filters for
+   * declined offers can compare them by reference.
    */
   asBefore(amounts: ResourceAmounts): ResourceAmounts {
     const isSame = covers(this.#amounts, amounts) && covers(amounts, this.#amounts);
@@ -55,8 +58,8 @@ export class NodeView {
   }
 
   /**
-   * Returns the offers that no longer fit in the node's free resources. Older offers are fitted first, so the
-   * newer offers are the ones returned.
+   * Returns the outstanding offers that no longer fit in the node's free resources. Older offers take
+   * precedence, so the result contains the newer offers.
    */
   withoutRoom(): OfferedResources[] {
     const left = { ...this.room.free };
@@ -79,7 +82,10 @@ export class FrameworkView {
   readonly used = new Map<string, ResourceAmounts>();
   readonly made = new Map<string, number>();
   readonly offers = new Set<OfferedResources>();
-  /** The sequence number of the framework's latest demand change (see `DemandChanges`). */
+  /**
+   * The sequence number of the latest change that may make this framework want more resources (see
+   * `DemandChanges`).
+   */
   news = 0;
 
   /** Applies the roles and capabilities that the framework's scheduler currently specifies. */

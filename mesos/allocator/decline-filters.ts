@@ -1,10 +1,11 @@
 /**
- * Decline filters: the resources that each framework has declined, by role and node, and when each filter
- * expires. A filter blocks offers that are no larger than the declined one. An offer with more of any
- * resource passes.
+ * Tracks the resources that Mesos frameworks have declined. Each decline creates a filter for that framework,
+ * role and node. Until it expires, the filter blocks offers that are no larger than the declined offer. It
+ * does not block an offer that has more of any resource.
  *
- * A framework that has declined a node twice is ranked after the others until a task is launched on that
- * node. Otherwise idle frameworks with the lowest shares would pass the resources among themselves forever.
+ * If a framework declines a node's resources twice, other frameworks are offered them first. This lasts until
+ * a task is launched on that node. Without this rule, the resources would circulate forever among idle
+ * frameworks, which have the lowest shares.
  */
 
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
@@ -24,7 +25,10 @@ interface DeclineFilter {
 interface NodeDeclines extends DeclineFilter {
   /** The number of declines since a task was last launched on the node. */
   times: number;
-  /** Earlier filters, for other amounts, that have not expired. */
+  /**
+   * The unexpired filters from the framework's earlier declines on this node. They apply to different
+   * resource amounts.
+   */
   before: DeclineFilter[];
 }
 
@@ -88,8 +92,9 @@ export class DeclineFilters {
   }
 
   /**
-   * Returns the framework's rank for offers of this node, based on its past declines. Lower ranks are served
-   * first. Only for frameworks that have no active decline filter for these resources.
+   * Returns the framework's rank for offers of this node, based on its past declines. Frameworks with lower
+   * ranks get offers first. Call this only if no active decline filter blocks the offer of these resources to
+   * the framework.
    */
   turn(nodes: ByNode, node: string, amounts: ResourceAmounts): OfferRank {
     const refused = nodes.get(node);

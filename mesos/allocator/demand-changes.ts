@@ -1,7 +1,9 @@
 /**
- * Assigns sequence numbers to changes that may make a framework want resources it did not want before. The
- * allocator reconsiders a node that all frameworks declined only for the frameworks affected by such a
- * change.
+ * Tracks demand changes: changes that may make a Mesos framework want resources that it did not want before.
+ * Each change gets a sequence number.
+ *
+ * After all frameworks have declined a node's resources, the allocator skips that node. It considers the node
+ * again only for frameworks that a later demand change affects.
  */
 export class DemandChanges {
   #count = 0;
@@ -24,8 +26,9 @@ export class DemandChanges {
   }
 
   /**
-   * Sets the headroom under each queue's limit, by resource, and records a change for each queue whose
-   * headroom grew.
+   * Stores each queue's headroom: how much more of each resource the queue can use before it reaches its
+   * limit. If a queue's headroom has grown, records a change for that queue, because its frameworks may now
+   * accept more resources.
    */
   setLimits(limits: ReadonlyMap<string, ReadonlyMap<string, number>>): void {
     for (const [queue, before] of this.#limits) {

@@ -1,8 +1,10 @@
 /**
- * Orders roles and their frameworks by weighted Dominant Resource Fairness (DRF, NSDI'11). Each role is a
- * branch that divides its share among its subroles and its own frameworks, which together count as one child.
- * Siblings are sorted by share, then by number of offers received, then by name, so equal shares are served
- * round-robin.
+ * Orders Mesos roles and their frameworks by weighted Dominant Resource Fairness (DRF, NSDI'11). The roles
+ * form a tree, in which each role divides its share among its children. Each subrole is one child. The role's
+ * own frameworks together form one more child.
+ *
+ * Siblings are sorted by share, then by the number of offers received, then by name. Siblings with equal
+ * shares are therefore served round-robin.
  */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 
@@ -86,8 +88,9 @@ export class ShareTree<Leaf extends Contender> {
   }
 
   /**
-   * Visits the leaves in fair-share order and returns the first that `isTaken` accepts. Skips top-level roles
-   * for which `isOpen` returns false.
+   * Visits the frameworks (the leaves of the tree) in fair-share order. Returns the first framework for which
+   * `isTaken` returns true. Skips a top-level role and everything below it if `isOpen` returns false for that
+   * role.
    */
   first(isTaken: (leaf: Leaf) => boolean, isOpen: (role: string) => boolean = () => true): Leaf | undefined {
     if (!this.#isSorted) this.#sort(this.#root);

@@ -1,7 +1,9 @@
 /**
- * Access control for the master, which acts with the permissions of the user who started it. Without
- * credentials, it accepts only that user's processes on this machine, and only with a loopback Host header,
- * which blocks requests from web pages in the user's browser.
+ * Access control for the Mesos master. The master acts with the permissions of the user who started it.
+ *
+ * If no credentials are configured, the master accepts requests only from that user's processes on this
+ * machine. It then also requires a loopback Host header, which blocks requests from web pages in the user's
+ * browser.
  */
 import { isIP, type Socket } from 'node:net';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -54,8 +56,9 @@ export function requestAuthenticator(
 }
 
 /**
- * Returns the connection check for a master without credentials. It rejects with MesosHttpError for tasks and
- * other users, which can also reach the loopback address.
+ * Returns the function that checks each connection when the master has no credentials configured. Tasks and
+ * other users on this machine can also reach the loopback address. The function rejects their connections
+ * with MesosHttpError.
  */
 export function operatorOnly(): (socket: Socket) => Promise<void> {
   const callers = new LocalCallers();

@@ -9,7 +9,10 @@ import type { Connection, ResponseStream } from './response.ts';
 export class RecordStream implements EventStream, ResponseStream {
   readonly id: string;
   readonly #encode: (event: SchedulerEvent) => Buffer;
-  /** Records that are buffered until the connection is attached. */
+  /**
+   * Encoded events that were sent before the HTTP connection was attached to this stream. They are buffered
+   * until then.
+   */
   #waiting: Buffer[] = [];
   #connection: Connection | undefined;
   #isOver = false;

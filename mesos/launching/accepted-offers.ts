@@ -1,6 +1,6 @@
 /**
- * Claims the offers that a scheduler lists in an ACCEPT call. They are used all together or not at all, and
- * must be for one node and one role.
+ * Claims the offers that a scheduler lists in an ACCEPT call. Either all of the listed offers are used, or
+ * none is. They must all be for the same node and the same role.
  */
 import type { Value } from '../../client/mesos/messages.ts';
 import type { OfferedResources } from '../allocator/offered-resources.ts';
@@ -10,8 +10,8 @@ import type { Session } from '../master/session.ts';
 export interface AcceptedOffers {
   rooms: OfferedResources[];
   /**
-   * The Mesos error message if the offers are invalid. Even then, the caller must return the offered
-   * resources (`rooms`) to the allocator.
+   * The Mesos error message, set if the offers are invalid. The caller must still return the resources of
+   * invalid offers (the `rooms` field) to the allocator.
    */
   problem?: string;
 }

@@ -1,10 +1,10 @@
 /**
- * Launches the tasks of accepted offers. Each task is created on its node in the transaction that checks the
- * node's capacity (docs/design/0014). If the task loses a race for the capacity, its scheduler is told that
- * it was dropped.
+ * Launches tasks on the offers that a Mesos scheduler has accepted. A single transaction checks the node's
+ * capacity and creates the task on that node (docs/design/0014). If another task takes the capacity first,
+ * the launch is reported to the scheduler as dropped.
  *
- * Invariant: a created task is either bound or reported as dropped, never both, even if a request fails or a
- * process crashes in between.
+ * Invariant: a created task is either bound to its node or reported as dropped, never both. This holds even
+ * if a request fails or a process crashes during the launch.
  */
 import { whyBoundLater } from '../../api/kinds/reservations/late-binding.ts';
 import { Task } from '../../api/kinds/resources.ts';
@@ -35,8 +35,9 @@ export interface LauncherOptions {
 }
 
 /**
- * Batch limits. They leave API server capacity for other clients, including the master's own lease renewal,
- * and still keep the server busy while this process reads launched tasks or makes offers.
+ * Limits on the number of concurrent launch batches and on their size. The limits are low enough to leave API
+ * server capacity for other requests, including the master's own lease renewal. They are high enough to keep
+ * the API server busy while this process reads launched tasks or makes offers.
  */
 const limits = { inFlight: 4, size: 50 };
 
@@ -44,13 +45,14 @@ export class Launcher {
   readonly #options: LauncherOptions;
   readonly #tasks: QueuedTasks;
   /**
-   * Tasks that were or may have been created and are not known to be bound, by key. The value is the launch
-   * request, or undefined if a previous master created the task.
+   * Tasks that may exist in the API server but are not yet known to be bound to a node. Maps each task's key
+   * to its launch request. The value is undefined if a previous master created the task.
    */
   readonly #open = new Map<string, Launch | undefined>();
   /**
-   * The launches whose API requests are still in flight. `settle` must skip them: a second, concurrent bind
-   * could fail and report a task as dropped although the first bind succeeded.
+   * The launches whose API requests are still in flight. The `settle` method, which resolves launches with an
+   * unknown outcome, must skip them. Otherwise it could try to bind a task a second time, fail, and report
+   * the task as dropped although the first bind succeeded.
    */
   readonly #inFlight = new Set<Launch>();
   /** The `framework/taskId` keys of the in-flight launches. */
@@ -172,8 +174,8 @@ export class Launcher {
   }
 
   /**
-   * Creates each task already bound to its node, in one write. Tasks for which that is not possible are
-   * created unbound, and a second write binds or drops them.
+   * Creates each task and binds it to its node in a single write. If that is not possible for a task, the
+   * task is created without a node. A second write then binds it or marks it as dropped.
    */
   async #createAll(drafts: readonly Draft<Task>[]): Promise<(Task | ApiError)[]> {
     const results = await this.#tasks.createAll(

@@ -1,6 +1,6 @@
 /**
- * Converts the operations of a Mesos ACCEPT call, in order, into Task objects to create, reservation changes
- * and rejections. Modifies nothing except its arguments.
+ * Processes the operations of a Mesos ACCEPT call in order. Returns the Task objects to create, the changes
+ * to reserved resources, and the rejected operations. The functions here modify only their arguments.
  */
 import type { Node, Task } from '../../api/kinds/resources.ts';
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
@@ -72,8 +72,8 @@ export function tasksOf({ launch, launch_group }: Operation): readonly TaskInfo[
 }
 
 /**
- * Splits an operation into steps that succeed or fail independently. `reserved` accumulates the changes to
- * reserved resources.
+ * Splits one operation of an ACCEPT call into steps that succeed or fail independently. Steps that change
+ * reserved resources add their changes to the `reserved` argument.
  */
 function stepsOf(operation: Operation, terms: LaunchContext, reserved: ResourceAmounts): OperationStep[] {
   const { launch, launch_group: group } = operation;

@@ -32,7 +32,10 @@ interface PendingCreate {
 export class QueuedTasks {
   readonly #client: Client;
   readonly #cell: ClusterCache;
-  /** The task creation requests that are waiting for an in-flight transaction to finish, keyed by queue. */
+  /**
+   * Pending requests to create tasks, keyed by quota queue. Each request waits until the current transaction
+   * for its queue has finished.
+   */
   readonly #waiting = new Map<string, PendingCreate[]>();
 
   constructor({ client, cell }: { client: Client; cell: ClusterCache }) {

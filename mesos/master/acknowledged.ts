@@ -1,7 +1,7 @@
 /**
- * The annotation that lists the Mesos task IDs whose terminal status update the framework's scheduler has
- * acknowledged. It must be stored because, unlike other delivery state, it cannot be derived from the task's
- * status.
+ * The annotation that records which terminal status updates the framework's scheduler has acknowledged. Its
+ * value is a list of Mesos task IDs. The rest of the update delivery state can be derived from the task's
+ * status, but acknowledgements cannot, so they must be stored.
  */
 import { type Resource, Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';

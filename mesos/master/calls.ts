@@ -84,8 +84,8 @@ export const handlers: Readonly<Record<string, Handler>> = {
 };
 
 /**
- * The call types that must wait for earlier calls, because they refer to tasks or operations that those calls
- * may create.
+ * The types of scheduler calls that run only after all earlier calls have finished. Such a call refers to
+ * tasks or operations, and an earlier call may still be creating them.
  */
 export const orderedCallTypes: ReadonlySet<string> = new Set([
   'KILL',
@@ -160,9 +160,12 @@ async function accept(
 }
 
 interface Outcome {
-  /** Returns why an operation was invalid and not attempted, or undefined if it was valid. */
+  /**
+   * Returns the validation error for an operation, or undefined if the operation is valid. Invalid operations
+   * are never attempted.
+   */
   wrong: (operation: Operation) => string | undefined;
-  /** The reason why the attempted operations failed. */
+  /** The error message, set if the valid operations were attempted and failed. */
   failure?: string | undefined;
   agent?: string;
 }

@@ -130,8 +130,9 @@ export class ClusterCache {
   }
 
   /**
-   * Returns whether a task outside this framework has the name. Names can collide: framework `a` with ID
-   * `b-c` gets the same name as framework `a-b` with ID `c`.
+   * Returns whether a Task that does not belong to this framework already has the given name. Task names
+   * combine the framework name and the Mesos task ID, so they can collide. For example, task `b-c` of
+   * framework `a` gets the same name as task `c` of framework `a-b`.
    */
   isNameOfAnother(framework: Framework, name: string): boolean {
     const key = `${this.namespace}/${name}`;
@@ -152,8 +153,9 @@ export class ClusterCache {
 }
 
 /**
- * Returns whether the copy of a task from the watch is at least as recent as the copy that this master wrote.
- * A task is created once and bound once, so comparing the UID and node name is enough.
+ * Returns whether the watch has caught up with this master's write of a task. `seen` is the task from the
+ * watch, and `written` is the task that the master wrote. A task is created once and bound once, so comparing
+ * the UID and node name is enough.
  */
 function isAsNew(seen: Task, written: Task): boolean {
   return (

@@ -39,15 +39,16 @@ export class Executors {
   }
 
   /**
-   * Returns the Task objects to create for these Mesos tasks, preceded by one for their executor if it is not
-   * running yet. Throws LaunchError if the launch is invalid.
+   * Returns the Task objects to create for these Mesos tasks. If their executor is not running yet, the
+   * result starts with an additional Task object for the executor. Throws LaunchError if the launch is
+   * invalid.
    */
   launch(executor: ExecutorInfo, infos: readonly TaskInfo[], terms: Terms): ExecutorLaunch[] {
     const { framework, node, room, isGroup = false } = terms;
     const reason = isGroup ? 'REASON_TASK_GROUP_INVALID' : 'REASON_TASK_INVALID';
     const name = executorName(framework, executor.executor_id.value, node.metadata.name);
-    // A task refers to its executor by the name of the executor's Task object. Reject the launch if a Task
-    // outside this framework already has that name.
+    // Each executor has its own Task object, and the executor's tasks refer to that object by name. Reject
+    // the launch if the name is taken by a Task that does not belong to this framework.
     if (this.#isNameOfAnother(name))
       throw new LaunchError(
         `the task for ExecutorID ${executor.executor_id.value} would be named ${name}, but that name is in use outside this framework; choose another ID`,

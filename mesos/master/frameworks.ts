@@ -35,8 +35,8 @@ export class Frameworks {
   readonly #options: FrameworksOptions;
   readonly #startedMs: number;
   /**
-   * The disconnection time of each disconnected framework, by UID: the timestamp from its status and the
-   * equivalent monotonic time.
+   * When each framework's scheduler disconnected, keyed by framework UID. `since` is the timestamp in the
+   * Framework's status. `monotonicMs` is the same time on the monotonic clock.
    */
   readonly #absences = new Map<string, { since: string; monotonicMs: number }>();
 
@@ -157,7 +157,7 @@ export class Frameworks {
 }
 
 /**
- * Null values for the optional Framework fields. In a merge patch they remove each field that the scheduler
- * did not send again.
+ * Null values for the optional Framework fields, for use in a merge patch. If a scheduler omits a field that
+ * it sent earlier, the null value removes that field.
  */
 const absent = { user: null, principal: null, hostname: null, webUrl: null };

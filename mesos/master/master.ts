@@ -51,8 +51,9 @@ const heartbeatSeconds = 15;
  */
 const longestSilenceMs = 5_000;
 /**
- * `gatherMs` is the minimum delay before an offer cycle, so that several changes share one cycle.
- * `roundsPart` is the maximum fraction of the master's time that is spent in offer cycles.
+ * An offer cycle is one pass in which the master offers free resources to frameworks. `gatherMs` is the
+ * minimum delay before a cycle, so that one cycle covers several changes. `roundsPart` is the maximum
+ * fraction of its time that the master spends in offer cycles.
  */
 const gatherMs = 50;
 const roundsPart = 0.1;
@@ -140,8 +141,8 @@ export class Master {
   }
 
   /**
-   * A resourceVersion of the Task list. Schedulers have acknowledged the terminal status updates of all tasks
-   * that were deleted up to this version.
+   * The Task resourceVersion up to which status updates have been delivered. If a task was deleted at or
+   * before this version, its scheduler has acknowledged its terminal status update.
    */
   get toldUntil(): string {
     const { cell } = this.#options;
@@ -150,8 +151,8 @@ export class Master {
   }
 
   /**
-   * Starts the master. The caches must have synced. `toldUntil` is the Task resourceVersion up to which the
-   * previous leader delivered status updates, and `missed` lists the tasks that were deleted after that
+   * Starts the master. The informer caches must already have synced. The previous leader delivered status
+   * updates up to the Task resourceVersion `toldUntil`. `missed` lists the tasks that were deleted after that
    * version.
    */
   start({ missed, toldUntil = '' }: { missed: readonly Task[]; toldUntil: string | undefined }): void {

@@ -1,7 +1,7 @@
 /**
- * Finds tasks that were deleted while there was no leader, so that their schedulers still get a terminal
- * update. Each master records on its Lease the resourceVersion up to which updates were delivered. The next
- * master watches from that version for deletions.
+ * Finds tasks that were deleted while no master was the leader, so that their schedulers still get a terminal
+ * status update. The leader records its progress in delivering status updates on its Lease, as a Task
+ * resourceVersion. The next leader finds the missed deletions by starting a watch at that version.
  */
 import { Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

@@ -1,8 +1,8 @@
 /**
- * Creates Offer API objects so that users can see which frameworks are holding offers without responding
- * (docs/design/0014). An object is created for an outstanding offer once its framework has responded to no
- * offer for one second, and is deleted when the framework responds. Most offers get a response sooner and
- * cause no API write.
+ * Creates Offer API objects, which show users which frameworks are holding offers without responding
+ * (docs/design/0014). If a framework has not responded to any offer for one second, each of its outstanding
+ * offers gets an object. The object is deleted when the framework responds. Most offers get a response sooner
+ * and cause no API write.
  */
 import { Offer } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -25,8 +25,8 @@ export interface OfferObjectsOptions {
 
 const shownAfterMs = 1000;
 /**
- * The age at which an Offer API object is created for an outstanding offer, even if its framework is busy
- * responding to other offers.
+ * An offer that has been outstanding for this long always gets an Offer API object. This applies even if its
+ * framework is busy responding to other offers.
  */
 const leftOutMs = 30_000;
 

@@ -108,8 +108,8 @@ export class Offers {
   }
 
   /**
-   * Closes an offer that its framework is responding to and returns its resources. Returns undefined if the
-   * framework has no outstanding offer with this ID.
+   * Removes an offer from the outstanding offers, because its framework has responded to it. Returns the
+   * offered resources, or undefined if the framework has no outstanding offer with this ID.
    */
   take(id: string, framework: string): OfferedResources | undefined {
     const room = this.#open.get(id)?.room;
@@ -162,8 +162,8 @@ export class Offers {
 
   #rescind(room: OfferedResources): void {
     const id = this.#ids.get(room);
-    // An offer loses its ID when the master starts to process the framework's response to it. Such an offer
-    // needs no RESCIND event.
+    // If the offer has no ID, the master is already processing the framework's response to it. No RESCIND
+    // event is needed in that case.
     if (id === undefined) return;
     this.#close(id, room);
     this.#options.sessionOf(room.framework)?.send({ type: 'RESCIND', rescind: { offer_id: { value: id } } });

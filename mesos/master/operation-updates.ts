@@ -17,8 +17,8 @@ export interface OperationUpdatesOptions {
 interface Waiting {
   status: OperationStatus;
   /**
-   * The monotonic time at which the update is next resent. `pauseMs` is the backoff before the attempt after
-   * that.
+   * When to resend the update, on the monotonic clock. `pauseMs` is the delay between that retry and the
+   * following one.
    */
   dueMs: number;
   pauseMs: number;

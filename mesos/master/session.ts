@@ -31,7 +31,10 @@ export class Session {
   readonly #logger: Logger;
   /** Resolves when all calls so far have finished. */
   #calls: Promise<unknown> = Promise.resolve();
-  /** Resolves when the latest call that later calls must wait for has finished. */
+  /**
+   * Some calls, such as KILL, block all later calls until they finish. This promise resolves when the most
+   * recent blocking call has finished.
+   */
   #barrier: Promise<void> = Promise.resolve();
 
   constructor(framework: Framework, stream: EventStream, clock: Clock, logger: Logger) {

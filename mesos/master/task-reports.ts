@@ -1,6 +1,6 @@
 /**
- * Pure functions that build task statuses, including those that no agent reports: for tasks that were dropped
- * or never created.
+ * Pure functions that build Mesos task statuses. They also cover tasks that were dropped or never created,
+ * for which no agent reports a status.
  */
 import { createHash } from 'node:crypto';
 import type { Task } from '../../api/kinds/resources.ts';

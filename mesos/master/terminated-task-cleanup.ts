@@ -1,7 +1,8 @@
 /**
- * Garbage-collects the tasks of Mesos frameworks. It deletes tasks that were reported to their scheduler as
- * terminated but have not stopped on their node. It also deletes old terminated tasks whose final update was
- * acknowledged, retaining the most recent ones so that their logs stay readable.
+ * Garbage-collects the tasks of Mesos frameworks. It deletes a task in two cases:
+ * - The task was reported to its scheduler as terminated, but has not stopped on its node.
+ * - The task has terminated, and its scheduler has acknowledged the final status update. The most recent of
+ *   these tasks are retained, so that their logs stay readable.
  */
 import { Task } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';
@@ -22,7 +23,10 @@ export class TerminatedTaskCleanup {
   readonly #options: TerminatedTaskCleanupOptions;
   /** The tasks to delete, as a map from key to UID. */
   readonly #toDelete = new Map<string, string>();
-  /** By framework: the keys and UIDs of terminated and acknowledged tasks, oldest first. */
+  /**
+   * The terminated tasks whose final status update has been acknowledged, grouped by framework. Each inner
+   * map goes from task key to UID, with the oldest task first.
+   */
   readonly #settled = new Map<string, Map<string, string>>();
 
   constructor(options: TerminatedTaskCleanupOptions) {

@@ -1,8 +1,8 @@
 /**
- * Pure functions that decide which annotations on tasks and Reservations the Mesos master trusts. The master
- * acts on annotations with its own permissions, and any tenant can write them. It therefore reads annotations
- * only from objects in its own namespace, and only if they are well-formed. Untrusted objects still count
- * toward their nodes' resource usage.
+ * Pure functions that decide whether the Mesos master trusts the annotations on a task or Reservation. Any
+ * tenant can write annotations, but the master uses its own permissions when it acts on them. The master
+ * therefore trusts only well-formed annotations on objects in its own namespace. Untrusted objects still
+ * count toward their nodes' resource usage.
  */
 import type { Reservation, Task } from '../../api/kinds/resources.ts';
 import { mesosReservedAnnotation } from '../reservations/stored-reservation.ts';

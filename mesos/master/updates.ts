@@ -32,8 +32,8 @@ interface UpdateStream {
   /** The UUID of the last acknowledged update. */
   told?: string | undefined;
   /**
-   * The monotonic time at which the oldest unacknowledged update is next resent. `pauseMs` is the backoff
-   * before the attempt after that.
+   * When to resend the oldest unacknowledged update, on the monotonic clock. `pauseMs` is the delay between
+   * that retry and the following one.
    */
   dueMs: number;
   pauseMs: number;

@@ -47,8 +47,8 @@ export interface OperatorCall {
 type Answer = (master: MasterView, call: OperatorCall) => object | undefined | Promise<object | undefined>;
 
 /**
- * The handlers by call type. Each returns the response field that is named after the call, or undefined if
- * the response has no body.
+ * The handler for each type of operator call. A Mesos response has one field that is named after the call,
+ * and the handler returns that field's value. It returns undefined if the response has no body.
  */
 const answers: Readonly<Record<string, Answer | undefined>> = {
   GET_HEALTH: () => ({ healthy: true }),
@@ -92,8 +92,8 @@ const answers: Readonly<Record<string, Answer | undefined>> = {
 };
 
 /**
- * Returns whether every principal may make this type of call. The handlers of such calls hide the frameworks
- * of other principals.
+ * Returns whether this type of call is open to all principals, not only to operators. The handler of such a
+ * call hides frameworks that belong to other principals.
  */
 function isForAllPrincipals(type: string): boolean {
   // GET_MAINTENANCE_STATUS is restricted to operator principals, because it exposes every framework's

@@ -1,4 +1,4 @@
-/** The operator calls that tear down frameworks and that cordon or drain agents. */
+/** Handlers for the Mesos operator API calls that delete a framework, cordon an agent or drain an agent. */
 import { Framework, Node } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';

@@ -1,6 +1,6 @@
 /**
- * A snapshot of frameworks, agents, tasks and offers, built from the cluster's objects. Both the v1 operator
- * API and the legacy endpoints are served from it.
+ * Builds a snapshot of the Mesos frameworks, agents, tasks and offers from the cluster's API objects. The v1
+ * operator API and the legacy Mesos endpoints both read this snapshot.
  */
 import { defaultMesosRole } from '../../api/kinds/jobs/job-labels.ts';
 import type { Framework, Node, Queue, Task } from '../../api/kinds/resources.ts';

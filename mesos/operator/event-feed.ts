@@ -1,6 +1,6 @@
 /**
- * The response to an operator's SUBSCRIBE call: a RecordIO stream with the cluster's state, followed by
- * change events.
+ * Streams the response to a SUBSCRIBE call on the Mesos operator API, in RecordIO format. The stream starts
+ * with the cluster's current state and continues with change events.
  */
 import type { Framework } from '../../api/kinds/resources.ts';
 import { encodeRecord } from '../../client/mesos/record-io.ts';
@@ -60,8 +60,8 @@ export class EventFeed implements ResponseStream {
   }
 
   /**
-   * Returns whether the subscriber may see the task. The framework may no longer exist, because its tasks
-   * terminate after it is deleted.
+   * Returns whether the subscriber may see the task. The task's framework may no longer exist, because a
+   * framework is deleted before its tasks terminate.
    */
   #canSee(task: TaskState): boolean {
     const { framework } = this.#master.speakerOf(task.framework);
@@ -114,8 +114,8 @@ export class EventFeed implements ResponseStream {
 }
 
 /**
- * Returns a fingerprint of the framework fields whose change triggers an event. It omits the task count,
- * which task events cover.
+ * Returns a fingerprint of a framework. An event is sent whenever the fingerprint changes. The fingerprint
+ * omits the number of tasks, because tasks have their own events.
  */
 function fingerprintOf({ metadata, status }: Framework): string {
   return `${metadata.generation} ${status.connected}`;

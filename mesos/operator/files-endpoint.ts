@@ -43,7 +43,8 @@ export async function handleFilesRequest(request: MesosRequest, master: MasterVi
 }
 
 /**
- * Serves `/files/read`. Without an offset it returns the file size, from which a dashboard starts tailing.
+ * Serves `/files/read`. If the request has no offset, the response contains only the file's size. A dashboard
+ * uses that size as the offset at which to start tailing.
  */
 async function read(master: MasterView, path: string, query: URLSearchParams): Promise<MesosResponse> {
   const offset = numberOf(query, 'offset') ?? -1;

@@ -1,6 +1,6 @@
 /**
- * The operator calls that reserve resources for roles and create persistent volumes. They can use any
- * resources on an agent that no task uses.
+ * Handlers for the Mesos operator API calls that manage role reservations and persistent volumes. These calls
+ * can use any of an agent's resources that are not in use by a task.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import type { Operation, Resource } from '../../client/mesos/messages.ts';

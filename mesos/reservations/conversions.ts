@@ -42,8 +42,8 @@ const readings: Readonly<Record<string, Reading | undefined>> = {
 };
 
 /**
- * Applies an operation to the remaining resources in `room` and returns the change in reserved resources. If
- * it throws OperationError, `room` is unchanged.
+ * Applies a resource operation, such as RESERVE, to the available resources in `room`. Returns the resulting
+ * change in reserved resources. If the operation fails, throws OperationError and leaves `room` unchanged.
  */
 export function convert(
   operation: Operation,

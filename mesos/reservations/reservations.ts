@@ -30,8 +30,8 @@ export interface ReservationsOptions {
 
 const pollMs = 50;
 /**
- * How long to wait for a reservation to be placed. The capacity was free just before, so a longer wait means
- * that another task took it.
+ * How long to wait for a Reservation to get its capacity on the node. That capacity was free just before the
+ * wait began, so a timeout means that another task took it.
  */
 const longestWaitMs = 5_000;
 const maxTries = 10;
@@ -85,8 +85,8 @@ export class Reservations {
   }
 
   /**
-   * Adds the resource amounts in `room` to the Reservation object for this agent and role. Returns undefined
-   * if the Reservation became empty and was deleted.
+   * Updates the Reservation object for an agent and role by adding the resource amounts in `room`. If no
+   * resources remain, deletes the Reservation and returns undefined.
    */
   async #write({ agent, role, room: change }: StoredReservation): Promise<Reservation | undefined> {
     const { client, namespace } = this.#options;
@@ -117,7 +117,8 @@ export class Reservations {
   }
 
   /**
-   * Waits for the reservation controller to create or resize the placeholder task. Returns false on timeout.
+   * Waits until the Reservation holds its capacity on the node. The reservation controller holds the capacity
+   * by creating or resizing a placeholder task. Returns false on timeout.
    */
   #isHeldSoon(agent: string, reservation: Reservation): Promise<boolean> {
     const { cell } = this.#options;

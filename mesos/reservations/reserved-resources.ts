@@ -1,7 +1,8 @@
 /**
- * Represents reserved and unreserved resources in one map of amounts. The key of a reserved resource is JSON
- * that encodes the resource and its reservations, so it can be offered, declined and consumed like any other
- * resource. Each persistent volume is a separate resource with amount 1.
+ * Represents reserved and unreserved resources in one map from key to amount. For a reserved resource, the
+ * key is a JSON string that encodes the resource name and its reservations. A reserved resource can therefore
+ * be offered, declined and consumed like any other. Each persistent volume is a separate resource with amount
+ * 1. For example:
  *
  *   {cpu: 1000, '{"is":"cpu","reservations":[{"type":"DYNAMIC","role":"web"}]}': 500}
  */

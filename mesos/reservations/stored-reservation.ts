@@ -1,7 +1,7 @@
 /**
- * Stores Mesos reservations as Gantry Reservation objects, one per role and agent. Each Reservation has a
- * single placeholder task that holds capacity on the node. An annotation lists the reserved resources, and
- * the spec has their total size.
+ * Stores Mesos reservations as Gantry Reservation objects, one for each pair of role and agent. Each
+ * Reservation has a single placeholder task, whose only purpose is to hold capacity on the node. An
+ * annotation on the Reservation lists the reserved resources, and its spec has their total size.
  */
 import { createHash } from 'node:crypto';
 import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -82,8 +82,8 @@ export function storedReservationOf({
 }
 
 /**
- * Returns whether the reservation's placeholder task holds the full reserved capacity. `tasks` are the tasks
- * on the agent.
+ * Returns whether the Reservation's full capacity is held on the agent. A Reservation holds capacity through
+ * a placeholder task, which this function looks for in `tasks`, the agent's tasks.
  */
 export function isHeld(reservation: Reservation, tasks: readonly Task[]): boolean {
   const unit = unitOf(reservation, tasks);
@@ -130,8 +130,8 @@ function isInside({ metadata }: Task, namespace: string | undefined, unit: strin
 }
 
 /**
- * Caps the reserved resources (`room`) at the capacity that is still unused in the Reservation's placeholder
- * task (`left`). Persistent volumes are not capped.
+ * Returns the reserved resources in `room`, reduced so that they fit into `left`. `left` is the capacity that
+ * the Reservation holds on the node and that no task uses yet. Persistent volumes are never reduced.
  */
 function within(room: ResourceAmounts, left: ResourceAmounts): ResourceAmounts {
   const rest = { ...left };
@@ -156,9 +156,9 @@ function usedIn({ metadata }: Task): ResourceAmounts {
 }
 
 /**
- * Marks a Task that is about to be created as using the reserved resources listed in `parts`. Throws
- * LaunchError if those resources belong to more than one role, because a task can run in only one
- * reservation.
+ * Records on a new Task which reserved resources it uses. The resources are read from the `resources` field
+ * of each entry in `parts`. Throws LaunchError if they are reserved for more than one role, because a task
+ * can run in only one Reservation.
  */
 export function withReservedResources(
   draft: Draft<Task>,

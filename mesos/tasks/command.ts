@@ -10,8 +10,9 @@ export type Run = Pick<Container, 'command' | 'args' | 'workingDir'>;
 export const shell = ['/bin/sh', '-c'];
 
 /**
- * A shell command prefix that changes into the Mesos sandbox directory if the image sets no working
- * directory. Whether the image sets one can only be detected inside the container.
+ * A prefix for shell commands. If the image sets no working directory, the prefix changes to the Mesos
+ * sandbox directory. The shell makes this check because the image's working directory can be detected only
+ * inside the container.
  */
 const intoSandbox = '[ "$PWD" != / ] || cd "$MESOS_SANDBOX"; ';
 

@@ -1,6 +1,7 @@
 /**
- * Translates the supported `docker run` options in a ContainerInfo, in two passes: first the options that
- * have an equivalent Mesos field, then the options that modify the resulting container.
+ * Translates the supported `docker run` options in a Mesos ContainerInfo, in two passes. The first pass
+ * handles options that have an equivalent Mesos field. The second pass applies the remaining options to the
+ * resulting container.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { ContainerInfo, TaskInfo } from '../../client/mesos/messages.ts';

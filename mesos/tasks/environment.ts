@@ -18,8 +18,9 @@ interface Place {
 }
 
 /**
- * The annotation that holds the Mesos task ID. It is not used for task groups. Storing the ID outside the
- * spec gives similar tasks identical specs, which reduces the API server's work.
+ * The annotation that holds the Mesos task ID. It is not used for task groups. Because the ID is in an
+ * annotation and not in the spec, similar tasks have identical specs. Identical specs reduce the API server's
+ * work.
  */
 export const taskIdAnnotation = 'gantry.dev/mesos-task-id';
 

@@ -75,8 +75,8 @@ export function executorDraft(executor: ExecutorInfo, launch: Launch): Draft<Tas
 }
 
 /**
- * Returns the Task object to create for a Mesos task that a custom executor runs. `group` identifies the task
- * group that the task is launched with.
+ * Returns the Task object to create for a Mesos task that runs inside a custom executor. If the task is
+ * launched as part of a task group, `group` identifies that group.
  */
 export function executorTaskDraft(
   info: TaskInfo,

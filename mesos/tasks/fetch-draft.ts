@@ -15,8 +15,8 @@ import { type SandboxPlace, sandboxMount } from './sandbox.ts';
 const program = 'gantry-fetch';
 
 /**
- * The minimum memory limit for the fetcher. It can exceed the task's own limit, because the task starts only
- * after the fetcher exits.
+ * The minimum memory limit for the init container that downloads a task's URIs. This limit may be higher than
+ * the task's own, because the main container starts only after the init container exits.
  */
 const leastMemoryBytes = 256 * 1024 ** 2;
 

@@ -1,7 +1,8 @@
 /**
- * Converts Mesos checks to probes. A health check becomes three probes: readiness reports each result
- * immediately, liveness kills the task after enough consecutive failures, and startup provides the grace
- * period until the first success.
+ * Converts Mesos checks to probes. One Mesos health check becomes three probes:
+ * - The readiness probe reports each result immediately.
+ * - The liveness probe kills the task after enough consecutive failures.
+ * - The startup probe provides the grace period until the first success.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { CheckInfo, CommandInfo, HealthCheck, TaskInfo } from '../../client/mesos/messages.ts';

@@ -31,8 +31,9 @@ export function healthOf(task: Task, member: Member): Health {
 }
 
 /**
- * Returns whether the task's health check is passing, or undefined if it has never passed. To tell whether a
- * failing check has ever passed, it checks whether the Ready condition changed after the container started.
+ * Returns true if the task's health check is passing, and false if it passed earlier but is now failing.
+ * Returns undefined if the check has never passed. The check counts as having passed earlier if the Ready
+ * condition changed after the container started.
  */
 function passesOf(task: Task, member: Member): boolean | undefined {
   const container = containerOf(task, member);

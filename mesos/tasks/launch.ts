@@ -1,4 +1,7 @@
-/** The context needed to launch a task in addition to its TaskInfo, and the error for rejected launches. */
+/**
+ * Defines the context of a Mesos task launch: its framework, node and role. Also defines the error that is
+ * thrown when a launch is rejected.
+ */
 import type { Framework, Node } from '../../api/kinds/resources.ts';
 
 export interface Launch {

@@ -20,8 +20,8 @@ export function hasOwnNetwork({ docker, network_infos: networks = [] }: Containe
 }
 
 /**
- * Returns whether the task explicitly needs host networking. Other tasks get their own network if the
- * namespace forbids host networking.
+ * Returns whether the task explicitly needs host networking. A task that does not need it gets its own
+ * network namespace if its API namespace forbids host networking.
  */
 export function needsHostNetwork({ container, resources = [] }: TaskInfo): boolean {
   return container?.docker?.network === 'HOST' || portsOf(resources).length > 0;

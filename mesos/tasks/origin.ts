@@ -39,7 +39,8 @@ export function originAnnotations(origin: Origin): Record<string, string> {
 }
 
 /**
- * Caches parsed origins, keyed by the annotations object. Tasks are read often and never mutated in place.
+ * Caches the parsed Mesos launch details of each task, keyed by the task's annotations object. Caching helps
+ * because tasks are read often. It is safe because tasks are never mutated in place.
  */
 const origins = new WeakMap<object, Origin>();
 

@@ -15,7 +15,10 @@ export const sandboxVolume = 'sandbox';
  */
 export type SandboxPlace = string | undefined;
 
-/** Returns the sandbox subpath for the task group member that runs in this container. */
+/**
+ * Returns the subpath of the sandbox volume for one member of a Mesos task group. `container` is the name of
+ * that member's container.
+ */
 export function memberSandbox(container: string): SandboxPlace {
   return `tasks/${container}`;
 }

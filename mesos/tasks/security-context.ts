@@ -30,7 +30,8 @@ function userOf(
   const number = userNumber(own ?? framework.spec.user ?? '');
   if (number === knownUsers['nobody']) return { runAsUser: number, runAsGroup: number };
   if (number !== undefined) return { runAsUser: number };
-  // Ignore an unknown framework user: it comes from the scheduler's host and need not exist on any node.
+  // If the unknown user name came from the framework and not from `command.user`, ignore it. A framework's
+  // user name comes from the scheduler's host, and need not exist on any node.
   if (!own) return {};
   throw new LaunchError(
     `command.user: unknown user ${JSON.stringify(own)}; specify root, nobody or a numeric UID`,

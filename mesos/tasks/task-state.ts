@@ -63,7 +63,10 @@ export function containerOf({ status }: Task, { container }: Member): ContainerS
   return status.containerStatuses?.find(({ name }) => name === container);
 }
 
-/** Returns the specific lost state for a PARTITION_AWARE framework, and TASK_LOST for any other. */
+/**
+ * Returns the Mesos state for a lost task. A framework with the PARTITION_AWARE capability gets the more
+ * specific `state`. Any other framework gets TASK_LOST.
+ */
 export function lost(
   state: 'TASK_GONE' | 'TASK_GONE_BY_OPERATOR' | 'TASK_UNREACHABLE',
   why: Omit<TaskStateInfo, 'state'>,
@@ -78,7 +81,8 @@ function unreachable(message: string | undefined, origin: Origin): TaskStateInfo
 }
 
 /**
- * Returns the state of a container that its node or a deletion stopped, or undefined if it exited on its own.
+ * Returns the Mesos state of a container that was stopped, either by its node or because its task was
+ * deleted. Returns undefined if the container exited on its own.
  */
 function endOf(task: Task, end: Terminated, origin: Origin): TaskStateInfo | undefined {
   const isPart = origin.tasks.length > 1;
@@ -118,8 +122,9 @@ function gone(message: string | undefined, origin: Origin): TaskStateInfo {
 }
 
 /**
- * Returns whether a signal stopped the container after the task's deletion began. The time matters because a
- * container in a task group may have failed on its own before the deletion.
+ * Returns whether the container was killed because its task was deleted. That is the case if a signal stopped
+ * the container after the deletion began. The time is checked because a container in a task group may have
+ * failed on its own before the deletion.
  */
 function isKill({ metadata }: Task, { exitCode, finishedAt = '' }: Terminated): boolean {
   const { deletionTimestamp, deletionGracePeriodSeconds: grace = 0 } = metadata;

@@ -17,8 +17,9 @@ import { containerOf, launchProblem, lost, type TaskStateInfo, taskStateInfoOf }
 const uuidBytes = 16;
 
 /**
- * Returns the status of each Mesos task in a Task, or none if no framework launched it. TASK_STAGING has no
- * UUID, because it is returned on request and never sent as an update.
+ * Returns a status for each Mesos task that the Task object represents. Returns an empty list if no framework
+ * launched the Task. A TASK_STAGING status has no UUID, because it is only returned on request and is never
+ * sent as an update.
  */
 export function statusesOf(task: Task): TaskStatus[] {
   return statusesBy(task, taskStateInfoOf);
@@ -159,8 +160,8 @@ function statusIdentity(
     timestamp,
   }: TaskStateInfo & { healthy?: boolean; timestamp: number | undefined },
 ): string[] {
-  // Leave the reason, health and timestamp out for a terminal state, so that a later change to them does not
-  // produce a second status update.
+  // For a terminal state, omit the reason, health and timestamp. Otherwise a later change to one of them
+  // would produce a second status update.
   const news = isFinal(state) ? [] : [reason, `${healthy}`, `${timestamp}`];
   return [metadata.uid ?? '', id, state, ...news];
 }

@@ -49,9 +49,9 @@ export function readIfExists(path: string): string {
 }
 
 /**
- * Extends a cgroup's CPU weight settings with cpu.idle (Linux 5.15 and later). Any other cgroup can preempt
- * an idle cgroup immediately. The kernel rejects weight changes on an idle cgroup, so the settings clear
- * cpu.idle, write the weight, and then set cpu.idle.
+ * If `isIdle` is set, adds cpu.idle (Linux 5.15 and later) to a cgroup's CPU weight settings. Any other
+ * cgroup can immediately preempt an idle cgroup. The kernel rejects weight changes while a cgroup is idle.
+ * The returned settings therefore clear cpu.idle first, then write the weight, and finally set cpu.idle.
  */
 export function withIdle(weight: GroupSettings, isIdle = false): GroupSettings {
   if (!isIdle) return weight;
@@ -102,8 +102,8 @@ export async function processesIn(directory: string): Promise<number[]> {
 }
 
 /**
- * Returns the first cgroup that contains processes: this one, or a descendant that the container runtime
- * created. Undefined if there are no processes.
+ * Returns the directory of the first cgroup that contains processes. Checks the given cgroup first, and then
+ * the descendants that the container runtime created. Returns undefined if none of them contains a process.
  */
 export function populatedCgroup(directory: string): string | undefined {
   if (readIfExists(join(directory, 'cgroup.procs')) !== '') return directory;

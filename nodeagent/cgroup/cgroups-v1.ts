@@ -80,8 +80,8 @@ export class CgroupsV1 extends GroupTree implements Cgroups {
   }
 
   /**
-   * Returns the cgroup's directory in the pids hierarchy. Every process is in every hierarchy, so one is
-   * enough to list them all.
+   * Returns the cgroup's directory in the pids hierarchy. In cgroup v1, every process appears in every
+   * hierarchy. This one directory is therefore enough to list all of the cgroup's processes.
    */
   directory(path: string): string {
     return join(this.root, 'pids', path);

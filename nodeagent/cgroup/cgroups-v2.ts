@@ -98,8 +98,8 @@ export class CgroupsV2 extends GroupTree implements Cgroups {
   }
 
   /**
-   * Kills all processes in the cgroup tree: at once through cgroup.kill on Linux 5.14 and later, otherwise
-   * one by one.
+   * Kills all processes in the cgroup and its descendants. On Linux 5.14 and later, a single write to
+   * cgroup.kill kills them all. On older kernels, they are killed one by one.
    */
   async killAll(path: string): Promise<void> {
     const directory = this.directory(path);

@@ -1,8 +1,9 @@
 /**
- * A common interface over cgroup v1 and v2 for the cgroups of nodes and tasks. The container runtime creates
- * each container's cgroup below that of its task.
+ * An interface for managing the cgroups of nodes and tasks, implemented for both cgroup v1 and v2. The
+ * container runtime creates each container's cgroup below the task's cgroup.
  *
- * `path` is absolute within the hierarchy: `/gantry/<cluster>/<node>/<task uid>`.
+ * Every `path` argument is an absolute path within the cgroup hierarchy, such as
+ * `/gantry/<cluster>/<node>/<task uid>`.
  */
 import type { GroupLimits } from '../task/limits.ts';
 
@@ -32,8 +33,8 @@ export interface GroupUsage {
 export interface Cgroups {
   readonly version: 1 | 2;
   /**
-   * Returns the directory whose `cgroup.procs` files, including those in subdirectories, list all of the
-   * cgroup's processes.
+   * Returns the cgroup's directory. The `cgroup.procs` files in that directory and its subdirectories
+   * together list all of the cgroup's processes.
    */
   directory(path: string): string;
   /**

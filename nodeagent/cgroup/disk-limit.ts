@@ -10,8 +10,8 @@ import type { NodeFacts } from '../node/node-facts.ts';
 import type { TaskRecord } from '../task/task-record.ts';
 
 /**
- * Applies the container's disk bandwidth limit. Returns a warning if it cannot be enforced, or undefined if
- * it was applied or there is none.
+ * Applies the container's disk bandwidth limit. Returns a warning message if the limit cannot be enforced.
+ * Returns undefined if the limit was applied, or if the container has no limit.
  */
 export async function limitDisk(
   node: Pick<NodeFacts, 'cgroups' | 'cgroupParent' | 'disk'>,

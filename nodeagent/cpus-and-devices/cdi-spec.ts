@@ -35,8 +35,8 @@ export interface Device {
   resource: string;
   name: string;
   /**
-   * The changes to make to a container that uses this device: first those common to all devices of its kind,
-   * then the device's own.
+   * The changes to make to a container that uses this device. The changes shared by all devices of this kind
+   * come first, followed by the changes specific to this device.
    */
   edits: ContainerEdits[];
 }

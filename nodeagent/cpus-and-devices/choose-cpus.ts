@@ -19,8 +19,9 @@ export function exclusiveCpuCount(
 }
 
 /**
- * Chooses `count` of the free logical CPUs, or returns undefined if too few are free. Prefers whole physical
- * cores, so that few tasks share a core. `coreOf` returns the physical core of a logical CPU.
+ * Chooses `count` logical CPUs from `free`. Returns undefined if too few are free. Prefers to take all
+ * logical CPUs of a physical core, so that few tasks share a core. `coreOf` returns the physical core of a
+ * logical CPU.
  */
 export function chooseCpus(
   free: readonly number[],

@@ -1,9 +1,11 @@
 /**
- * Assigns exclusive CPUs to containers of Guaranteed tasks that request whole CPUs, like the kubelet's static
- * CPU policy. All other containers share the remaining CPUs.
+ * Assigns exclusive CPUs to containers, like the kubelet's static CPU policy. A container qualifies if it
+ * requests whole CPUs and its task has the Guaranteed QoS class. All other containers share the remaining
+ * CPUs.
  *
- * Invariant: an assignment is stored in the task record on disk before the container starts. From then on no
- * other container is placed on those CPUs, and containers that were using them are moved off.
+ * Invariant: the agent saves an assignment in the task's on-disk record before the container starts. From
+ * then on, no other container is placed on those CPUs. Containers that were already using them are moved to
+ * other CPUs.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -69,7 +71,10 @@ export class CpuPool {
     return own.cpus ?? this.#shared();
   }
 
-  /** Returns the CPUs assigned exclusively to containers other than `own`. */
+  /**
+   * Returns the CPUs that are assigned exclusively to a container. The CPUs of the container passed as `own`
+   * are left out.
+   */
   #taken(own?: ContainerRecord): Set<number> {
     const held = this.#options
       .records()

@@ -32,8 +32,8 @@ export class DevicePool {
   }
 
   /**
-   * Returns the device entries for the node's capacity: a count for each kind of whole device, and a total in
-   * thousandths for shared devices.
+   * Returns the device entries for the node's capacity. Devices that are assigned whole are counted by kind.
+   * Shared devices are reported as one total, in thousandths of a device.
    */
   capacity(): Record<string, string> {
     const counts = new Map<string, number>();

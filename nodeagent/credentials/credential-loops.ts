@@ -1,6 +1,6 @@
 /**
- * Creates the agent's background loops that handle certificate revocations, CA and key rotations, and renewed
- * certificate files.
+ * Creates the agent's background loops for credentials. The loops react to revoked certificates, to rotations
+ * of the CA and of keys, and to renewed certificate files.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -42,8 +42,9 @@ export interface NodeFiles {
 }
 
 /**
- * The interval at which the rotation loop runs when nothing has changed. The periodic run matters only if the
- * Node object was recreated: it restores the annotation that reports this node's progress in the rotation.
+ * How often the loop for a CA or key rotation runs when nothing has changed. The loop reports this node's
+ * progress in an annotation on the Node object. The periodic run is needed only to restore that annotation if
+ * the Node was recreated.
  */
 const intervalMs = 5 * 60_000;
 

@@ -69,9 +69,10 @@ function errorResponse(query: Buffer, code: number): Buffer {
 const maxAliases = 8;
 
 /**
- * Follows CNAMEs and appends the targets' records, because stub resolvers do not follow them. The response
- * code is that of the last name in the chain (RFC 6604). If the chain cannot be resolved fully, returns
- * SERVFAIL, because the client would take a partial answer to mean "no address".
+ * Follows a chain of CNAMEs and appends each target's records to the answer, because stub resolvers do not
+ * follow CNAMEs themselves. The response code comes from the last name in the chain (RFC 6604). Returns
+ * SERVFAIL if the chain cannot be resolved fully, because a client would read a partial answer as "no
+ * address".
  */
 async function withAliases(
   answer: ZoneAnswer,

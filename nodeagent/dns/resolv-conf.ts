@@ -13,8 +13,8 @@ export interface ResolvConf {
 }
 
 /**
- * Parses a resolv.conf. The last `search` line wins, as in resolv.conf(5). A lone dot (which systemd writes)
- * is dropped, because it breaks lookups in musl.
+ * Parses a resolv.conf. The last `search` line wins, as in resolv.conf(5). systemd writes a search domain
+ * that is only a dot. That domain is dropped, because it breaks lookups in musl.
  */
 export function parseResolvConf(text: string): ResolvConf {
   const lines = text.split('\n').map((line) => line.trim().split(/\s+/));
@@ -56,9 +56,10 @@ export interface ResolutionFacts {
 }
 
 /**
- * Returns a task's resolv.conf. With the ClusterFirst policy, the short names `web`, `web.ns` and
- * `web.ns.svc` resolve. The search list uses cluster.local and not the cluster's name, which may be a public
- * domain: in a cluster named dev, `example.com` must not resolve as `example.com.dev`.
+ * Returns a task's resolv.conf. With the ClusterFirst policy, the search list lets the task resolve short
+ * names such as `web`, `web.ns` and `web.ns.svc`. The list uses cluster.local instead of the cluster's name,
+ * because that name may also be a public domain. For example, in a cluster named `dev`, a lookup of
+ * `example.com` must not resolve to `example.com.dev`.
  */
 export function taskResolvConf(
   { dnsPolicy = 'ClusterFirst', dnsConfig = {} }: { dnsPolicy?: string; dnsConfig?: DnsConfig },
@@ -77,8 +78,8 @@ export function taskResolvConf(
 }
 
 /**
- * Resolver options that make clients retry quickly. A restarting agent serves DNS again within a second, so
- * lookups survive the restart.
+ * Resolver options that make clients retry quickly, so that lookups succeed even while the node agent
+ * restarts. After a restart, the agent serves DNS again within a second.
  */
 const retryOptions = ['timeout:1', 'attempts:5'];
 

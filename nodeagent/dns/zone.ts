@@ -1,5 +1,6 @@
 /**
- * Resolves cluster DNS names, as a pure function of the node's view of Services:
+ * Resolves cluster DNS names. The result depends only on the node's view of Services. These names are
+ * supported:
  *
  *   <service>.<ns>.svc.<zone>          the cluster IP, or the endpoints of a headless Service
  *   <host>.<service>.<ns>.svc.<zone>   one endpoint, by host name or by address (10-0-0-7)
@@ -8,9 +9,10 @@
  *   <address>.<ns>.pod.<zone>          that address, written as 10-0-0-7 or fd00--7
  *   _<port>._<protocol>.<any above>    SRV records for that port
  *
- * Every name exists both under the cluster's name and, for Kubernetes manifests, under cluster.local. The
- * server is authoritative for all of cluster.local. The cluster's name may also be a public domain (dev,
- * app), so in that zone the server answers only for names of the forms above.
+ * Every name exists in two zones. One zone is named after the cluster. The other is cluster.local, which
+ * Kubernetes manifests expect. The server is authoritative for all of cluster.local. The cluster's name may
+ * also be a public domain, such as `dev` or `app`. In that zone, the server therefore answers only for names
+ * of the forms above.
  */
 import { isIP } from 'node:net';
 import type { Answer } from 'dns-packet';
@@ -92,7 +94,8 @@ interface ZoneQuery extends Question {
 }
 
 /**
- * One IP address that a DNS name resolves to, with the host name and ports of the endpoint at that address.
+ * One IP address that a DNS name resolves to. Also holds the host name and ports of the endpoint that has
+ * this address.
  */
 interface Target {
   host: string;
@@ -106,9 +109,9 @@ const isRoot = (label: string | undefined): label is Root =>
   label === 'svc' || label === 'task' || label === 'pod';
 
 /**
- * Returns whether a DNS name, split into labels, has the form of an in-cluster name. The cluster's name is
- * also its DNS zone, and may be a public top-level domain. For example, in a cluster named `dev`,
- * `www.svc.dev` may be a public name.
+ * Returns whether a DNS name, given as a list of labels, has the form of an in-cluster name. The zone alone
+ * does not show this, because the zone is named after the cluster and may also be a public top-level domain.
+ * For example, in a cluster named `dev`, `www.svc.dev` may be a public name.
  */
 function isClusterName(names: ServiceNames, labels: readonly string[]): boolean {
   const [namespace = '', root] = labels.slice(-2);
@@ -221,8 +224,8 @@ function writtenWithDashes(address: string): string {
 }
 
 /**
- * Resolves a name such as `10-0-0-7` to that address, without checking that a task has it. Such names exist
- * for certificates and cookies, which need a host name.
+ * Resolves a name such as `10-0-0-7` to the address that it spells, 10.0.0.7. Does not check that any task
+ * has this address. Such names exist because certificates and cookies need a host name.
  */
 function writtenAddress({ type, name }: ZoneQuery, written: string): ZoneAnswer {
   const [record] = [written.replaceAll('-', '.'), written.replaceAll('-', ':')].flatMap((data) =>
@@ -283,8 +286,8 @@ function aliasAnswer(name: string, externalName: string): ZoneAnswer {
 }
 
 /**
- * Returns the address in a reverse lookup name (`7.0.0.10.in-addr.arpa`, or 32 hex digits under `ip6.arpa`),
- * or undefined for any other name.
+ * Extracts the IP address from a reverse lookup name. Such a name looks like `7.0.0.10.in-addr.arpa` for
+ * IPv4, and has 32 hex digits under `ip6.arpa` for IPv6. Returns undefined for any other name.
  */
 function reversedAddress(name: string): string | undefined {
   const [, written = '', root] = /^(.*)\.(in-addr|ip6)\.arpa$/.exec(name) ?? [];

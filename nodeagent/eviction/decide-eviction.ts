@@ -1,14 +1,16 @@
 /**
- * Decides which pressure conditions a node has and which task to evict. Pure: takes observations and the
- * previous state, and returns a decision and the next state.
+ * Decides which pressure conditions a node has and which task to evict. Has no side effects: it takes
+ * resource measurements and the previous state, and returns a decision and the next state.
  *
  * Tasks that run on overcommitted capacity are evicted first. Other tasks follow by priority band, lowest
- * first (best-effort, batch, production, monitoring). Within a band the order is the kubelet's: tasks that
- * use more than they request, then lower priority, then the largest excess over the request.
+ * first (best-effort, batch, production, monitoring). Within a band, the order is the same as in the kubelet.
+ * Tasks that use more than they request come first. Ties go to the task with the lower priority, and then to
+ * the task that exceeds its request the most.
  *
- * Only one task is evicted at a time. The next follows only if the pressure remains after the previous one
- * has exited. A hard threshold does not wait for tasks that are already terminating: such tasks are ranked
- * with the others, and lose their grace period if chosen.
+ * Only one task is evicted at a time. Another task is evicted only if the pressure remains after the previous
+ * task has exited. When a hard threshold is crossed, the agent does not wait for tasks that are already
+ * terminating. It ranks them with the other tasks, and a terminating task that is chosen loses its grace
+ * period.
  */
 import { bandRank } from '../../api/kinds/scheduling/priority-bands.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';
@@ -37,7 +39,10 @@ export interface Candidate {
 
 /** The state carried from one eviction check to the next. */
 export interface EvictionState {
-  /** The time since which each threshold has been met, keyed by the threshold as a string. */
+  /**
+   * For each eviction threshold that is currently crossed, the time at which it was first crossed. The key is
+   * the threshold formatted as a string.
+   */
   since: ReadonlyMap<string, number>;
   /** The time at which each pressure condition was last observed. */
   lastSeen: ReadonlyMap<Pressure, number>;
@@ -69,8 +74,9 @@ export interface EvictionView {
   thresholds: readonly Threshold[];
   tasks: readonly Candidate[];
   /**
-   * Set if the previously evicted task has not exited yet. The value is 'at once' if that task is being
-   * killed without a grace period, and 'in time' if it is terminating gracefully.
+   * Set if the most recently evicted task has not exited yet. The value tells how that task is being stopped:
+   * - `'at once'`: it is being killed without a grace period.
+   * - `'in time'`: it is terminating gracefully.
    */
   leaving?: 'at once' | 'in time' | undefined;
   /**
@@ -172,7 +178,8 @@ const disk: [Measure, Measure] = [
   ({ requestedDiskBytes }) => requestedDiskBytes,
 ];
 /**
- * For each eviction signal, the functions that return a task's usage of that resource and its request for it.
+ * Maps each eviction signal to two functions. The first returns how much of the signal's resource a task
+ * uses. The second returns how much the task requested.
  */
 const measures: Record<Signal, [Measure, Measure]> = {
   'memory.available': [({ memoryBytes }) => memoryBytes, ({ requestedMemoryBytes }) => requestedMemoryBytes],

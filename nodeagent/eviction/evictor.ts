@@ -1,7 +1,8 @@
 /**
- * Checks the eviction thresholds every two seconds. Frees disk space first, and evicts tasks in the order of
- * `decideEviction` while the pressure remains. After every disk measurement it also evicts tasks that exceed
- * their own storage limits, regardless of free space.
+ * Checks the eviction thresholds every two seconds. Under disk pressure, it first tries to free disk space.
+ * While the node remains under pressure, it evicts tasks in the order that `decideEviction` chooses. After
+ * every disk measurement, it also evicts tasks that exceed their own storage limits, even if the node has
+ * free space.
  */
 import { taskRequests } from '../../api/kinds/tasks/task-request.ts';
 import type { NewCondition } from '../../api/meta/conditions.ts';
@@ -48,7 +49,8 @@ const reclaimAgainMs = 300_000;
 /** How long a measurement of the tasks' disk usage stays valid. */
 const freshMs = 10_000;
 /**
- * How long to wait for an evicted task beyond its grace period before evicting another, as in the kubelet.
+ * How long an evicted task has to exit after its grace period ends. After this time another task may be
+ * evicted, as in the kubelet.
  */
 const cleanUpMs = 30_000;
 

@@ -19,9 +19,9 @@ export interface ObservedNode {
 }
 
 /**
- * Returns the current value of each eviction signal. For memory and PIDs, it is the smaller of what is free
- * on the machine and what is free under the node's cgroup limit. `imagefs.available` is reported only if
- * images are on a separate file system.
+ * Returns the current value of each eviction signal. Free memory and free PIDs are measured both for the
+ * whole machine and against the node's cgroup limit, and the smaller value is used. `imagefs.available` is
+ * reported only if images are on a separate file system.
  */
 export async function observe(node: ObservedNode): Promise<Partial<Record<Signal, Observation>>> {
   const { cgroups, cgroupParent, rootDirectory, imageDirectory } = node;

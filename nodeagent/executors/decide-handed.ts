@@ -1,6 +1,6 @@
 /**
- * Decides the next step for each task that is handed to a Mesos executor to run. Pure: takes the state of the
- * tasks and their executors, and returns steps.
+ * Decides the next step for each task that a Mesos executor runs, such as launching or killing the task. Has
+ * no side effects: it takes the state of the tasks and their executors, and returns the steps.
  */
 import { controllerOf } from '../../api/meta/object-meta.ts';
 import type { TaskStatus } from '../../client/mesos/messages.ts';
@@ -90,8 +90,9 @@ function groupOf(handed: HandedTask, all: readonly HandedTask[]): HandedTask[] {
 }
 
 /**
- * Returns the agent's record of the executor that runs this task. Once the task is launched, the executor is
- * looked up by uid, because a different executor may since have reused the name.
+ * Finds the executor that runs this task, and returns the agent's on-disk record of that executor. Before the
+ * task is launched, the executor is looked up by name. After the launch it is looked up by uid, because a
+ * different executor may have reused the name.
  */
 export function executorOf(
   { handedTo, task }: Pick<HandedTask, 'handedTo' | 'task'>,
@@ -103,7 +104,8 @@ export function executorOf(
       executor.spec.executorOf !== undefined &&
       executor.metadata.name === task.spec.executor?.task &&
       executor.metadata.namespace === task.metadata.namespace &&
-      // Also compare the owners, because an executor of another Mesos framework can have the same name.
+      // Also require that the executor and the task have the same owner. An executor of another Mesos
+      // framework can have the same name.
       controllerOf(executor)?.uid === controllerOf(task)?.uid,
   );
 }

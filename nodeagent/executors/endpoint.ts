@@ -16,9 +16,9 @@ const agentPort = 5051;
 const addressesPerPort = 8;
 
 /**
- * Returns the loopback address and port to try for an executor. Each attempt gives a different result,
- * because an endpoint may already be in use by another node's agent on this machine, or by a program that
- * listens on all addresses.
+ * Returns a loopback address and port on which the agent can try to listen for an executor. Each value of
+ * `attempt` gives a different result, because an endpoint may already be in use. For example, another node's
+ * agent may run on this machine, or a program may listen on all addresses.
  */
 export function endpointFor(uid: string, attempt: number): { address: string; port: number } {
   const [one = 0, two = 0, three = 0] = createHash('sha256').update(`${uid}/${attempt}`).digest();

@@ -5,8 +5,8 @@ import type { Caller } from './call-checks.ts';
 import { parsed } from './handed-task.ts';
 
 /**
- * How long an executor may run while disconnected from the agent, and its maximum delay between reconnection
- * attempts.
+ * `recoveryTimeout` is how long an executor may keep running while it is disconnected from the agent.
+ * `longestBackoff` is the maximum delay between the executor's attempts to reconnect.
  */
 const recoveryTimeout = '15mins';
 const longestBackoff = '2secs';

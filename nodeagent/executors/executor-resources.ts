@@ -1,6 +1,6 @@
 /**
- * Adds the resources of a Mesos executor's tasks to the executor's container, in which they run. Pure
- * functions.
+ * A Mesos executor runs its tasks inside its own container. These pure functions add the tasks' resources to
+ * that container.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';

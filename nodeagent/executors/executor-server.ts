@@ -85,8 +85,8 @@ export class ExecutorServer {
   }
 
   /**
-   * Handles calls in arrival order. The order matters because updates after a task's terminal status are
-   * ignored.
+   * Handles the executor's calls in the order in which they arrive. The order matters, because once a task
+   * has a terminal status, further updates for it are ignored.
    */
   #take(request: IncomingMessage, response: ServerResponse): void {
     const reading = this.#identify(request).then(() => this.#callIn(request));

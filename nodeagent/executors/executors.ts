@@ -1,10 +1,12 @@
 /**
- * Manages the Mesos executors on a node and the tasks that they run. This module handles only tasks that name
- * an executor; the agent runs all other tasks itself.
- * To launch a task, the agent saves it on disk and then sends LAUNCH to the executor. When the executor sends
- * an UPDATE, the agent saves the update, replies with ACKNOWLEDGED, and then updates the task's status.
- * Invariant: if an executor may have received a task, the task is not launched again unless the executor
- * reports that it does not have the task.
+ * Manages the Mesos executors on a node and the tasks that they run. This module handles only tasks whose
+ * spec names an executor. The agent runs all other tasks itself.
+ *
+ * To launch a task, the agent saves the task on disk and then sends LAUNCH to the executor. When the executor
+ * sends an UPDATE, the agent saves the update, replies with ACKNOWLEDGED, and then updates the task's status.
+ *
+ * Invariant: once an executor may have received a task, the agent does not launch that task again. The only
+ * exception is when the executor reports that it does not have the task.
  */
 import { randomBytes } from 'node:crypto';
 import type { Task } from '../../api/kinds/resources.ts';
@@ -57,8 +59,9 @@ export class Executors {
   readonly #tasks: HandedTasks;
   readonly #running = new Map<string, RunningExecutor>();
   /**
-   * A cache of each executor's Task object, with its resources increased by those of the tasks that the
-   * executor runs. The cache ensures that the same object is returned as long as nothing has changed.
+   * An executor's container also needs the resources of the tasks that it runs. This cache holds a copy of
+   * each executor's Task object with those resources added. It ensures that callers get the same object as
+   * long as nothing has changed.
    */
   readonly #grown = new Map<string, { from: Task; tasks: string; to: Task }>();
   readonly #loop: Loop;
@@ -218,8 +221,9 @@ export class Executors {
   }
 
   /**
-   * Reopens the endpoints of executors that survived an agent restart, and closes those of exited executors.
-   * Returns false if an address is still in use, possibly by the previous agent process.
+   * Opens and closes the HTTP endpoints at which executors connect to the agent. Reopens the endpoint of an
+   * executor that kept running through an agent restart, and closes the endpoint of an executor that has
+   * exited. Returns false if an address is still in use, possibly by the previous agent process.
    */
   async #syncEndpoints(records: readonly TaskRecord[]): Promise<boolean> {
     const live = new Map(

@@ -20,8 +20,8 @@ const phases: Partial<Record<TaskState, TaskPhase>> = {
 };
 
 /**
- * Returns the Task status for the oldest queued update. `known` is the status in the API server; conditions
- * that other components set in it are preserved.
+ * Converts the executor's oldest queued status update to a Task status. `known` is the task's current status
+ * in the API server. Conditions that other components have set there are preserved.
  */
 export function handedStatus(
   { task, said, sinceMs }: HandedTask,

@@ -1,6 +1,7 @@
 /**
- * Passes messages from a Mesos executor to the listener that relays them to its scheduler. Delivery is best
- * effort: while there is no listener, the newest messages are buffered and older ones are dropped.
+ * Passes messages from a Mesos executor to a listener, which relays them to the framework's scheduler.
+ * Delivery is best effort. While there is no listener, the newest messages are buffered and older messages
+ * are dropped.
  */
 const maxBuffered = 100;
 

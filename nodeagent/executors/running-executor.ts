@@ -1,6 +1,6 @@
 /**
- * The agent's connection to one Mesos executor: its endpoint, whether it is subscribed, and how long it has
- * been disconnected.
+ * The agent's connection to one Mesos executor. It serves the HTTP endpoint that the executor connects to. It
+ * also tracks whether the executor is subscribed to events, and how long the executor has been disconnected.
  */
 import type { Socket } from 'node:net';
 import type {

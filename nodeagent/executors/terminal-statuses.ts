@@ -1,6 +1,6 @@
 /**
- * The Mesos task states and reasons to report when a task's executor has exited or never started, as Mesos
- * documents them. Pure functions.
+ * Chooses the Mesos state and reason to report for a task whose executor has exited or never started. The
+ * values follow the Mesos documentation. Pure functions.
  */
 import type { TaskStatus } from '../../client/mesos/messages.ts';
 import type { TaskRecord } from '../task/task-record.ts';
@@ -54,8 +54,9 @@ export function afterExecutor(executor: TaskRecord, { said }: Pick<HandedTask, '
       reason: 'REASON_CONTAINER_LAUNCH_FAILED',
       message: end.message ?? "the task's executor never started",
     };
-  // Report an executor shutdown only if the agent asked the executor to stop before it exited. The order
-  // matters, because a stop request is also recorded after an executor exits on its own.
+  // Report that the executor was shut down only if the agent's stop request came before the executor exited.
+  // The times must be compared, because the agent also records a stop request after an executor exits on its
+  // own.
   if (stop && ends.some(({ finishedAtMs }) => finishedAtMs >= stop.sinceMs))
     return { state: 'TASK_LOST', reason, message: "the task's executor was shut down" };
   const message = end?.message ?? `the task's executor exited with code ${end?.exitCode ?? 'unknown'}`;

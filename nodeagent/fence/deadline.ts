@@ -1,10 +1,11 @@
 /**
- * Computes the time until which tasks with runPolicy AtMostOnce may keep running on this node. The deadline
- * is measured from just before the last lease renewal was sent. It uses /proc/uptime, which keeps counting
- * while the machine is suspended.
- * Invariant: such a task never runs at the same time as its replacement, provided that clocks drift by at
- * most 10%. The control plane waits a full lease duration after it observes a renewal before it declares the
- * node lost. A separate process (guard.ts) kills the tasks before then.
+ * Computes the fencing deadline: the time until which tasks with runPolicy AtMostOnce may keep running on
+ * this node. The deadline counts from just before the node sent its last lease renewal. Times come from
+ * /proc/uptime, which keeps counting while the machine is suspended.
+ *
+ * Invariant: an AtMostOnce task never runs at the same time as a task that replaces it, provided that clocks
+ * drift by at most 10%. After the control plane observes a renewal, it waits a full lease duration before it
+ * declares the node lost. A separate process on the node (guard.ts) kills the tasks before then.
  */
 
 export interface Deadline {
@@ -17,8 +18,9 @@ export interface Deadline {
 }
 
 /**
- * The fraction of the lease duration for which tasks may keep running after a renewal. The node's and the
- * control plane's clocks may each drift by 10%, and 0.9 / 1.1 is about 0.81.
+ * The fraction of the lease duration for which AtMostOnce tasks may keep running after a lease renewal. The
+ * value allows for clock drift: the node's clock may run 10% slow while the control plane's clock runs 10%
+ * fast. That gives 0.9 / 1.1, or about 0.81.
  */
 const share = 0.8;
 /**

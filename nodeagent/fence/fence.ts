@@ -1,13 +1,16 @@
 /**
- * Self-fencing: a node that cannot renew its lease kills its tasks with runPolicy AtMostOnce, so that they
- * never run at the same time as their replacements. Each lease renewal extends a deadline, and a separate
- * guard process (guard.ts) enforces it.
+ * Self-fencing: if a node cannot renew its lease, it kills its tasks that have runPolicy AtMostOnce. Such a
+ * task must never run at the same time as a task that replaces it. Each lease renewal extends a deadline. A
+ * separate process, the guard (guard.ts), kills the tasks if that deadline passes.
  *
- * The agent claims such a task in the API server, registers it with the guard, and then starts it. If the
- * deadline passes, the task is killed and marked as fenced, which means that it never restarts.
+ * Before the agent starts such a task, it claims the task by writing a condition to the task's status. It
+ * then registers the task with the guard. If the deadline passes, the task is killed and marked as fenced. A
+ * fenced task never restarts.
  *
- * Invariants: a task is registered before any of its containers is created. An expired deadline is extended
- * only after every claimed task is recorded on disk as fenced, so that a late renewal cannot restart a task.
+ * Invariants:
+ * - A task is registered with the guard before any of its containers is created.
+ * - An expired deadline is extended only after every claimed task is marked on disk as fenced. A late renewal
+ *   therefore cannot restart a task.
  */
 import { readFileSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -41,7 +44,10 @@ export class Fence {
   readonly #options: FenceOptions;
   readonly #bootId = bootId();
   #deadline: Deadline;
-  /** The number of lease renewals that succeeded only after the fencing deadline had passed. */
+  /**
+   * The number of lease renewals that came too late: the deadline for killing AtMostOnce tasks had already
+   * passed.
+   */
   #lapses = 0;
   /**
    * Serializes attempts to start the guard process, which kills AtMostOnce tasks when the node's lease
@@ -79,9 +85,9 @@ export class Fence {
   }
 
   /**
-   * Extends the deadline until which AtMostOnce tasks may run, after a lease renewal that was sent at
-   * `sentAtSeconds`. If the deadline has already passed, first calls `fenceAll` to stop those tasks
-   * permanently.
+   * Extends the time for which AtMostOnce tasks may keep running. Called after a successful lease renewal;
+   * `sentAtSeconds` is when that renewal was sent. If the previous deadline has already passed, first calls
+   * `fenceAll` to stop the AtMostOnce tasks permanently.
    */
   async renew(sentAtSeconds: number, fenceAll: () => Promise<void>): Promise<void> {
     if (this.hasPassed()) {
@@ -100,10 +106,11 @@ export class Fence {
   }
 
   /**
-   * Claims a task before its first start by writing a Claimed condition to its status. The claim fails if the
-   * task was deleted or declared lost. The write also changes the resourceVersion, so a controller that is
-   * concurrently declaring the task lost gets a conflict. Returns false if the task must not start now.
-   * Throws if an API request fails.
+   * Claims a task for this node before its first start, by writing a Claimed condition to its status. The
+   * claim fails if the task was deleted or declared lost. The write also changes the task's resourceVersion.
+   * If a controller tries to declare the task lost at the same time, it therefore gets a conflict.
+   *
+   * Returns false if the task must not start now. Throws if an API request fails.
    */
   async claim({ metadata }: Task): Promise<boolean> {
     const { client, clock } = this.#options;
@@ -139,8 +146,9 @@ export class Fence {
   }
 
   /**
-   * Removes every task that is not in `uids` from the list of tasks that are killed when the node's lease
-   * expires. A previous agent process may have left such entries.
+   * The guard process (guard.ts) has a list of tasks to kill when the node's lease expires. This method
+   * removes all tasks from that list except those in `uids`. A previous agent process may have left stale
+   * entries there.
    */
   async keepOnly(uids: Pick<ReadonlySet<string>, 'has'>): Promise<void> {
     for (const uid of await this.#listed()) if (!uids.has(uid)) await this.unlist(uid);

@@ -1,14 +1,14 @@
 /**
- * The guard is a small shell process that outlives the agent. It kills tasks with runPolicy AtMostOnce when
- * the node has not renewed its lease by the fencing deadline, even if the agent is partitioned, frozen or
- * dead. This prevents such a task from running at the same time as its replacement. The guard reads these
- * files:
+ * The guard is a small shell process that outlives the agent. If the node has not renewed its lease by a
+ * deadline, the guard kills the tasks that have runPolicy AtMostOnce. It does so even if the agent is
+ * partitioned, frozen or dead. Such a task therefore never runs at the same time as a task that replaces it.
+ * The guard reads these files:
  *
  *   DIR/deadline      first field: seconds since boot; an unreadable file counts as expired
  *   DIR/tasks/<uid>   the cgroup directory of one task
  *
- * Invariant: there is one guard per node, identified by its PID and start time. It exits when no task is
- * registered.
+ * Invariant: each node has one guard, identified by its PID and start time. The guard exits when DIR/tasks is
+ * empty.
  */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

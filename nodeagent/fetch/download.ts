@@ -7,8 +7,9 @@ import type { ReadableStream } from 'node:stream/web';
 import { messageOf } from '../../lib/errors.ts';
 
 /**
- * Fetches `from` to `to`. `own` is a unique suffix for the temporary file, needed if other processes may
- * fetch to the same path. Throws an Error with the source and the cause.
+ * Downloads or copies the file at `from` to the path `to`, through a temporary file. `own` is a suffix for
+ * the temporary file's name. It must be unique if other processes may write to the same path. On failure,
+ * throws an Error that names the source and the cause.
  */
 export async function download(from: string, to: string, own = ''): Promise<void> {
   const draft = `${to}${own}.part`;

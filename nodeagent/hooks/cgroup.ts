@@ -1,6 +1,6 @@
 /**
- * Creates the task's cgroup, between the node's and the containers' cgroups, and applies the task-level
- * limits.
+ * Creates the task's cgroup and applies the task-level limits. The task's cgroup is a child of the node's
+ * cgroup, and the parent of its containers' cgroups.
  */
 
 import type { NodeFacts } from '../node/node-facts.ts';

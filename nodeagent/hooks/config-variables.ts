@@ -28,8 +28,9 @@ export async function variablesFrom(
 }
 
 /**
- * Returns the value of a ConfigMap or Secret key reference. Undefined if the variable has no such reference,
- * or an optional one is missing.
+ * Returns the value of an environment variable that refers to a key in a ConfigMap or Secret. Returns
+ * undefined if the variable has no such reference. Also returns undefined if the reference is optional and
+ * the key does not exist.
  */
 export async function referredValue(
   { name, valueFrom }: EnvVariable,

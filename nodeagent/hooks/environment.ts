@@ -52,8 +52,8 @@ export const environmentHook: StartHook = async (start) => {
 };
 
 /**
- * Returns the Service variables. With `enableServiceLinks: true`, as on every Pod, they include the Docker
- * link variables and the `kubernetes` Service.
+ * Returns the environment variables that describe Services. If the task has `enableServiceLinks: true`, as
+ * every Pod does, the result also includes Docker link variables and variables for the `kubernetes` Service.
  */
 function variablesOfServices({ node, record }: Start): Record<string, string> {
   const { enableServiceLinks } = record.task.spec;
@@ -66,8 +66,8 @@ function variablesOfServices({ node, record }: Start): Record<string, string> {
 }
 
 /**
- * Returns the container's variables that need no API request, which excludes those from ConfigMaps and
- * Secrets. The kubelet expands probe commands in the same way.
+ * Returns the environment variables that can be resolved without an API request. Variables from ConfigMaps
+ * and Secrets are left out. The kubelet also leaves them out when it expands probe commands.
  */
 export function plainVariables(start: ContainerContext): ReadonlyMap<string, string> {
   const variables = new Map(Object.entries(ownVariables(start.record, start.container, start.node)));

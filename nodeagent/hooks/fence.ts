@@ -1,7 +1,7 @@
 /**
- * For a task with runPolicy AtMostOnce, confirms with the API server before the first start that the task may
- * run here. Before every start, also registers the task with the guard process, which kills it if the node's
- * lease expires.
+ * A start hook for tasks with runPolicy AtMostOnce. Before the task first starts, the hook confirms with the
+ * API server that the task may run on this node. Before every start, it registers the task with the guard, a
+ * separate process that kills the task if the node's lease expires.
  */
 import { isAtMostOnce } from '../fence/fence.ts';
 import { taskCgroup } from './cgroup.ts';

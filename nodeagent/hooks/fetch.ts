@@ -1,8 +1,8 @@
 /**
- * Makes Gantry's helper programs available to containers without an image, by mounting the programs and
- * Node.js into the container. For `gantry-fetch` (nodeagent/fetch), this hook also mounts the namespace's
- * download cache; no other command gets write access to that cache. Must run after the hooks that mount
- * volumes and shared directories.
+ * Makes Gantry's helper programs available to containers that have no image. This hook mounts the programs
+ * and Node.js into the container. If the container runs `gantry-fetch` (nodeagent/fetch), the hook also
+ * mounts the download cache of the task's namespace. No other command gets write access to that cache. The
+ * hook must run after the hooks that mount volumes and shared directories.
  */
 import { join } from 'node:path';
 import { messageOf } from '../../lib/errors.ts';
@@ -12,7 +12,7 @@ import { isPlainProcess } from './hook.ts';
 const fetchName = 'gantry-fetch';
 const ownPrograms = new Map([
   [fetchName, 'nodeagent/fetch/main.js'],
-  // `gantry-ingress` is one of Gantry's helper programs. It runs next to HAProxy in the job that serves the
+  // The `gantry-ingress` helper program runs alongside HAProxy. Both are part of the job that serves the
   // cluster's Ingresses.
   ['gantry-ingress', 'controllers/ingress/proxy/main.js'],
 ]);

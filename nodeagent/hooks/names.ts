@@ -60,8 +60,9 @@ function filesOf({ node, record }: Pick<Start, 'node' | 'record'>): Record<strin
 }
 
 /**
- * Returns the node's resolv.conf. A task with its own network namespace cannot reach a loopback resolver, so
- * it gets systemd-resolved's upstream servers instead.
+ * Returns the node's resolv.conf. A task with its own network namespace cannot reach nameservers on the
+ * node's loopback address. If the node has only such nameservers, that task gets the upstream servers of
+ * systemd-resolved instead.
  */
 function nodeResolvConf(hostNetwork: boolean): ResolvConf {
   const conf = parseResolvConf(textOf('/etc/resolv.conf') ?? '');

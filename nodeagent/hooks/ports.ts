@@ -1,7 +1,7 @@
 /**
- * Checks with a test bind that the task's host ports are free, because a process outside Gantry may hold one.
- * A conflict on an automatically allocated port fails the task, so that its replacement gets a different
- * port.
+ * Checks that the task's host ports are free by briefly binding each port. A process outside Gantry may be
+ * using one of them. If an automatically allocated port is in use, the task fails, so that the task that
+ * replaces it gets a different port.
  */
 import { createSocket } from 'node:dgram';
 import { createServer } from 'node:net';
@@ -11,8 +11,8 @@ import type { StartHook } from './hook.ts';
 
 export const portsHook: StartHook = async ({ container, node, record }) => {
   const { spec } = record.task;
-  // Skip the check for a task with its own network namespace. The portmap CNI plugin forwards such a task's
-  // host ports without binding them, from the time its first container starts.
+  // Skip the check if the task has its own network namespace. The portmap CNI plugin forwards the host ports
+  // of such a task without binding them. The forwarding begins when the task's first container starts.
   if (spec.hostNetwork === false) return undefined;
   for (const port of container.ports ?? []) {
     const error = await bindError(port);

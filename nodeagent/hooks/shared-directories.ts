@@ -6,8 +6,8 @@ import { stat } from 'node:fs/promises';
 import type { StartHook } from './hook.ts';
 
 export const sharedDirectoriesHook: StartHook = async ({ node, root, spec }) => {
-  // Skip tasks that run as plain host processes, which already see the node's file system, and containers
-  // that have an image.
+  // Skip two cases: containers that have an image, and tasks that run as plain host processes. A plain host
+  // process already sees the node's file system.
   if (!node.cgroups || root.from !== 'host') return undefined;
   const mounts = spec.mounts ?? [];
   for (const { path, writable } of node.sharedDirectories ?? []) {

@@ -1,6 +1,6 @@
 /**
- * Termination messages. A file on the node is bind-mounted at the container's `terminationMessagePath`, and
- * its tail becomes the message when the container exits.
+ * Implements container termination messages. A file on the node is bind-mounted at the container's
+ * `terminationMessagePath`. When the container exits, the end of that file becomes its termination message.
  */
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { open, rm } from 'node:fs/promises';

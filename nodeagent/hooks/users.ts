@@ -1,6 +1,6 @@
 /**
- * Gives the container a user namespace with its task's own ID range, if the node supports that and the task's
- * settings allow it.
+ * Runs the container in a user namespace, using the range of user IDs that is assigned to its task. This
+ * applies only if the node supports user namespaces and the task's settings allow one.
  */
 import { userRangeOf, usesUserNamespace } from '../task/user-range.ts';
 import type { StartHook } from './hook.ts';
@@ -12,8 +12,8 @@ export const usersHook: StartHook = async ({ node, record, container, root, spec
   // every container of the task can join it.
   if (spec.sharedProcesses && canHaveOwn && !record.task.spec.hostUsers)
     spec.sharedProcesses.userRange = userRangeOf(record, tasks);
-  // Joining another container's process namespace requires privileges over that container's users. So the
-  // joining container must use either the same user namespace or the host's.
+  // To join the process namespace of another container, a container needs privileges over that container's
+  // users. It must therefore run either in that container's user namespace or in the host's user namespace.
   if (spec.processesOf !== undefined && spec.networkNamespace?.users === undefined) return undefined;
   // Do not give a container with devices its own user namespace, because the device files are owned by users
   // of the host.

@@ -11,8 +11,9 @@ import { readAccess } from './image-access.ts';
 import { blobPath, blobsOf, listImages } from './image-store.ts';
 
 /**
- * The maximum number of blobs that this node sends to other nodes at once, to protect its own workloads. A
- * node whose request is rejected downloads the blob from elsewhere.
+ * The maximum number of blobs that this node sends to other nodes concurrently. The limit protects this
+ * node's own workloads. Further requests are rejected, and the requesting node downloads the blob from
+ * another source.
  */
 const uploadsAtOnce = 4;
 

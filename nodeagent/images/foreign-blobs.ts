@@ -1,7 +1,8 @@
 /**
- * Finds stored blobs that belong only to other tenants' private images. A manifest can reference any digest,
- * even one that its registry does not have, so a crafted manifest could otherwise expose another tenant's
- * layers. A pull may reuse a private image's blob only if it has access to that image.
+ * Finds the stored blobs that belong only to other tenants' private images. A pull may reuse a blob of a
+ * private image only if the pull has access to that image. Without this rule, a crafted manifest could expose
+ * another tenant's layers. That is because a manifest can reference any digest, even one that its registry
+ * does not have.
  */
 import { isAllowed, readAccess } from './image-access.ts';
 import { blobsOf, listImages } from './image-store.ts';

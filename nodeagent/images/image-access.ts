@@ -24,8 +24,8 @@ export function isAllowed(access: ImageAccess, fingerprint?: string): boolean {
 }
 
 /**
- * Grants a credential access to a private image. For a new image, call this before storing the image. An
- * existing public image stays public.
+ * Allows the credential with this fingerprint to use a private image. For a new image, call this function
+ * before storing the image. An existing public image stays public.
  */
 export async function grantPrivateAccess(
   directory: string,

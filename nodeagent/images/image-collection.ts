@@ -1,9 +1,11 @@
 /**
- * Garbage-collects unused images, least recently used first.
+ * Garbage-collects unused images, least recently used first. An image is removed atomically by a rename. If a
+ * removal is interrupted, the next collection cleans up after it.
  *
- * Invariant: an image is retained if a container has it mounted, if a task on this agent may restart from it,
- * or if it was preloaded or recently used. An image is removed atomically by a rename, and the next
- * collection cleans up after an interrupted removal.
+ * Invariant: an image is retained in each of these cases:
+ * - A container has the image mounted.
+ * - A task on this agent may need the image to restart.
+ * - The image was preloaded or recently used.
  */
 import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
@@ -63,8 +65,8 @@ async function isUsed(
   { nowMs, inUse, minAgeMs }: ImageGcOptions,
 ): Promise<boolean> {
   if (nowMs - (await usedAtMs(directory, digest)) < minAgeMs) return true;
-  // An image is in use if its directory appears in mountinfo, which lists the lower directories of overlay
-  // mounts and the sources of idmapped mounts.
+  // An image is in use if its directory appears in /proc/self/mountinfo. That file lists both the lower
+  // directories of overlay mounts and the sources of idmapped mounts.
   const mounts = await readFile('/proc/self/mountinfo', 'utf8').catch(() => '');
   if (mounts.includes(`${imageDirectory('/', digest)}/`)) return true;
   const preloaded = Object.values(await readPreloaded(directory)).flat();

@@ -1,8 +1,9 @@
 /**
- * Downloads the blobs in an image's manifest from peer nodes or the registry, then verifies and unpacks them.
+ * Downloads the blobs that an image's manifest lists, and then verifies and unpacks them. The blobs come from
+ * other nodes or from the registry.
  *
- * Invariant: a failed pull leaves no image and no name. Complete and partial blobs are retained for the next
- * attempt, unless the disk is nearly full.
+ * Invariant: a failed pull adds neither an image nor an image name to the store. Complete and partial blobs
+ * are retained for the next attempt, unless the disk is nearly full.
  */
 import { mkdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -44,8 +45,8 @@ export interface FetchOptions {
 }
 
 /**
- * The disk space needed per downloaded byte: compressed layers are retained, and unpack to about twice their
- * size.
+ * The number of bytes of disk space needed for each downloaded byte. The compressed layers stay on disk, and
+ * the unpacked files take about twice as much space again.
  */
 const diskPerDownload = 3;
 const blobsAtOnce = 3;
@@ -137,9 +138,12 @@ async function fetchBlobs(
 }
 
 /**
- * Downloads a blob, trying peer nodes first, then the registry or mirror that resolved the image name, then
- * the image's other registries and mirrors. If part of the blob was downloaded earlier, skips the peers and
- * resumes from a registry.
+ * Downloads a blob, trying these sources in order:
+ * - Other nodes.
+ * - The registry or mirror that resolved the image name.
+ * - The image's other registries and mirrors.
+ *
+ * If part of the blob was downloaded earlier, skips the other nodes and resumes the download from a registry.
  */
 async function fetchBlob(
   { client, from, others }: ResolvedImage,

@@ -87,8 +87,8 @@ export function parseManifest(bytes: Buffer): ImageManifest {
 }
 
 /**
- * Converts a manifest to OCI media types, for tools that support only OCI. If `others` is set, it replaces
- * the manifest's list of layers.
+ * Converts a manifest to OCI media types, for tools that support only OCI. If the `others` argument is set,
+ * its layers replace the layers listed in the manifest.
  */
 export function ociManifest(bytes: Buffer, others?: readonly Descriptor[]): Buffer {
   const { config, layers } = parseManifest(bytes);

@@ -1,9 +1,10 @@
 /**
- * Maps image names to digests on this node. The file `names/<escaped name>` holds the digest and whether the
- * image was pulled. If the name is too long for a file name, the file is named by its hash and also holds the
- * name.
+ * Maps image names to digests on this node. Each image name has a file, `names/<escaped name>`, that holds
+ * the digest and whether the image was pulled. If the image name is too long for a file name, a hash of it is
+ * used instead. The file then also contains the full image name.
  *
- * Invariant: a name always refers to a complete image, because it is written last and atomically.
+ * Invariant: a name always refers to a complete image, because the name's file is written atomically after
+ * the image is stored.
  */
 import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';

@@ -42,8 +42,9 @@ export interface PullParams {
 export interface PulledImage {
   digest: string;
   /**
-   * The digest that the image name resolves to. For a multi-platform image this is the digest of the index,
-   * whereas `digest` identifies the image for this node's platform.
+   * The digest that the image name resolves to. For a multi-platform image, this is the digest of the image
+   * index. In that case it differs from the `digest` field, which identifies the image for this node's
+   * platform.
    */
   namedDigest: string;
 }
@@ -93,8 +94,9 @@ export class ImagePulls {
     const digest =
       (await this.#usable(pinToDigest(name, namedDigest), print)) ??
       (await this.#ensureLocal(resolved, { signal, report, print }));
-    // Grant access to the image only after the download has succeeded. Otherwise a registry could serve just
-    // a copy of the manifest, and thereby give its users access to another tenant's image on this node.
+    // Grant access to the image only after the download has succeeded. Otherwise a registry could serve a
+    // copy of another tenant's manifest without having its layers. The users of that registry would then gain
+    // access to the other tenant's image on this node.
     if (print === undefined) await makePublic(directory, digest);
     else await grantPrivateAccess(directory, digest, { fingerprint: print, isNew: false });
     for (const each of new Set([normal, pinToDigest(name, namedDigest), pinToDigest(name, digest)]))
@@ -103,7 +105,8 @@ export class ImagePulls {
   }
 
   /**
-   * Returns the digest of the local image with this name, if the credential with this fingerprint may use it.
+   * Returns the digest of the local image with this name. Returns undefined if there is no such image, or if
+   * the pull's credential may not use it. `print` is the fingerprint of that credential.
    */
   async #usable(name: string, print: string | undefined): Promise<string | undefined> {
     const { directory } = this.#options;

@@ -35,7 +35,10 @@ import type { ImagePuller } from './image-puller.ts';
 import { findImage, listImages } from './image-store.ts';
 import { type ProgressReporter, silentReport } from './progress-report.ts';
 
-/** A task (`namespace/task`) that uses an image, and the image reference in its spec. */
+/**
+ * One use of an image by a task. `user` identifies the task as `namespace/task`, and `reference` is the image
+ * reference in the task's spec.
+ */
 export interface ImageUse {
   user: string;
   reference: string;
@@ -50,7 +53,7 @@ export interface ImageRequestsOptions {
   clock: Clock;
 }
 
-/** The minimum interval between progress lines that differ only in their numbers. */
+/** The minimum interval between two progress messages if only the numbers in the message have changed. */
 const progressMs = 500;
 
 export class ImageRequests {

@@ -1,6 +1,6 @@
 /**
- * Resolves an image name to a digest. Tries mirrors first and then the registry, each with all matching
- * credentials.
+ * Resolves an image name to a digest. Tries the mirrors first and then the registry. At each of them, tries
+ * every credential that matches.
  */
 import type { ImageName } from '../../api/kinds/tasks/image-reference.ts';
 import { ApiError, asApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -45,8 +45,8 @@ export interface ResolvedImage {
 const maxIndexDepth = 4;
 
 /**
- * Resolves an image name. If every endpoint fails, throws the only endpoint's error, or one ApiError that
- * combines them.
+ * Resolves an image name to a digest by trying each mirror and the registry. If all of them fail, throws one
+ * ApiError that combines their errors. If there was only one to try, throws its error unchanged.
  */
 export async function resolveImage(name: ImageName, options: ResolveOptions): Promise<ResolvedImage> {
   const client = new RegistryClient(options.connections);

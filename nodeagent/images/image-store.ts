@@ -103,8 +103,9 @@ export async function makeBlobDirectory(directory: string): Promise<void> {
 }
 
 /**
- * Moves the blobs of a temporary OCI layout into the store. Tools must not write to the store directly,
- * because readers could see a partial blob: skopeo truncates and rewrites existing manifests.
+ * Moves the blobs of a temporary OCI layout into the image store. External tools must write to such a layout
+ * and never directly to the store. Otherwise readers could see a partial blob, because skopeo truncates and
+ * rewrites existing manifests.
  */
 export async function moveBlobs(layout: string, directory: string): Promise<void> {
   await makeBlobDirectory(directory);

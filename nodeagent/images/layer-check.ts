@@ -1,9 +1,10 @@
 /**
- * Validates an image's layers before they are unpacked. Rejects paths that escape the root and device nodes,
- * naming the entry, and images that exceed the size limits.
+ * Validates an image's layers before they are unpacked. An image is rejected if it contains a device node, or
+ * a path that escapes the root directory. The error then names the offending entry. An image is also rejected
+ * if it exceeds the size limits.
  *
- * Absolute paths and symlink targets are allowed, because unpacking resolves them inside the image. Setuid
- * bits are allowed, because containers run with no-new-privileges.
+ * Absolute paths and absolute symlink targets are allowed, because unpacking resolves them inside the image.
+ * Setuid bits are allowed, because containers run with no-new-privileges.
  */
 import { ApiError, asApiError } from '../../api/meta/api-error.ts';
 import { formatBytes } from '../../api/meta/quantity.ts';

@@ -91,7 +91,10 @@ export class NodeImages {
   }
 }
 
-/** Returns the images that a task's containers are running from or would be restarted from. */
+/**
+ * Returns the images that a task needs. For each container, these are the image that it is running now and
+ * the image that it would use after a restart.
+ */
 function usesOf(record: TaskRecord): ImageUse[] {
   if (record.cleaned) return [];
   const { name, namespace } = record.task.metadata;

@@ -1,7 +1,7 @@
 /**
- * Selects the manifest of a multi-platform image that runs on this machine. A variant is a CPU requirement;
- * like containerd, the agent prefers the highest one that the CPU meets. A manifest without a variant runs on
- * the baseline CPU.
+ * Selects the manifest for this machine from a multi-platform image. A manifest's platform may have a
+ * variant, which is the CPU level that it requires. Like containerd, the agent prefers the highest variant
+ * that this machine's CPU supports. A manifest without a variant requires only the baseline CPU.
  */
 import { readFileSync } from 'node:fs';
 import { ApiError } from '../../api/meta/api-error.ts';
@@ -13,7 +13,10 @@ interface Platform {
   variant: string;
 }
 
-/** The CPU flags, as named in /proc/cpuinfo, that each x86-64 psABI level adds to the previous level. */
+/**
+ * The x86-64 microarchitecture levels, as defined by the psABI. Each entry lists the CPU flags that its level
+ * requires in addition to those of the previous level. The flag names are those in /proc/cpuinfo.
+ */
 const amd64Levels = [
   ['v2', 'cx16 lahf_lm popcnt sse4_1 sse4_2 ssse3'],
   ['v3', 'avx avx2 bmi1 bmi2 f16c fma abm movbe xsave'],

@@ -5,8 +5,8 @@ import type { NamedImage } from './image-names.ts';
 export type PullPolicy = 'Always' | 'IfNotPresent' | 'Never';
 
 /**
- * Returns the default pull policy: as in Kubernetes, Always for the `latest` tag and IfNotPresent otherwise.
- * `known` is the local image with that name.
+ * Returns the default pull policy for an image name. As in Kubernetes, it is Always for the `latest` tag and
+ * IfNotPresent otherwise. `known` is the image that this node already stores under the name, if any.
  */
 export function defaultPullPolicy({ tag }: ImageName, known?: NamedImage): PullPolicy {
   // Unlike in Kubernetes, a `latest` image that a user loaded from an archive is not replaced by a pull.

@@ -14,7 +14,10 @@ import { blobPath, imageDirectory, readMeta } from './image-store.ts';
 import { checkLayers } from './layer-check.ts';
 import { linkLayout } from './oci-layout.ts';
 
-/** The slowest disk throughput (1 MB/s) that timeouts allow for. */
+/**
+ * The disk throughput (1 MB/s) that is assumed when computing timeouts for external tools. On a slower disk,
+ * a tool may time out.
+ */
 const slowestBytesPerMs = 1000;
 const leastTimeoutMs = 600_000;
 
@@ -31,7 +34,8 @@ export async function unpackImage(directory: string, digest: string, scratch: st
   const home = imageDirectory(directory, digest);
   if (await stat(home).catch(() => undefined)) {
     if (await readMeta(directory, digest)) return;
-    // A directory without valid metadata is corrupt. No container can be using it, so unpack it again.
+    // The image's directory exists but has no valid metadata, so it is corrupt. No container can be using it.
+    // Delete it and unpack the image again.
     await rm(home, { recursive: true, force: true });
   }
   const bytes = await readFile(blobPath(directory, digest));

@@ -1,6 +1,6 @@
 /**
- * Trims log files that grew too large between rotation checks. Only the end is retained, and only files that
- * are no longer written to are trimmed.
+ * Trims log files that grew too large between two rotation checks. Trimming discards the start of a file and
+ * retains its end. A file that is still being written is never trimmed.
  */
 import { createReadStream, createWriteStream } from 'node:fs';
 import { open, rename, rm, stat, utimes } from 'node:fs/promises';
@@ -10,8 +10,8 @@ const newline = 0x0a;
 const blockBytes = 64 * 1024;
 
 /**
- * Trims a file to its last `maxBytes`, if it exists and is larger. The mtime is preserved so that active
- * readers recognize the file (log-reader.ts).
+ * If the file exists and is larger than `maxBytes`, replaces it with a copy of its last `maxBytes` bytes. The
+ * copy has the same mtime, so that a reader of the original file can recognize it (log-reader.ts).
  */
 export async function trimToTail(path: string, maxBytes: number): Promise<void> {
   const before = await stat(path).catch(() => undefined);

@@ -16,8 +16,8 @@ export function rotatedPaths(path: string): string[] {
 export interface LogPaths {
   current(start: number): string;
   /**
-   * Lists all log files of the container's runs before run number `start`, including the checkpoint files
-   * that track how much was shipped.
+   * Lists the log files of all container runs whose number is lower than `start`. The list includes the
+   * checkpoint files, which record how much of each log has been shipped.
    */
   olderThan(start: number): Promise<string[]>;
   /** Lists the log files of one container run, oldest first. */

@@ -1,10 +1,13 @@
 /**
- * Parses container logs in the format that conmon writes (k8s-file, the same as the CRI log format):
+ * Parses container logs, without doing any I/O. The container monitor, conmon, writes logs in the k8s-file
+ * format, which is the same as the CRI log format:
  *
  *   2026-11-21T00:09:54.588719019+00:00 stdout F text      F: ends a line; P: continued in the next entry
  *
- * The unconfined driver writes plain text without timestamps instead. Does no I/O.
- * Invariant: bytes are never altered, and at most `maxEntryBytes` are buffered while waiting for a newline.
+ * The `unconfined` driver runs tasks as plain host processes. Their logs are plain text without timestamps.
+ *
+ * Invariant: the parser never alters the logged bytes. While it waits for a newline, it buffers at most
+ * `maxEntryBytes`.
  */
 
 export type LogFormat = 'k8s-file' | 'plain';

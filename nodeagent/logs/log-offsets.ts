@@ -16,8 +16,8 @@ export interface OffsetQuery {
 }
 
 /**
- * A "mark": a cached mapping from the position of an entry in a log file to the entry's offset in the
- * formatted output.
+ * The cached position of one log entry. It records both where the entry starts in its log file and where it
+ * starts in the formatted output.
  */
 interface Mark {
   ino: number;
@@ -110,8 +110,8 @@ export class LogOffsets {
 }
 
 /**
- * Adds a position in a log file (a "mark") to the cache. To keep the cache small, first removes the last mark
- * if the new mark is within `betweenMarks` bytes of the second-to-last mark.
+ * Adds a log file position (a "mark") to the cache. To keep the cache small, the new mark may replace the
+ * last mark. That happens if the new mark is less than `betweenMarks` bytes after the second-to-last mark.
  */
 function note(marks: Mark[], mark: Mark): void {
   const [before, last] = [marks.at(-2), marks.at(-1)];

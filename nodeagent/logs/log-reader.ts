@@ -103,7 +103,10 @@ async function openOldest(files: readonly string[]): Promise<OpenLog | undefined
   return start;
 }
 
-/** Opens the file that contains the start of the last `count` lines, positioned at that start. */
+/**
+ * Finds where the log's last `count` lines begin. Returns the open log file that contains that position, and
+ * the position's byte offset.
+ */
 async function openTail({ files, format }: LogSource, count: number): Promise<OpenLog | undefined> {
   let oldest: OpenLog | undefined;
   for (let at = files.length - 1, left = count; at >= 0; at--) {

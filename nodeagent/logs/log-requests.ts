@@ -1,7 +1,8 @@
 /**
- * Serves `GET /logs/{namespace}/{task}/{container}` on the agent's port, from local log files or from the log
- * archive. `uid` must belong to a task with this namespace and name. With `notBefore` (RFC 3339), a task
- * created earlier is reported as not found.
+ * Serves `GET /logs/{namespace}/{task}/{container}` on the agent's port. Logs are read from local files or
+ * from the log archive. The `uid` parameter must be the uid of a task with this namespace and name. The
+ * optional `notBefore` parameter is an RFC 3339 time. A task that was created before that time is reported as
+ * not found.
  */
 import { Readable } from 'node:stream';
 import { ApiError } from '../../api/meta/api-error.ts';

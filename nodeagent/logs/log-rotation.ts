@@ -1,7 +1,8 @@
 /**
- * Rotates logs at 10 MB and retains 5 files: renames `log` to `log.1`, `log.1` to `log.2` and so on, then has
- * the container's supervisor reopen the log. No output is lost, because conmon writes to the renamed file
- * until then. The log of a process without a supervisor is copied and truncated instead.
+ * Rotates a log when it reaches 10 MB, and retains 5 files. Rotation renames `log` to `log.1`, `log.1` to
+ * `log.2` and so on. It then tells conmon, the container's supervisor process, to reopen the log. No output
+ * is lost, because conmon keeps writing to the renamed file until it reopens the log. If a process has no
+ * supervisor, its log is copied and truncated instead.
  */
 import { closeSync, fstatSync, ftruncateSync, openSync, readSync, writeSync } from 'node:fs';
 import { copyFile, rename, rm, stat } from 'node:fs/promises';
@@ -23,9 +24,9 @@ export interface LogRotationOptions {
 
 const tenMegabytes = 10 * 1024 ** 2;
 /**
- * Applies when a log is rotated by copying and truncating it. Output that is written during the copy is
- * copied too, up to this many bytes. Any further output is lost, because the process is writing faster than
- * the agent can copy.
+ * Some logs are rotated by copying and then truncating them. The process may write more output during the
+ * copy, and this is the maximum number of such bytes that are also copied. Any further output is lost,
+ * because the process is writing faster than the agent can copy.
  */
 const longestTail = 16 * 1024 ** 2;
 
@@ -35,7 +36,10 @@ export function logRotation(options: LogRotationOptions): Loop {
   return new Loop({ name: 'log-rotation', step: () => rotateAll(options, left), intervalMs, logger });
 }
 
-/** Rotates or trims all logs. `left` tracks the stopped containers whose logs have already been trimmed. */
+/**
+ * Rotates or trims the logs of all containers. The `left` set records which stopped containers have already
+ * had their logs trimmed.
+ */
 async function rotateAll(options: LogRotationOptions, left: WeakSet<ContainerLife>): Promise<void> {
   const { records, logDirectory, logger, maxBytes = tenMegabytes } = options;
   for (const record of records()) {
@@ -62,7 +66,8 @@ async function keepSmall(
   path: string,
 ): Promise<void> {
   const size = (await stat(path).catch(() => undefined))?.size;
-  // A missing file means that an earlier rotation was interrupted after the rename, so finish it.
+  // If the log file is missing, an earlier rotation was interrupted after it renamed the file. Finish that
+  // rotation by reopening the log.
   if (size === undefined && runtime.logRotation === 'reopen') await runtime.reopenLog(cid);
   else if ((size ?? 0) > maxBytes) await rotateLog(runtime, cid, path);
 }

@@ -1,4 +1,7 @@
-/** Finds the log files of one run of a container, and whether that run is still writing to them. */
+/**
+ * Finds the log files of one run of a container. Also determines whether the container is still writing to
+ * those files.
+ */
 
 import type { Runtime } from '../runtime/runtime.ts';
 import { type ContainerRecord, liveCid, type TaskRecord } from '../task/task-record.ts';

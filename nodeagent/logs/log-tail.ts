@@ -15,8 +15,8 @@ const headBytes = 64;
 
 export interface TailStart {
   /**
-   * The offset where the requested lines start. Undefined if the file does not have more lines than
-   * requested.
+   * The byte offset at which the requested lines start. Undefined if the whole file has at most the requested
+   * number of lines.
    */
   atBytes?: number;
   /** The number of complete lines found in the scanned part of the file. */

@@ -1,7 +1,7 @@
 /**
- * Retains the logs of deleted tasks on the node, up to an age and size limit. A copy of the task's record is
- * stored with them, so they can be read like other logs. They are the first thing deleted when the disk fills
- * up.
+ * Retains a task's logs on the node after the task is deleted, subject to an age limit and a size limit. A
+ * copy of the agent's task record is stored with the logs, so that they can be read like any other log. When
+ * the disk fills up, these logs are deleted first.
  */
 import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

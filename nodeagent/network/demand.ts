@@ -1,7 +1,7 @@
 /**
- * Tells the API server which scale-to-zero jobs must be running. The agent reports a job while a connection
- * is waiting for the job to start, and while the job's Services receive traffic. The agent detects traffic
- * from nftables packet counters.
+ * Some jobs scale to zero when they are idle. This module tells the API server which of those jobs need to
+ * run. A job needs to run while a connection is waiting for it to start, or while its Services receive
+ * traffic. The agent detects traffic by reading nftables packet counters.
  */
 import { Job } from '../../api/kinds/resources.ts';
 import { hasReason } from '../../api/meta/api-error.ts';

@@ -15,8 +15,8 @@ export async function allowForwarding(family: Family, settings = '/proc/sys/net'
 }
 
 /**
- * Sets accept_ra=2 on interfaces that accept router advertisements. Otherwise, enabling IPv6 forwarding would
- * make the machine ignore them and lose its default route.
+ * Sets accept_ra=2 on each interface that accepts router advertisements. Without this setting, the machine
+ * would ignore the advertisements once IPv6 forwarding is enabled, and would lose its default route.
  */
 async function keepAcceptingRouterAdvertisements(linksDirectory: string): Promise<void> {
   const links = (await readdir(linksDirectory)).filter((name) => name !== 'all' && name !== 'default');

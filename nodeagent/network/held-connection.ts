@@ -1,6 +1,6 @@
 /**
- * Completes a client connection that was held while a job scaled up from zero: connects to the task and
- * relays data in both directions.
+ * While a job scales up from zero, the agent holds incoming client connections open. This module then
+ * connects to the job's task, and relays data between the client and the task.
  */
 import { connect, type Socket } from 'node:net';
 import type { Clock } from '../../lib/clock.ts';

@@ -20,8 +20,8 @@ export interface FamilySyntax {
   /** The prefix length of a single address. */
   bits: 32 | 128;
   /**
-   * The name of the ICMP protocol, and a bit offset for matching ICMP errors. An ICMP error quotes the packet
-   * that caused it, and the offset locates the destination port of that packet.
+   * `name` is the name of the ICMP protocol. `toPort` is a bit offset for matching ICMP errors. An ICMP error
+   * includes the start of the packet that caused it, and the offset points to that packet's destination port.
    */
   icmp: { name: 'icmp' | 'icmpv6'; toPort: number };
   multicast: string;

@@ -22,9 +22,9 @@ export async function bandwidthCapacity({
 }
 
 /**
- * Returns the speed, in bits per second, of the interface that has the address. Undefined if the kernel does
- * not know it, as on many virtual machines. `directory` is the sysfs interface directory, which may belong to
- * another network namespace.
+ * Finds the interface that has `address`, and returns its speed in bits per second. Returns undefined if the
+ * kernel does not know the speed, as on many virtual machines. `directory` is the sysfs directory that lists
+ * the interfaces. It may belong to another network namespace.
  */
 export async function linkSpeed(
   address: string,

@@ -1,7 +1,7 @@
 /**
- * Creates a network namespace that persists as a bind-mounted file. For a task with a user namespace, both
- * are created together, so that a process that enters the user namespace (as `runc exec` does) may also enter
- * the network namespace.
+ * Creates a network namespace and keeps it alive by bind-mounting it to a file. If the task also has a user
+ * namespace, the two namespaces are created together. A process that enters the user namespace, as `runc
+ * exec` does, is then also allowed to enter the network namespace.
  */
 // Uses child_process instead of execa, whose extra CPU cost would slow every task start (docs/design/0008).
 import { spawn } from 'node:child_process';

@@ -1,6 +1,7 @@
 /**
- * The node's networking for tasks: cluster DNS served by the agent, and Service IPs translated by the kernel.
- * A feature that is unavailable is reported in the node's conditions, and tasks run without it.
+ * Sets up the node's networking for tasks. The agent serves cluster DNS, and the kernel translates Service
+ * IPs to endpoint addresses. If one of these features is unavailable, the node's conditions report it and
+ * tasks run without it.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { taskNetworksCondition } from '../../api/kinds/names.ts';
@@ -232,8 +233,8 @@ export class NodeNetwork {
   }
 
   /**
-   * Returns the namespace's Services for which tasks get environment variables. Returns none if Service IPs
-   * are not forwarded on this node.
+   * Returns the Services in a namespace, so that tasks can get environment variables for them. Returns an
+   * empty list if this node does not forward traffic for Service IPs.
    */
   linkedServices(namespace: string): Service[] {
     if (!this.hasVirtualIps) return [];

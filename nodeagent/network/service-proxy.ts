@@ -37,8 +37,8 @@ export interface ServiceProxyOptions {
   /** Returns the node's task CIDRs, one per IP family. */
   taskRanges?: () => readonly string[];
   /**
-   * The client that asks the API server to scale up a job when a connection arrives for a Service that is
-   * scaled to zero.
+   * The API client for scale-up requests. When a connection arrives for a Service that is scaled to zero, the
+   * proxy uses this client to request that the Service's job be scaled up.
    */
   client: Client;
   isAllowed?: WakerOptions['isAllowed'];
@@ -61,8 +61,8 @@ interface FamilyTable extends FamilySyntax {
   nodeAddress: string;
   keptTargets: Record<keyof typeof conntrackFilters, ServiceTargets>;
   /**
-   * The IDs of the nftables sets that track session affinity in the installed table. If undefined, the IDs
-   * must be read from the kernel.
+   * The IDs of the session affinity sets in the nftables table that is currently installed. If undefined, the
+   * proxy must read the IDs from the kernel.
    */
   known: string[] | undefined;
 }

@@ -1,6 +1,7 @@
 /**
- * Installs a route for the Service CIDR. The kernel looks up a route before it applies NAT rules, so on a
- * machine without a default route, host network clients would otherwise get "network is unreachable".
+ * Installs a route for the Service CIDR. The route is needed on a machine without a default route, because
+ * the kernel looks up a route before it applies NAT rules. Without one, clients on the host network would get
+ * "network is unreachable".
  */
 import { readFile } from 'node:fs/promises';
 import { addressText, isInRange, parseRange } from '../../lib/ip-address.ts';
@@ -37,9 +38,9 @@ async function deviceWith(address: string): Promise<string> {
 }
 
 /**
- * Installs an unreachable route for the Service CIDR on a cluster machine that runs no node agent.
- * Connections to Service IPs then fail immediately instead of leaking out through the default route.
- * Idempotent; an agent that starts later replaces the route.
+ * Installs a route of type `unreachable` for the Service CIDR. This is for machines of the cluster that run
+ * no node agent. Connections to Service IPs then fail immediately instead of leaking out through the default
+ * route. Idempotent. If an agent starts on the machine later, it replaces the route.
  */
 export async function refuseServiceAddresses(range: string): Promise<void> {
   if (await isOnNetwork(range)) return;

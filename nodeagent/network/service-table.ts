@@ -31,8 +31,11 @@ export interface TableFacts {
 }
 
 /**
- * Renders the table deterministically. `known` lists the session affinity set IDs in the installed table. If
- * it is given, only the rules are replaced and affinity is preserved; otherwise the table is recreated.
+ * Renders the nftables table for Services. The output is deterministic.
+ *
+ * `known` lists the IDs of the session affinity sets in the table that is currently installed. If `known` is
+ * given, the output replaces only the rules, which preserves session affinity. Otherwise the output recreates
+ * the whole table.
  */
 export function serviceTable(
   rules: readonly ServicePortRule[],
@@ -92,9 +95,9 @@ export function serviceTable(
       'jump unreachable',
     ]),
     ...chain('postrouting', 'type nat hook postrouting priority srcnat; policy accept;', [
-      // Masquerade traffic that goes from one local task through a Service to another local task, or back to
-      // the same task. Otherwise the replies would bypass NAT. The rule matches the source address, because
-      // with br_netfilter the packet has no input interface.
+      // Masquerade traffic from a local task to a Service if the endpoint is also a local task, possibly the
+      // same one. Otherwise the replies would bypass NAT. The rule identifies the sender by its source
+      // address, because with br_netfilter the packet has no input interface.
       ...(taskRange
         ? [`oifname "${taskBridge}" ct status dnat ct original ${nft} saddr ${taskRange} masquerade`]
         : []),
@@ -214,8 +217,8 @@ function sourceRangeFilter({ sources, ...rule }: ServicePortRule): string[] {
 }
 
 /**
- * Returns the rules for external clients. Without local endpoints, packets are dropped as in Kubernetes, so
- * that the load balancer notices.
+ * Returns the rules for clients outside the cluster. If the Service has no endpoints on this node, the rules
+ * drop the packets, so that the load balancer notices. Kubernetes does the same.
  */
 function externalClientRules({ outside, ...rule }: ServicePortRule): string[] {
   if (!outside) return [];
@@ -235,8 +238,8 @@ function rejectHostPorts(rules: readonly ServicePortRule[], nodeAddress: string)
 }
 
 /**
- * Masquerades local connections whose source is a load balancer IP that this node holds. Otherwise replies
- * would go to whichever node holds the IP at that time.
+ * Masquerades connections from this node that use one of its load balancer IPs as their source address. Such
+ * an IP can move to another node, which would then receive the replies.
  */
 function ownSource(rules: readonly ServicePortRule[]): string[] {
   const addresses = allottedAddresses(rules);

@@ -1,7 +1,7 @@
 /**
- * Prevents tasks from spoofing source addresses, whatever capabilities they have in their network namespace.
- * Network policies, DNS and replies all rely on the source address. The bridge drops spoofed frames before it
- * learns MAC addresses from them.
+ * Prevents tasks from spoofing source addresses, even if they have capabilities in their network namespace.
+ * Network policies, DNS and replies all rely on the source address. An nftables table drops spoofed frames
+ * before the bridge learns MAC addresses from them. The table contains:
  *
  *   tasks       map of the tasks' host interfaces
  *   own         set of allowed interface, MAC address and IPv4 address combinations
@@ -141,8 +141,8 @@ export class SourceGuard {
   }
 
   /**
-   * Restricts an interface to its task's addresses. Call it before any container starts. Throws if protection
-   * is active but the update fails.
+   * Allows a task's interface to send packets only from the task's own addresses. Call this before any of the
+   * task's containers starts. Throws if spoofing protection is active and the nftables update fails.
    */
   async hold(link: TaskLink): Promise<void> {
     this.#links.set(link.link, link);
@@ -157,7 +157,8 @@ export class SourceGuard {
   #resync(): Promise<void> {
     return this.#updates.run(async () => {
       const { exitCode } = await tryCommand('nft', ['list', 'chain', 'bridge', name, 'prerouting']);
-      // Read synchronously, so that an interface added in the meantime is not mistaken for a deleted one.
+      // Read the list of interfaces synchronously. During an asynchronous read, a task could add an interface
+      // that the list lacks, and that interface would be treated as deleted.
       const present = readFileSync('/proc/self/net/dev', 'utf8');
       for (const link of this.#links.keys()) if (!present.includes(`${link}:`)) this.#links.delete(link);
       if (exitCode === 0 && this.#text === sourceTable([...this.#links.values()])) return;

@@ -1,7 +1,7 @@
 /**
- * Finds stale conntrack entries. Conntrack pins a flow to its first endpoint even after the rules change,
- * which breaks UDP flows and unanswered TCP connection attempts to removed endpoints. Pure functions that
- * parse `conntrack` output such as:
+ * Finds stale conntrack entries. Conntrack keeps sending a flow to its first endpoint, even after that
+ * endpoint has been removed from the Service. This breaks UDP flows, and TCP connection attempts that have
+ * had no response yet. Pure functions that parse `conntrack` output such as:
  *
  *   udp 17 29 src=10.0.0.9 dst=10.96.0.7 sport=4711 dport=53 src=10.0.0.1 dst=10.0.0.9 sport=8080 dport=4711 …
  */
@@ -27,8 +27,8 @@ export function serviceTargets(
 const entry = /dst=(\S+) sport=\d+ dport=(\d+) .*?src=(\S+) dst=\S+ sport=(\d+)/;
 
 /**
- * Returns a `conntrack` filter for each Service port and endpoint pair that has entries but is no longer a
- * valid target.
+ * Finds the conntrack entries that point to an endpoint that their Service port no longer has. Returns one
+ * `conntrack` filter for each such combination of Service port and endpoint.
  */
 export function staleConntrackEntries(listed: string, targets: ServiceTargets): Set<string> {
   const ways = listed.split('\n').flatMap((line) => {

@@ -1,6 +1,7 @@
 /**
- * Creates a network namespace for each task with `hostNetwork: false`, attached to a bridge on the node. It
- * uses the CNI plugins bridge and host-local, plus portmap for host ports and bandwidth for rate limits.
+ * Creates a network namespace for each task that has `hostNetwork: false`, and attaches the namespace to a
+ * bridge on the node. The CNI plugins `bridge` and `host-local` set up the network. The `portmap` plugin adds
+ * host ports, and the `bandwidth` plugin adds rate limits.
  *
  *   <run>/netns/<uid>         the bind-mounted network namespace
  *   <run>/netns/<uid>.users   the user namespace that owns it, if the task has one
@@ -67,7 +68,10 @@ interface Attachment extends Addresses {
    * progress or was interrupted.
    */
   rates?: NetworkRates | 'changing';
-  /** Whether the namespace has only a loopback interface, so that no CNI plugin was run for it. */
+  /**
+   * Whether the task's network namespace has only a loopback interface. No CNI plugin was run for such a
+   * namespace.
+   */
   offline?: boolean;
 }
 
@@ -87,8 +91,8 @@ export interface NetworkRequest {
   /** The task's ports. Ports with a hostPort are also exposed on the node's address. */
   ports: readonly ContainerPort[];
   /**
-   * The ID range of the user namespace that will own the network namespace. If unset, the host's user
-   * namespace owns it.
+   * The UID and GID range of the task's user namespace. That user namespace will own the network namespace.
+   * If unset, the host's user namespace is the owner.
    */
   userRange?: UserRange | undefined;
   rates?: NetworkRates;
@@ -113,7 +117,8 @@ export class TaskNetworks {
    */
   readonly #inProgress = new Map<string, Promise<TaskNetwork>>();
   /**
-   * Limits concurrent checks and removals, so that they do not starve the agent's other work after a restart.
+   * Limits how many task networks are checked or removed concurrently. Without the limit, these operations
+   * would starve the agent's other work after a restart.
    */
   readonly #checks = new InFlightLimit(parallelChecks);
   readonly #acceptsForwarded = new Set<FamilySyntax>();
@@ -330,10 +335,11 @@ const addressesOf = ({ address, secondAddress }: Addresses): Addresses => ({
 });
 
 /**
- * Returns the sysctls for a task's network namespace. Any user may bind low ports and ping. IPv6
- * autoconfiguration is off, because link-local addresses would let tasks bypass network policies. Duplicate
- * address detection is off because it takes a second. Router advertisements are ignored, because any task
- * could forge them.
+ * Returns the sysctls for a task's network namespace:
+ * - Any user may bind low ports and use ping.
+ * - IPv6 autoconfiguration is off, because link-local addresses would let tasks bypass network policies.
+ * - Duplicate address detection is off, because it takes a second.
+ * - Router advertisements are ignored, because any task could forge them.
  */
 function namespaceSysctls(families: readonly Family[]): string[] {
   const ipv6 = families.includes(6)

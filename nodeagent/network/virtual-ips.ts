@@ -44,8 +44,8 @@ export interface ServicePortRule {
    */
   fromNode?: boolean;
   /**
-   * The endpoints for clients outside the cluster (`externalTrafficPolicy: Local`). They are on this node and
-   * see the real client address.
+   * The endpoints that serve clients outside the cluster, for a Service with `externalTrafficPolicy: Local`.
+   * These endpoints are on this node, and they see the real client address.
    */
   outside?: Target[];
   /** The client CIDRs that may connect, such as `10.0.0.0/8`. If unset, all clients may. */
@@ -205,8 +205,8 @@ interface TargetQuery {
 }
 
 /**
- * Returns the ready endpoints. If there are none, returns the terminating endpoints that are still serving,
- * unless the Service's job scales up from zero on demand.
+ * Returns the ready endpoints. If there are none, falls back to the terminating endpoints that are still
+ * serving. There is no fallback if the job behind the Service scales up from zero on demand.
  */
 function targetsOf(slices: readonly EndpointSlice[], wanted: TargetQuery): Target[] {
   const { family } = familySyntax(wanted.address);

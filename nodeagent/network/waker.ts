@@ -1,11 +1,12 @@
 /**
- * Accepts connections to Services that are scaled to zero, holds each until a task is ready, and then proxies
- * it. Later connections go directly to the tasks through nftables.
+ * Accepts connections to Services that are scaled to zero. The agent requests a scale-up, holds the
+ * connection until a task is ready, and then proxies the connection to that task. Later connections go
+ * directly to the tasks through nftables.
  *
- *   client ─▶ Service IP ─▶ (nft) a port of this agent ⋯ report demand ⋯ ready endpoint
+ *   client ─▶ Service IP ─▶ (nftables) a port of this agent ⋯ scale-up ⋯ ready endpoint
  *
- * Invariants: nothing is read from the client until a task is connected, so no data is lost. A connection
- * that waits too long or exceeds the connection limit is reset.
+ * Invariants: the agent reads nothing from the client until it has connected to a task, so no data is lost. A
+ * connection is reset if it waits too long or exceeds the connection limit.
  */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
@@ -36,8 +37,8 @@ export interface WakerOptions {
   /** The maximum time to hold a connection. Defaults to two minutes. */
   holdMs?: number;
   /**
-   * How long to retry a connection that network policies deny, because the policy data may not include a new
-   * task yet. Defaults to three seconds.
+   * How long to keep retrying a connection that network policies deny. The denial may be temporary, because
+   * the node's policy data may not include a new task yet. Defaults to three seconds.
    */
   unheardMs?: number;
   /** The maximum number of held connections across all Services. Defaults to 1000. */
@@ -92,8 +93,8 @@ export class Waker {
   }
 
   /**
-   * Returns the rules, with scale-to-zero Services that have no endpoints redirected to this agent's
-   * listeners.
+   * Returns the Service rules with redirects added. If a Service can scale to zero and currently has no
+   * endpoints, its rule is changed to send traffic to a listener in this agent.
    */
   async lead(rules: readonly ServicePortRule[]): Promise<ServicePortRule[]> {
     const wanted = new Set(rules.filter(canWait).map(keyOf));

@@ -1,6 +1,7 @@
 /**
- * Computes a node's allocatable resources: its capacity minus the system and agent reservations and the hard
- * eviction thresholds for memory and disk. Pure functions.
+ * Computes a node's allocatable resources by subtracting two things from its capacity. The first is the
+ * resources reserved for the system and for the agent. The second is the hard eviction thresholds for memory
+ * and disk. Pure functions.
  */
 import { formatAmount, type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
 import type { GroupLimits } from '../cgroup/cgroups.ts';

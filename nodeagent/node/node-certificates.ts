@@ -1,7 +1,4 @@
-/**
- * Loads and checks the node's client and serving certificates, including whom they identify and when they
- * expire.
- */
+/** Loads the node's client and serving certificates, and checks their subjects and expiry dates. */
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { ApiError } from '../../api/meta/api-error.ts';

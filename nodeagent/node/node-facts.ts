@@ -1,6 +1,6 @@
 /**
- * The node's configuration and shared services that running a task requires: directories, addresses, networks
- * and device pools.
+ * Defines the node's configuration and the services that all its tasks share, such as directories, addresses,
+ * networks and device pools. The agent needs these to run a task.
  */
 import type { Service } from '../../api/kinds/resources.ts';
 import type { Cgroups } from '../cgroup/cgroups.ts';
@@ -55,7 +55,7 @@ export interface NodeFacts {
   networks?: TaskNetworks;
   /** Enforces network policies. Unset if the node has no task network. */
   policies?: NodePolicies;
-  /** Returns the Services for which the namespace's tasks get environment variables. */
+  /** Returns the Services that are exposed through environment variables to the tasks of a namespace. */
   linkedServices?: (namespace: string) => readonly Service[];
   /** Assigns devices to containers. Unset if the node has no devices. */
   devices?: Pick<DevicePool, 'assign'>;

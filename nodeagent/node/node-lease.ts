@@ -1,10 +1,11 @@
 /**
- * Renews the node's Lease. The lease is the heartbeat without which the control plane declares the node lost.
- * It also prevents a second machine with the same name from running the node's tasks.
+ * Renews the node's Lease, which is the node's heartbeat. If the renewals stop, the control plane declares
+ * the node lost. The Lease also prevents a second machine with the same node name from running the node's
+ * tasks.
  *
- * Invariants: the lease is renewed as long as the agent runs and can reach the API server, regardless of
- * other failures or delays. Only one agent holds it, and another takes over only after it has gone unrenewed
- * for its full duration.
+ * Invariants: the agent renews the Lease as long as it runs and can reach the API server, regardless of other
+ * failures or delays. Only one agent holds the Lease. Another agent can take over only after a full lease
+ * duration has passed without a renewal.
  */
 import { nodeLeaseNamespace } from '../../api/kinds/names.ts';
 import { Lease } from '../../api/kinds/resources.ts';
@@ -46,15 +47,18 @@ export interface NodeLeaseOptions {
 }
 
 /**
- * How often the node's lease is renewed while the node announces load balancer IPs. An announced IP expires
- * from the node's interface after four times this interval, unless it is renewed.
+ * The interval between lease renewals while the node announces load balancer IPs. If the renewals stop, an
+ * announced IP is removed from the node's interface after four intervals.
  */
 const answeringMs = (announcerTimeoutSeconds * 1000) / 4;
 
 /** The Lease annotation that holds the address of the agent that renews it. */
 const agentAnnotation = 'gantry.dev/agent';
 
-/** Another agent that holds the lease. A change of `renewTime` shows that it is still running. */
+/**
+ * Describes another agent that holds this node's Lease. If the Lease's `renewTime` changes, that agent is
+ * still running.
+ */
 interface OtherHolder {
   agent: string;
   renewTime: string | undefined;
@@ -188,10 +192,7 @@ export class NodeLease {
   }
 }
 
-/**
- * Returns the error to report when this agent was started with the name of a node that another agent already
- * runs.
- */
+/** Returns the error for a node name conflict: another agent is already running with this node name. */
 export function takenError(node: string, agent: string): ApiError {
   return new ApiError(
     'Conflict',

@@ -1,7 +1,7 @@
 /**
- * Sets up what a node needs before it can run tasks: a working container driver, cgroups, devices,
- * networking, and the guard that kills AtMostOnce tasks if the node's lease expires. Runs once at agent
- * startup.
+ * Sets up what a node needs before it can run tasks. Runs once at agent startup. This covers a working
+ * container driver, cgroups, devices and networking. It also covers fencing, which kills the tasks with
+ * runPolicy AtMostOnce if the node's lease expires.
  */
 import { mkdir } from 'node:fs/promises';
 import { type ResourceList, resourceAmounts } from '../../api/meta/quantity.ts';
@@ -46,8 +46,8 @@ export interface AgentContext {
   logger: Logger;
   programs: AgentPrograms;
   /**
-   * Returns the node's task records. Components are created before the NodeAgent, and must not call this
-   * until it exists.
+   * Returns the agent's stored state of each task on the node. The agent's components are created before the
+   * NodeAgent object, so they must not call this function until that object exists.
    */
   records: () => TaskRecord[];
 }
@@ -196,8 +196,9 @@ async function factsOf(setup: Omit<NodeSetup, 'facts'>, context: AgentContext): 
 }
 
 /**
- * Returns the CIDR from which tasks get addresses. Undefined if tasks run as plain processes, which have no
- * network namespaces, or in an external containerd, which manages its own networks.
+ * Returns the CIDR from which tasks get their IP addresses. Returns undefined if tasks run as plain
+ * processes, because those have no network namespaces. Also returns undefined if tasks run in an external
+ * containerd, which manages its own networks.
  */
 function taskCidrOf({ taskCidr, criEndpoint }: AgentFlags, driver: DriverName): string | undefined {
   return driver !== 'unconfined' && criEndpoint === undefined ? taskCidr : undefined;

@@ -36,15 +36,16 @@ export interface NodeIdentity {
   devices?: NonNullable<NodeStatus['devices']>;
   driver: DriverName;
   /**
-   * Applies to a node that runs tasks without isolation (the `unconfined` driver). If true, the node accepts
-   * all tasks. Otherwise it accepts only tasks that tolerate the gantry.dev/unconfined taint.
+   * Whether the node accepts all tasks even though it runs them without isolation (the `unconfined` driver).
+   * If false, such a node accepts only tasks that tolerate the gantry.dev/unconfined taint. Has no effect
+   * with other drivers.
    */
   plainForAll?: boolean;
   /** A human-readable explanation of why this driver was chosen. */
   driverReason: string;
   /**
-   * The time at which this agent process started. The agent's first status update sets a lastHeartbeatTime
-   * after this time, which lets `gantry join` detect that the agent is up.
+   * The time at which this agent process started. The agent's first status update always sets
+   * lastHeartbeatTime to a later time. `gantry join` uses that to detect that the agent is up.
    */
   startedMs?: number;
 }
@@ -133,8 +134,8 @@ export function nodeStatus(
 }
 
 /**
- * Returns capacity and allocatable, preserving extended resources such as `example.com/dongle` that users or
- * other programs have added.
+ * Returns the node's `capacity` and `allocatable` fields. Users and other programs may have added extended
+ * resources, such as `example.com/dongle`. Those are preserved.
  */
 function capacityOf(
   { capacity, allocatable }: NodeIdentity,
@@ -189,8 +190,8 @@ export function changedStatus(known: NodeStatus, wanted: NodeStatus): Partial<No
 }
 
 /**
- * Returns a merge patch with the agent's labels, taints and task CIDR that the Node lacks, or undefined if it
- * has them all.
+ * Compares the Node object with the labels, taints and task CIDR that the agent is configured with. Returns a
+ * merge patch that adds the missing ones, or undefined if nothing is missing.
  */
 export function missingNodeFields(node: Node, identity: NodeIdentity): Record<string, unknown> | undefined {
   const has = node.metadata.labels ?? {};

@@ -108,8 +108,8 @@ export class Registration {
   }
 
   /**
-   * Adds the agent's missing labels, taints and CIDR. Ignores Forbidden, which the API server returns for
-   * labels that an operator has changed.
+   * Patches the Node object with any of the agent's labels, taints and task CIDR that it lacks. Ignores a
+   * Forbidden error, which the API server returns if an administrator has changed one of the labels.
    */
   async #mark(node: Node): Promise<void> {
     const { client, identity, logger } = this.#options;

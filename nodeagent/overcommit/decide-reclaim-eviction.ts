@@ -1,10 +1,14 @@
 /**
  * Decides which overcommitted task to evict. An overcommitted task uses capacity that regular tasks have
  * requested but are not using. It is evicted when the regular tasks need that capacity. Pure functions.
- * Memory must be freed in advance, because an eviction takes time. A task is evicted if the expected growth
- * of the regular tasks during that time would push free memory below a configured reserve.
+ *
+ * Memory must be freed in advance, because an eviction takes time. The agent estimates how much the regular
+ * tasks will grow during that time. If free memory would then fall below a configured minimum, the agent
+ * evicts a task.
+ *
  * CPU need not be freed in advance, because cgroup weights favor the regular tasks. An overcommitted task is
  * evicted only after a long period of CPU starvation, so that it can run on another node.
+ *
  * Tasks in the lowest priority band are evicted first. Within a band, tasks that exceed their request come
  * first. Among those, the agent prefers the task that frees enough memory and loses the least work.
  */
@@ -51,8 +55,8 @@ export function evictionForMemory(
   }: { before?: MemoryView; guests: readonly OvercommitTask[]; reserveBytes: number },
 ): ReclaimEviction | undefined {
   const coming = guests.filter(({ isEnding }) => isEnding).reduce((sum, one) => sum + one.memoryBytes, 0);
-  // Assume that the regular (not overcommitted) tasks grow only up to their memory requests. The memory that
-  // the node keeps free as a reserve must absorb any further growth.
+  // Assume that the regular (not overcommitted) tasks grow only up to their memory requests. Any further
+  // growth must fit in `reserveBytes`, the memory that the node keeps free.
   const owed = Math.max(0, now.requestedBytes - now.ownersBytes);
   const growing = Math.min(owed, growthOf(now, before) * endingSeconds);
   const lackBytes = reserveBytes + growing - now.leftBytes - coming;

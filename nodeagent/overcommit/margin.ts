@@ -1,15 +1,19 @@
 /**
- * Adjusts the safety margin for overcommit. Overcommit runs extra tasks on resources that regular tasks have
- * requested but are not using. The margin is the fraction of regular tasks that can suddenly use their full
- * request without causing an extra task to be evicted.
- * The margin grows while evictions are more frequent than a target rate, and otherwise shrinks slowly. For
- * comparison, Google's Borg tried three fixed margins (EuroSys'15, section 5.5). Pure functions.
+ * Adjusts the safety margin for overcommit. Pure functions.
+ *
+ * Overcommit runs extra tasks on resources that regular tasks have requested but are not using. Some regular
+ * tasks may suddenly need their full request. The margin is the fraction of regular tasks that can do so
+ * before an extra task must be evicted.
+ *
+ * The margin grows while evictions are more frequent than a target rate. Otherwise it shrinks slowly. For
+ * comparison, Google's Borg tried three fixed margins (EuroSys'15, section 5.5).
  */
 
 export interface Margin {
   /**
-   * The fraction (0 to 1) of regular tasks whose unused resources are not offered for overcommit, in case
-   * those tasks spike. The tasks with the most unused resources are excluded first.
+   * The fraction (0 to 1) of regular tasks that are excluded from overcommit, in case their usage spikes. The
+   * unused resources of an excluded task are not offered to other tasks. The tasks with the most unused
+   * resources are excluded first.
    */
   surging: number;
   /**
@@ -28,9 +32,9 @@ const dayMs = 24 * 3600_000;
  */
 const memoryDays = 30;
 /**
- * The initial safety margin. 0.5 means that only half of the tasks have their unused resources offered to
- * other tasks. It is rare for more than half of the tasks to spike at once, and the other half still provides
- * a useful amount of resources.
+ * The initial safety margin for overcommit. At 0.5, the node offers the unused resources of only half of its
+ * tasks to other tasks. It is rare for more than half of the tasks to spike at the same time. Half of the
+ * tasks still provide a useful amount of resources.
  */
 const first = 0.5;
 const least = 0.1;

@@ -1,9 +1,9 @@
 /**
- * Implements overcommit: offers the resources that higher-priority tasks request but do not use to other
- * tasks.
+ * Implements overcommit. Higher-priority tasks often request more resources than they use. The node forecasts
+ * their usage, and offers the difference (the reclaimable resources) to other tasks.
  *
  *   on every usage sample   usage → forecasts → reclaimable resources → node status
- *   every second            free memory → evict tasks on reclaimed resources before memory runs out
+ *   every second            check free memory → evict overcommitted tasks before memory runs out
  *
  * The forecasts are saved to a file and survive agent restarts. Without that file, the node offers nothing
  * until it has new forecasts.
@@ -45,7 +45,10 @@ import {
 import { unusedUnits } from './unused-reservations.ts';
 
 export interface OvercommitOptions {
-  /** The half-life with which a task's forecast decays from a past peak towards its current usage. */
+  /**
+   * The half-life of a task's usage forecast. After a peak, the forecast decays towards the task's current
+   * usage at this rate.
+   */
   halfLifeMs: number;
   /** The target eviction rate for overcommitted tasks, in evictions per day of task run time. */
   endsPerDay: number;
@@ -57,7 +60,8 @@ export interface OvercommitOptions {
    */
   reserveBytes: number;
   /**
-   * The cgroup memory limit for all tasks together. `availableBytes` returns the machine's available memory.
+   * The memory limit of the cgroup that contains all tasks. The next field, `availableBytes`, returns the
+   * machine's available memory.
    */
   memoryBytes: number;
   availableBytes: () => Promise<number | undefined>;
@@ -67,7 +71,8 @@ export interface OvercommitOptions {
   usage: Pick<UsageSampler, 'tasks'>;
   records: () => readonly TaskRecord[];
   /**
-   * Returns all tasks bound to the node, including the placeholder tasks that hold capacity for Reservations.
+   * Returns all tasks that are bound to the node. This includes tasks that run nothing and only hold capacity
+   * for a Reservation.
    */
   bound?: () => readonly Task[];
   evict: (uid: string, eviction: Eviction, graceSeconds?: number) => void;
@@ -100,8 +105,8 @@ export class OvercommitManager {
   readonly #watch: Loop;
   readonly #saving: Loop;
   /**
-   * The value to add to the monotonic clock to get a time comparable with the timestamps in the saved usage
-   * forecasts.
+   * An offset for the monotonic clock. Adding it gives a time that can be compared with the timestamps in the
+   * usage forecasts that were saved to disk.
    */
   readonly #offsetMs: number;
   #state: OvercommitState;
@@ -225,9 +230,9 @@ export class OvercommitManager {
   }
 
   /**
-   * After a memory eviction, stops offering memory for overcommit until the next usage sample. The forecasts
-   * do not reflect the usage spike yet, so the evicted task's replacement would otherwise be scheduled here
-   * again.
+   * Stops offering memory for overcommit until the next usage sample. Called after a task was evicted to free
+   * memory. The usage forecasts do not reflect the memory spike yet. If the node kept offering memory, the
+   * task that replaces the evicted one would be scheduled here again.
    */
   #lendNoMemory(): void {
     const { told: before } = this.#state;

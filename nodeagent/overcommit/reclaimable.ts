@@ -1,6 +1,7 @@
 /**
- * Computes a node's reclaimable resources: the sum of each higher-priority task's request minus its forecast
- * usage. Some tasks are excluded, as a margin for simultaneous spikes. Pure functions.
+ * Computes a node's reclaimable resources, which are the resources that higher-priority tasks request but are
+ * not expected to use. Each such task contributes its request minus its forecast usage. Some tasks are left
+ * out of the sum, as a safety margin in case several tasks spike at the same time. Pure functions.
  */
 import {
   expectedUsage,
@@ -49,8 +50,9 @@ export function updatedForecasts(
 }
 
 /**
- * Returns the CPU and memory that tasks request but are not expected to use. `surging` is the fraction of
- * tasks assumed to spike to their full request at once; their unused resources are not counted.
+ * Returns the CPU and memory that tasks request but are not expected to use. `surging` is a fraction of the
+ * tasks. That many tasks are assumed to spike to their full request at the same time, so their unused
+ * resources are not counted.
  */
 export function reclaimable(
   forecasts: Forecasts,
@@ -71,8 +73,9 @@ export function reclaimable(
 }
 
 /**
- * The step size, as a fraction of the node's allocatable resources, to which the reported overcommit capacity
- * is rounded. Rounding avoids frequent status writes, each of which is sent to every scheduler.
+ * The capacity that the node offers for overcommit is rounded to steps of this size, given as a fraction of
+ * the node's allocatable resources. Rounding avoids frequent writes to the node's status. Each such write is
+ * sent to every scheduler.
  */
 const stepShare = 0.05;
 const grains: Amounts = { cpuMilli: 100, memoryBytes: 32 * 1024 ** 2 };

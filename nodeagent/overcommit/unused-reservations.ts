@@ -1,6 +1,6 @@
 /**
- * Computes the capacity that Reservation objects hold on the node for future tasks and that no task uses yet.
- * This capacity can be overcommitted until a task claims it. Pure functions.
+ * Computes the unused capacity of the Reservations on a node. A Reservation is an object that holds capacity
+ * for future tasks. Until a task claims that capacity, the node can offer it for overcommit. Pure functions.
  */
 import { freeInUnit, unitCapacities } from '../../api/kinds/reservations/reservation-units.ts';
 import type { Task } from '../../api/kinds/resources.ts';

@@ -30,8 +30,9 @@ export async function dial({ host, port }: Peer, signal: AbortSignal, network?: 
 }
 
 /**
- * Returns the script of a relay process, which is needed because the agent cannot enter another network
- * namespace. It signals a successful connection on file descriptor 3.
+ * Returns the script for a child process that connects to the peer and relays data through stdin and stdout.
+ * A child process is needed because the agent itself cannot enter another network namespace. The script
+ * writes to file descriptor 3 once it has connected.
  */
 const relayTo = (peer: Peer): string => `
 const socket = require('node:net').connect(${JSON.stringify({ ...peer, allowHalfOpen: true })});

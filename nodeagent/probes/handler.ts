@@ -19,7 +19,10 @@ export interface Outcome {
   good: boolean;
   /** A human-readable reason for a failure, or a warning about a success. */
   message: string;
-  /** Set if the node could not run the handler at all, so the result says nothing about the task's health. */
+  /**
+   * Set if the node could not run the probe or hook at all. In that case, the result says nothing about the
+   * task's health.
+   */
   isUnknown?: true;
 }
 

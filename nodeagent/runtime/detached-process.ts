@@ -9,8 +9,9 @@ export interface DetachedOptions {
   cwd?: string;
   env?: NodeJS.ProcessEnv;
   /**
-   * Persists the new process's identity. If stdin is a pipe, the child receives a newline once this succeeds.
-   * It sees EOF without a newline if this fails or the agent dies first.
+   * A callback that saves the new process's PID and start time. If the child's stdin is a pipe, the child
+   * receives a newline once the callback succeeds. If the callback fails or the agent dies first, the child
+   * reads EOF without a newline.
    */
   remember?: (process: ProcessId) => Promise<void>;
 }

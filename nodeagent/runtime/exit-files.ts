@@ -1,8 +1,10 @@
 /**
- * Exit files record container exits even while the agent is down. conmon and the unconfined driver's wrapper
- * write one file per container, named by its ID and containing the decimal exit code.
+ * Exit files record container exits, even while the agent is down. Each file is named by the container's ID
+ * and contains the exit code in decimal. The process that supervises the container writes the file. That
+ * process is conmon or, for tasks that run as plain processes, a wrapper script.
  *
- * Invariant: no exit is missed, because the directory watch starts before the first scan and scans repeat.
+ * Invariant: no exit is missed. The agent starts watching the directory before it first scans it, and it
+ * repeats the scan periodically.
  */
 import { type FSWatcher, readFileSync, statSync } from 'node:fs';
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';

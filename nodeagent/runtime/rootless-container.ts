@@ -1,8 +1,11 @@
 /**
- * Runs a container without root privileges: `runc run` in a new user and mount namespace, where the user is
- * root and can mount the image. The mounts disappear when the process exits. No cgroup limits apply.
+ * Runs a container without root privileges. The agent starts `runc run` in new user and mount namespaces,
+ * where the current user is root and can mount the image. The mounts disappear when the process exits. No
+ * cgroup limits apply.
  *
- *   <directory>/  config.json, upper/, work/, root/, runc/, namespace (a PID in the namespaces), pid (the main process)
+ * The container's directory holds config.json, upper/, work/, root/ and runc/. It also holds two PID files:
+ * `namespace` identifies a process inside the new namespaces, and `pid` identifies the container's main
+ * process.
  */
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -20,8 +23,9 @@ import type { ContainerSpec, ContainerStartFailure } from './runtime.ts';
 const ownNamespaces = ['--user', '--map-root-user', '--mount'];
 
 /**
- * Mounts the image and runs runc; the arguments are the image root, the directory and the container ID. An
- * unprivileged overlay needs `userxattr` to store its metadata.
+ * A shell script that mounts the image and runs runc. Its arguments are the image's root directory, the
+ * container's directory and the container ID. The `userxattr` option lets an unprivileged overlay mount store
+ * its metadata.
  */
 const script = `cd "$1" && mount -t overlay overlay -o "userxattr,lowerdir=$0,upperdir=upper,workdir=work" root &&
 echo $$ > namespace && exec runc --root "$1/runc" --log /dev/null run --bundle . --pid-file pid "$2"`;
@@ -94,8 +98,8 @@ export async function rootlessCommand(
 }
 
 /**
- * Cleans up after a `runc run` that was killed. It leaves behind runc's state and, if the user may create
- * cgroups, the container's cgroups.
+ * Cleans up after `runc run` was killed. A killed runc leaves its state directory behind. If the user is
+ * allowed to create cgroups, it also leaves the container's cgroups.
  */
 export async function cleanUpRootless(directory: string): Promise<void> {
   const [root, cid] = [join(directory, 'runc'), basename(directory)];

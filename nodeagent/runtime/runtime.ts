@@ -32,15 +32,15 @@ export interface ContainerSpec {
   /** Whether to allocate a TTY for the standard streams. */
   terminal?: boolean;
   /**
-   * Keeps stdin open until the first client detaches ('once') or indefinitely ('open'). If unset, stdin is
-   * empty.
+   * How long the container's stdin stays open. With 'once', it closes when the first attached client
+   * detaches. With 'open', it stays open indefinitely. If unset, stdin is empty.
    */
   stdin?: 'once' | 'open';
   /** The host PID of a process whose PID namespace the container joins. If unset, it gets its own. */
   processesOf?: number;
   /**
-   * Set if the task's containers share a PID namespace. `userRange` is their user namespace mapping, if they
-   * have one.
+   * Set if the task's containers share a PID namespace. If the containers also have a user namespace,
+   * `userRange` is its UID and GID range.
    */
   sharedProcesses?: { userRange?: UserRange };
   /** The container's privileges. Defaults to those of a container without a securityContext. */
@@ -63,8 +63,8 @@ export interface BindMount {
 export interface NetworkNamespace {
   path: string;
   /**
-   * The path of the user namespace that owns this network namespace. Containers that need a user namespace
-   * join this one. If unset, the host's user namespace is the owner.
+   * The path of the user namespace that owns this network namespace. If a container needs a user namespace,
+   * it joins the one at this path. If unset, the host's user namespace is the owner.
    */
   users?: string;
 }
@@ -75,8 +75,9 @@ export interface UserRange {
 }
 
 /**
- * A container's root file system. `host` mounts the machine's /usr read-only. `image` uses an unpacked image,
- * which is never modified; `volumes` are the image's VOLUME paths.
+ * The source of a container's root file system. With `host`, the machine's /usr is mounted read-only. With
+ * `image`, the root is based on an unpacked image, which is never modified. `volumes` lists the paths that
+ * the image declares with VOLUME.
  */
 export type ContainerRoot =
   | { from: 'host' }

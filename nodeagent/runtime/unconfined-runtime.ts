@@ -1,7 +1,10 @@
 /**
- * The `unconfined` driver runs tasks as plain processes, on machines that cannot create containers (macOS, or
- * no root). There are no limits and no isolation, which the node reports. A small sh wrapper per process
- * outlives the agent and writes the exit file.
+ * The `unconfined` driver runs tasks as plain processes. It is for machines that cannot create containers,
+ * such as macOS or Linux without root. Tasks have no resource limits and no isolation, and the node reports
+ * that.
+ *
+ * Each process runs under a small shell script, its wrapper. The wrapper outlives the agent, and writes the
+ * process's exit code to a file.
  *
  * Invariant: all processes of a container are in its wrapper's process group.
  */
@@ -240,8 +243,8 @@ export class UnconfinedRuntime implements Runtime {
   }
 
   /**
-   * Returns a container's directory. It is separate from other drivers' bundles, so that each driver deletes
-   * only containers that it can stop.
+   * Returns a container's directory. The other runtime drivers keep their containers in a different parent
+   * directory. That way, a driver never deletes a container that it is unable to stop.
    */
   #directory(cid = ''): string {
     return join(this.#options.rootDirectory, 'p', cid);

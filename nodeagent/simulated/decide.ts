@@ -1,9 +1,9 @@
 /**
- * Decides what a simulated node does with a task. Nothing runs, but the task's status changes as if it did.
- * Pure functions.
+ * Decides what a simulated node does with a task. No process is started, but the task's status changes as if
+ * the task were running. Pure functions.
  *
- *   bound ──▶ Running ──▶ Succeeded   after its command's `sleep` time, or one second for other commands
- *                └──────▶ removed     when it is marked for deletion
+ * A task that is bound to the node becomes Running, and later Succeeded. If its command is `sleep`, it runs
+ * for the given time. Any other command runs for one second. A task that is marked for deletion is removed.
  */
 import type { Task } from '../../api/kinds/resources.ts';
 import { isTerminal } from '../../api/kinds/tasks/task-phase.ts';

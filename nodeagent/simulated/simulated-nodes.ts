@@ -47,8 +47,8 @@ function simulatedNode(number: number): Draft<Node> & { metadata: { name: string
 }
 
 /**
- * Creates any of the first `count` simulated nodes that are missing, and sets the status of nodes that an
- * interrupted call left without one.
+ * Ensures that simulated nodes 1 to `count` exist, by creating the missing ones. Also sets the status of any
+ * simulated node that has none, which happens if an earlier call was interrupted.
  */
 export async function createSimulatedNodes(client: Client, count: number): Promise<void> {
   const { items } = await client.list(Node, { labelSelector: simulatedLabel });
@@ -99,7 +99,8 @@ async function write(client: Client, writes: readonly Write[]): Promise<void> {
 /** The controller that updates and deletes the tasks on simulated nodes, as a node agent would. */
 export const simulatedTasks: ControllerDefinition = controller(Task)
   .index(Task, nodeIndex, nodeIndexKeys)
-  // Requeue a node's tasks when the node appears, because a task may be observed first.
+  // When a node is added, requeue its tasks. The controller may have observed those tasks before it observed
+  // the node.
   .watches(
     Node,
     ({ metadata }, { cache }) => cache(Task).by(nodeIndex, metadata.name).map(keyOf),

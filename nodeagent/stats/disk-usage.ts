@@ -1,4 +1,7 @@
-/** Measures the disk space and inodes used by directories, passing all of them to `du` at once. */
+/**
+ * Measures the disk space and inodes that directories use. One `du` command measures all of the directories
+ * together.
+ */
 import { tryCommand } from '../command.ts';
 
 export interface DiskUsage {
@@ -7,8 +10,9 @@ export interface DiskUsage {
 }
 
 /**
- * Returns the usage of each directory that exists. Other mounted file systems are not counted, and a file in
- * several of the directories counts only for the first. There is no timeout; abort `signal` to stop early.
+ * Returns the disk usage of each directory that exists. Other file systems that are mounted below a directory
+ * are not counted. If several of the directories contain the same file, only the first directory counts it.
+ * There is no timeout; abort `signal` to stop early.
  */
 export async function diskUsage(
   directories: readonly string[],

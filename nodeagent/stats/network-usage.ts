@@ -4,8 +4,8 @@ import { readIfExists } from '../cgroup/cgroup-files.ts';
 import type { GroupUsage } from '../cgroup/cgroups.ts';
 
 /**
- * Matches loopback and virtual interfaces. They are skipped, because any of their traffic that leaves the
- * machine is also counted on the external interface.
+ * Matches the names of loopback and virtual interfaces. These interfaces are skipped to avoid double
+ * counting: traffic that leaves the machine also passes through the external interface.
  */
 const inner = /^(?:lo|veth|bwp|ifb|gantry-|gtry-|docker|br-|virbr|cni)/;
 

@@ -1,8 +1,9 @@
 /**
- * Measures the usage of tasks that run as plain processes, without cgroups. It emulates the cgroup hierarchy:
- * a parent for all tasks, a group per task and a group per container.
+ * Measures the resource usage of tasks that run as plain processes, without cgroups. The results are grouped
+ * like the cgroup hierarchy: one parent group for all tasks, a group for each task, and a group for each
+ * container.
  *
- * Invariant: CPU time never decreases, even when processes and containers exit.
+ * Invariant: a group's CPU time never decreases, even when processes and containers exit.
  */
 import { type Clock, systemClock } from '../../lib/clock.ts';
 import type { Cgroups, GroupUsage } from '../cgroup/cgroups.ts';
@@ -18,8 +19,8 @@ export interface ProcessUsageOptions {
 }
 
 /**
- * Usage queries within this interval share one read of the process table, because the sampler queries all
- * tasks and containers in quick succession.
+ * How long one read of the process table is reused. The usage sampler queries all tasks and containers in
+ * quick succession, so those queries can share a single read.
  */
 const sampleReuseMs = 500;
 const nothing: GroupUsage = {

@@ -1,6 +1,7 @@
 /**
- * Samples the resource usage of the node, its tasks and their containers. Cgroup counters are read every ten
- * seconds, or on demand if stale; disk usage once a minute. Samples are held in memory for five minutes.
+ * Samples the resource usage of the node, its tasks and their containers. The sampler reads the cgroup
+ * counters every ten seconds, and also on request if the last sample is stale. It measures disk usage once a
+ * minute. Samples are held in memory for five minutes.
  *
  *   counters → UsageWindow → /stats/summary, metrics, task status.usage, eviction
  */
@@ -39,8 +40,8 @@ export interface TaskDirectories {
   volumes: ReadonlyMap<string, string>;
   logs: ReadonlyMap<string, string>;
   /**
-   * Other directories of the task. They may contain the volume and log directories, which are not counted
-   * twice.
+   * The task's other directories. A volume or log directory may be nested inside one of them. Its files are
+   * still counted only once.
    */
   others: readonly string[];
 }
@@ -197,8 +198,8 @@ export class UsageSampler {
   }
 
   /**
-   * Returns per-container percentiles. They are omitted for a single container, whose usage equals the
-   * task's.
+   * Returns the usage percentiles of each of the task's containers. Returns none if the task has only one
+   * container, because that container's usage equals the task's.
    */
   #containersOfStatus(uid: string): Pick<NonNullable<TaskStatus['usage']>, 'containers'> {
     const all = this.#options.records().find((record) => record.uid === uid)?.containers ?? [];

@@ -58,7 +58,8 @@ export class UsageWindow {
   #latest: UsageMeasurement | undefined;
 
   /**
-   * `beganMs` is the monotonic time at which the CPU counter was zero. It lets the first sample have a rate.
+   * `beganMs` is the monotonic time at which the CPU counter was zero. If it is given, a CPU rate can already
+   * be computed from the first sample.
    */
   constructor(beganMs?: number) {
     if (beganMs !== undefined) this.#latest = { monotonicMs: beganMs, atMs: 0, usage: nothing };

@@ -1,7 +1,7 @@
 /**
- * Adapts a running container to an attach stream. Output comes from the container's log or its CRI engine,
- * and input goes through its supervisor, so attaching also works after an agent restart. With `fromStart`,
- * earlier output is replayed from the log.
+ * Connects an attach stream to a running container. Output comes from the container's log or from its CRI
+ * engine. Input goes through the process that supervises the container. Attaching therefore still works after
+ * an agent restart. With `fromStart`, earlier output is replayed from the log.
  *
  * Invariant: the container never blocks on an attached client, and keeps running when the client detaches.
  */

@@ -1,6 +1,7 @@
 /**
- * Adjusts a task's deadlines when the system clock is changed. They are stored as wall-clock times so that
- * they survive agent restarts, and must be shifted for backoffs and grace periods to keep their length.
+ * Adjusts a task's deadlines when the system clock is changed. The deadlines are stored as wall-clock times,
+ * so that they survive agent restarts. Without the adjustment, a clock change would lengthen or shorten
+ * backoffs and grace periods.
  */
 import type { Clock } from '../../lib/clock.ts';
 import { longestDelayMs } from './restart-policy.ts';
@@ -35,8 +36,9 @@ export class ClockChanges {
 }
 
 /**
- * Shifts the timestamps in the agent's saved state of a task by `byMs`. Also caps timestamps that are too far
- * in the future, because the clock may have changed by an unknown amount while the agent was down.
+ * Shifts the timestamps in the agent's saved state of a task by `byMs`. Also caps any timestamp that is too
+ * far in the future. The cap is needed because the clock may have changed by an unknown amount while the
+ * agent was down.
  */
 function moveTimes({ stop, containers }: TaskRecord, byMs: number, nowMs: number): void {
   const past = (atMs: number): number => Math.min(atMs + byMs, nowMs);

@@ -1,6 +1,7 @@
 /**
- * Starts a container: runs the preparation hooks, updates the task's on-disk record and calls the runtime.
- * The task runner calls this code from its sync loop. This code never changes the record in the background.
+ * Starts a container. This module runs the preparation steps, updates the task's record (the agent's on-disk
+ * state of the task) and calls the container runtime. It is called from the task's sync loop, and never
+ * changes the record in the background.
  *
  * Invariant: a container's ID is saved to disk before the container is created, so a restarted agent always
  * finds the container.
@@ -93,8 +94,8 @@ export class ContainerStart {
   }
 
   /**
-   * Saves the new container ID to disk. Does not trigger a status update, because another change follows
-   * immediately.
+   * Saves the new container's ID to disk. This does not trigger an update of the task's status, because the
+   * container's state is about to change again.
    */
   async #recordStart(
     container: ContainerRecord,
@@ -183,7 +184,8 @@ export class ContainerStart {
   }
 
   /**
-   * Fails the task because the node cannot provide what it needs, so that its job can retry on another node.
+   * Marks the task as failed because this node cannot provide something that a container needs. The task's
+   * job can then retry on another node.
    */
   async #fail(container: ContainerRecord, refusal: ContainerStartFailure): Promise<void> {
     this.#options.onEvent('Warning', refusal.reason, refusal.message);
@@ -207,8 +209,8 @@ export class ContainerStart {
   }
 
   /**
-   * Records that the container is running. Also called during recovery, if the previous agent process died
-   * before recording it.
+   * Records that the container is running. A restarted agent also calls this if the previous agent process
+   * started the container but died before recording that.
    */
   async setRunning(container: ContainerRecord, cid: string, pid: number, imageID?: string): Promise<void> {
     const startedAtMs = this.#options.clock.now();

@@ -1,6 +1,6 @@
 /**
- * Stops containers and handles their exit. The task runner calls this code from its sync loop. This code never
- * changes the task's record in the background.
+ * Stops containers and handles their exit. This module is called from the task's sync loop. It never changes
+ * the task's record (the agent's on-disk state of the task) in the background.
  */
 
 import type { Happening } from '../../client/event-recorder.ts';
@@ -83,7 +83,10 @@ export class ContainerTerminator {
     await save();
   }
 
-  /** Removes a container that the task's record no longer references, with its mounts and files. */
+  /**
+   * Removes a container, together with its mounts and files. Call this once the agent's stored state of the
+   * task no longer refers to the container.
+   */
   async remove(cid: string): Promise<void> {
     const { runtime, node, volumes, save } = this.#options;
     // Save the task's state before deleting the container. `save` does not throw on a full disk, so a

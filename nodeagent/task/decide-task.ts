@@ -33,8 +33,8 @@ const nothing: Plan = { steps: [] };
 /** The interval at which SIGKILL is repeated for a process in uninterruptible sleep. */
 const killAgainMs = 1000;
 /**
- * The minimum time between SIGTERM and SIGKILL when a preStop hook has used up the grace period, as in the
- * kubelet.
+ * The minimum time between SIGTERM and SIGKILL. It applies when a preStop hook has used up the grace period.
+ * The kubelet has the same minimum.
  */
 const shortestWarningMs = 2000;
 

@@ -1,9 +1,9 @@
 /**
- * Runs a task's lifecycle hooks in the background, so that they do not block the task runner. The runner is
- * woken to collect each result.
+ * Runs a task's lifecycle hooks in the background, so that they do not block the task's sync loop. When a
+ * hook finishes, it triggers a sync, which collects the result.
  *
- * Invariant: an agent process runs each hook once per container. A restarted agent reruns hooks whose result
- * was not recorded.
+ * Invariant: an agent process runs each hook once per container. If the agent restarts before a hook's result
+ * is recorded, it runs that hook again.
  */
 import type { Container } from '../../api/kinds/tasks/task-spec.ts';
 import type { Clock } from '../../lib/clock.ts';

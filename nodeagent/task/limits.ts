@@ -29,8 +29,8 @@ const minShares = 2;
 const minQuotaMicros = 1000;
 
 /**
- * Computes a container's limits. `qos` is the task's QoS class, and defaults to the class of this container
- * alone.
+ * Computes a container's cgroup limits. `qos` is the task's QoS class. By default, the class is computed as
+ * if this were the task's only container.
  */
 export function containerLimits(
   container: Container,
@@ -63,8 +63,9 @@ export function oomQosClass(spec: TaskSpec): QosClass {
 }
 
 /**
- * Computes the limits of the task's cgroup. The limits must be large enough for each stage of the task: first
- * each init container together with the sidecars, and then all main containers together with the sidecars.
+ * Computes the limits of the task's cgroup. The limits must cover every set of containers that run at the
+ * same time. Each init container runs together with the sidecars. Later, all main containers run together
+ * with the sidecars.
  */
 export function wholeTaskLimits(
   { containers, initContainers = [], lent }: Pick<TaskSpec, 'containers' | 'initContainers' | 'lent'>,
@@ -118,8 +119,9 @@ export function cpuQuotaMicros(cpuMilli: number): number {
 }
 
 /**
- * Follows the kubelet: Guaranteed tasks are killed last, BestEffort first, and Burstable ones by their share
- * of the node's memory.
+ * Returns the OOM score adjustment, following the kubelet. Guaranteed tasks are killed last, and BestEffort
+ * tasks first. Burstable tasks are in between: the larger their memory request relative to the node's memory,
+ * the later they are killed.
  */
 function oomScoreAdj(qos: QosClass, memoryRequest: number, nodeMemoryBytes: number): number {
   if (qos === 'BestEffort') return 1000;

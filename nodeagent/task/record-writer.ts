@@ -23,8 +23,8 @@ export class RecordWriter {
 
   /** Writes the record. Throws if that fails, for example on a full disk. */
   async write(): Promise<void> {
-    // Clear `isBehind` before writing, not after, because changes made to the task's record during the write
-    // are not included in the file.
+    // Clear `isBehind` before the write, not after it. The task's state may change during the write. Such a
+    // change is not in the file, so it must be able to set `isBehind` again.
     this.isBehind = false;
     try {
       await this.#options.records.save(this.#record);

@@ -1,9 +1,9 @@
 /**
- * Resizes running containers to their task's admitted resources: in place, or by a restart if the container's
- * resizePolicy requires one. Runs within the task runner's sync.
+ * Resizes a task's running containers to the resources that were admitted for the task. A container is
+ * resized in place, unless its resizePolicy requires a restart. This code runs in the task's sync loop.
  *
- * Invariant: the task's cgroup limits are never below a container's. They are raised before the containers'
- * limits and lowered after them.
+ * Invariant: the limits of the task's cgroup are never below those of a container. When resources grow, the
+ * task's limits are raised first. When resources shrink, the task's limits are lowered last.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -75,8 +75,8 @@ export class Resizer {
   async attend(): Promise<void> {
     const open = this.#record.containers.flatMap((container) => {
       const { life } = container;
-      // Skip containers with no pending resize early, because reading memory usage costs more than the rest
-      // of an idle sync.
+      // Return early if the container has no pending resize. That avoids reading its memory usage, which
+      // costs more than all the rest of a sync that has nothing to do.
       if (isInPlace(this.#record, container)) return [];
       if (life.state !== 'running' || life.stop || !life.resources) return [];
       const spec = containerSpec(this.#record, container);

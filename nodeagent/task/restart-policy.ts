@@ -10,8 +10,8 @@ const goodRunMs = 600_000;
 export type RestartPolicy = NonNullable<TaskSpec['restartPolicy']>;
 
 /**
- * Returns a container's effective restart policy. Init containers stop at success, sidecars always restart,
- * and ephemeral containers never do.
+ * Returns a container's effective restart policy. An init container is not restarted once it has succeeded. A
+ * sidecar is always restarted. An ephemeral container is never restarted.
  */
 export function restartPolicyOf(
   { restartPolicy = 'Always' }: Pick<TaskSpec, 'restartPolicy'>,

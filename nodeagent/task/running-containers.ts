@@ -1,7 +1,8 @@
 /**
- * Manages running containers: postStart and preStop hooks, probes, in-place resizes and the check of the
- * task's network. The task runner calls this code from its sync loop. Only `attend` and `prepareEnd` change
- * the task's record; background work never does.
+ * Manages a task's running containers. This covers postStart and preStop hooks, probes, in-place resizes and
+ * checking the task's network. This module is called from the task's sync loop. Only `attend` and
+ * `prepareEnd` change the task's record (the agent's on-disk state of the task). Background work never
+ * changes it.
  */
 
 import type { Happening } from '../../client/event-recorder.ts';

@@ -49,7 +49,8 @@ export class SandboxCheck {
     const hasRebooted = record.bootId !== undefined && record.bootId !== bootId;
     record.bootId = bootId;
     // Skip a task that is stopping or has finished, because its network may be partly removed. Also skip a
-    // task whose sandbox is already marked as lost, for example by a node shutdown.
+    // task that is already marked as having lost its network or memory-backed volumes, for example in a node
+    // shutdown.
     if (record.stop || allContainersTerminated(record) || record.lost) return;
     if (hasRebooted) record.lost = rebooted;
     // A new task has no address yet, and so no network to check.
@@ -69,8 +70,8 @@ export class SandboxCheck {
         life.stop ??= { sinceMs: clock.now(), graceSeconds, message, isInterruption: true };
     this.#record.lost = { reason: 'SandboxChanged', message };
     await save();
-    // Release the broken network only after saving the task's record. If the agent is killed before the save,
-    // it then detects the problem again on restart.
+    // Save the task's state first, and only then release the broken network. If the agent is killed before
+    // the save, the network is still there, so the restarted agent detects the problem again.
     await node.networks?.giveUp(uid);
   }
 }

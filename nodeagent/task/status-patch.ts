@@ -8,7 +8,8 @@ const removable = ['reason', 'message', 'pending', 'finishTime'] as const;
 
 /** Returns the patch, or undefined if the status on the server is already up to date. */
 export function statusPatch(known: TaskStatus, wanted: TaskStatus): Record<string, unknown> | undefined {
-  // An upgraded agent may word the same outcome differently. The status of a finished task must not change for that.
+  // Keep the existing status message of a finished task. After an upgrade, the agent may describe the same
+  // outcome in different words, and that alone must not change the status.
   const keepsMessage =
     isTerminal(known.phase) && known.reason === wanted.reason && known.message !== undefined;
   const changed = Object.entries(wanted).filter(

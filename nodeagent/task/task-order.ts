@@ -1,12 +1,13 @@
 /**
  * Defines the order in which a task's containers start and stop. Does no I/O.
  *
- * Init containers run one at a time, each to success; sidecars among them keep running. Then all main
- * containers start together. After the last main container terminates, sidecars stop in reverse order.
+ * Init containers run one at a time, and each must succeed before the next starts. A sidecar is an init
+ * container that keeps running instead. Then all main containers start together. After the last main
+ * container terminates, the sidecars stop in reverse order.
  *
- * Ephemeral containers start immediately and stop with the main containers. A failed init container that is
- * not retried fails the task. After a reboot or network loss, the unfinished containers start in this order
- * again.
+ * Ephemeral containers start immediately and stop with the main containers. If an init container fails and is
+ * not retried, the task fails. After a reboot, or after the task loses its network, the unfinished containers
+ * start again in the same order.
  */
 import { type ContainerRecord, killTimeMs, liveCid, type Stop, type TaskRecord } from './task-record.ts';
 
@@ -32,8 +33,8 @@ export function hasStarted({ life }: Pick<ContainerRecord, 'life'>): boolean {
 }
 
 /**
- * Reports whether the init containers that precede this container are done. An ordinary restart does not wait
- * for them.
+ * Reports whether the container may start now. On its first start, a container must wait until the init
+ * containers before it are done. On an ordinary restart, it does not wait for them.
  */
 export function mayStart(
   { containers, lost }: Pick<TaskRecord, 'containers' | 'lost'>,
@@ -46,8 +47,9 @@ export function mayStart(
 }
 
 /**
- * Restarts a task whose sandbox was lost. Waiting containers are retried immediately. Init containers run
- * again, because their work was lost, unless no main container is left to run.
+ * Restarts a task that lost its sandbox (its network or memory-backed volumes). Waiting containers are
+ * retried immediately. Init containers run again, because their work was lost too. They are skipped if no
+ * main container is left to run.
  */
 export function reinitializeTask(record: TaskRecord): void {
   delete record.lost;
@@ -63,8 +65,8 @@ export function reinitializeTask(record: TaskRecord): void {
     if (isEphemeral(container) || !(isDone || life.state === 'waiting')) continue;
     container.life = { state: 'waiting', reason: 'TaskInitializing', retryAtMs: 0 };
     container.waitsAgain = true;
-    // Drop the container's devices and CPUs so that they are allocated again at start. Those of a finished
-    // init container may since have been assigned to another task.
+    // Clear the container's devices and CPUs, so that they are allocated again when it starts. After an init
+    // container finished, its devices and CPUs may have been assigned to another task.
     delete container.devices;
     delete container.cpus;
   }

@@ -24,7 +24,10 @@ export interface Termination {
   message?: string;
   startedAtMs?: number;
   finishedAtMs: number;
-  /** Set if the node stopped the container or went down with it, so the exit does not count as a failure. */
+  /**
+   * Set if the node caused the exit, by stopping the container or by going down. Such an exit does not count
+   * as a failure of the container.
+   */
   isInterruption?: true;
   /** The probe whose failure made the agent stop the container. */
   failedProbe?: FatalProbe;
@@ -61,9 +64,9 @@ export type ContainerLife =
       signalledAtMs?: number;
     }
   /**
-   * The container has terminated and will not restart. `knownSinceMs` is when the agent noticed the exit.
-   * Some containers, such as sidecars, are stopped only after this container has exited. Their grace period
-   * starts at `knownSinceMs`.
+   * The container has terminated and will not restart. `knownSinceMs` is the time at which the agent noticed
+   * the exit. Other containers, such as sidecars, may have to wait for this exit before they are stopped. For
+   * those containers, the grace period starts at `knownSinceMs`.
    */
   | { state: 'ended'; termination: Termination; knownSinceMs?: number };
 
@@ -79,13 +82,13 @@ export interface ContainerRecord {
   starts: number;
   restartCount: number;
   /**
-   * Set when the task is reinitialized, so that this container waits for the init containers as on its first
-   * start.
+   * Set when the task restarts from its init containers. This container must then wait for the init
+   * containers again, as it did on its first start.
    */
   waitsAgain?: true;
   /**
-   * `failures` counts consecutive exits that came too soon after a start. `refusals` counts consecutive
-   * failed attempts to create the container. Each counter has its own backoff.
+   * `failures` counts how many times in a row the container exited soon after it started. `refusals` counts
+   * how many times in a row the container could not be created. Each counter has its own backoff.
    */
   failures: number;
   refusals: number;
@@ -157,7 +160,10 @@ export interface TaskRecord {
   eviction?: Eviction;
   /** Set if the task failed because the node could not provide something that a container needs. */
   refusal?: Pick<ContainerStartFailure, 'reason' | 'message'>;
-  /** Set for an at-most-once task once the control plane has confirmed that it may run on this node. */
+  /**
+   * Whether the control plane has confirmed that the task may run on this node. Applies only to tasks with
+   * runPolicy AtMostOnce.
+   */
   isClaimed?: boolean;
   /** Set to a human-readable reason if the task was stopped because the node's lease expired. */
   fenced?: string;

@@ -141,8 +141,8 @@ export class TaskRunner {
   }
 
   /**
-   * Evicts the task, or shortens its grace period if it is already stopping. `graceSeconds` defaults to the
-   * task's own, capped at `longestEvictionSeconds`.
+   * Evicts the task. If the task is already stopping, this can only shorten its grace period. `graceSeconds`
+   * defaults to the task's terminationGracePeriodSeconds. That default is capped at `longestEvictionSeconds`.
    */
   evict(eviction: Eviction, graceSeconds?: number): void {
     const { stop, task } = this.record;
@@ -276,8 +276,8 @@ export class TaskRunner {
     const { uid, containers } = this.record;
     for (const { name } of containers) images.forget(imageOwner(uid, name));
     const group = removeTaskCgroup(node, this.record);
-    // If a process cannot be killed, continue with the rest of the cleanup. In that case, keep the task on
-    // the list of AtMostOnce tasks that are killed when the node's lease expires.
+    // If a process cannot be killed, continue with the rest of the cleanup, but leave the task registered for
+    // fencing. Fencing kills tasks with runPolicy AtMostOnce when the node's lease expires.
     const tried = group.catch(() => {});
     await allDone([
       group.then(() => node.fence?.unlist(uid)),

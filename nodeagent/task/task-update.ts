@@ -8,8 +8,8 @@ import { addEphemeral } from './task-record.ts';
 import type { TaskRunner } from './task-runner.ts';
 
 /**
- * Stores the new Task in the runner's record. The task keeps its previous resources until a resize is
- * admitted.
+ * Stores the updated Task object in the agent's local state of the task. If the update changes the task's
+ * resources, the previous values stay in effect until the resize is admitted.
  */
 export function applyTaskUpdate(
   runner: Pick<TaskRunner, 'record' | 'wake'>,

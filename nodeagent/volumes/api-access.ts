@@ -36,8 +36,8 @@ export const apiAccessVolume: Volume = {
 };
 
 /**
- * Reports whether a task gets the service account volume: it must name a service account, and the node must
- * support mounts.
+ * Reports whether a task gets the service account volume. The task must specify a service account and must
+ * not disable automountServiceAccountToken. The node must also support mounts.
  */
 export function hasApiAccess(
   { apiAccess, cgroups }: { apiAccess?: ApiAccess; cgroups?: Cgroups },
@@ -111,8 +111,8 @@ export class ApiAccess {
   }
 
   /**
-   * Renews all cached tokens; tasks get them at the next refresh of their volumes. Throws ApiError if the API
-   * server is unreachable, and keeps the tokens that were not renewed.
+   * Renews all cached service account tokens. Tasks get the new tokens at the next refresh of their volumes.
+   * Throws ApiError if the API server is unreachable. Tokens that were not renewed then stay in the cache.
    */
   async renewTokens(): Promise<void> {
     for (const [key, held] of [...this.#held]) {

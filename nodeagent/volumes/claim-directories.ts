@@ -1,10 +1,10 @@
 /**
- * Manages the directories of local PersistentVolumes, `<root>/persistent/<volume>`, which are created when a
- * task first mounts them.
+ * Manages the directories of local PersistentVolumes, `<root>/persistent/<volume>`. A directory is created
+ * when a task first mounts its volume.
  *
- * Invariant: a directory is never created twice. If it disappears (an unmounted disk, a replaced machine),
- * its tasks wait instead of starting with empty data. Creation is recorded on the PersistentVolume, not on
- * the node.
+ * Invariant: a directory is never created twice. A directory can disappear, for example if a disk is
+ * unmounted or the machine is replaced. The tasks that use it then wait instead of starting with empty data.
+ * The fact that the directory was created is recorded on the PersistentVolume object, not on the node.
  */
 import { chmod, mkdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -34,9 +34,9 @@ export class ClaimDirectories {
   }
 
   /**
-   * Returns a volume's directory, creating it world-writable on first use. Returns undefined for a path
-   * outside `directory`. Throws if the directory existed before and is missing, or if that cannot be
-   * determined.
+   * Returns a volume's directory. On first use, creates the directory and makes it world-writable. Returns
+   * undefined for a path outside `directory`. If the directory is missing, checks whether it existed before.
+   * Throws if it did, or if the check fails.
    */
   async open(path: string): Promise<string | undefined> {
     if (!this.#isOwn(path)) return undefined;

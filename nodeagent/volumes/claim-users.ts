@@ -1,6 +1,7 @@
 /**
- * Finds terminating tasks that still write to a task's PersistentVolumeClaims. The new task waits for them;
- * otherwise a recreated database could start on files that its predecessor is still writing. Pure functions.
+ * Finds terminating tasks that still write to the PersistentVolumeClaims of a new task. The new task waits
+ * until they have stopped. Otherwise a recreated database could start while the old instance is still writing
+ * to the same files. Pure functions.
  */
 import { allContainersTerminated, type TaskRecord } from '../task/task-record.ts';
 

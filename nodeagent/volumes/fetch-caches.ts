@@ -1,6 +1,7 @@
 /**
- * The directories in which `gantry-fetch --cache` keeps files: `<root>/fetch-cache/<namespace name>/<namespace UID>`. The UID
- * separates a recreated namespace from its predecessor.
+ * Manages the download caches of `gantry-fetch --cache`. Each namespace has one, at
+ * `<root>/fetch-cache/<namespace name>/<namespace UID>`. The path includes the UID, so that a namespace that
+ * is deleted and recreated does not get the old cache.
  */
 import { chmod, mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -24,8 +25,8 @@ export class FetchCaches {
   }
 
   /**
-   * Creates the cache of the task's namespace, and removes those of earlier namespaces with the same name. Throws when the API
-   * server does not confirm which namespace the task belongs to.
+   * Creates the download cache for the task's namespace. Also removes the caches of deleted namespaces that
+   * had the same name. Throws if the API server does not confirm which namespace the task belongs to.
    */
   async open(task: Task): Promise<string> {
     const { rootDirectory, clock } = this.#options;

@@ -78,8 +78,8 @@ export async function openHostPath(
 }
 
 /**
- * Creates a missing path if the allowlist permits writing there. Otherwise does nothing, and the caller's
- * check reports the error.
+ * Creates the path if it is missing and the hostPath allowlist permits writing there. If writing is not
+ * permitted, this does nothing. The caller then reports the error when it checks the path.
  */
 async function makeMissing(
   path: string,

@@ -1,9 +1,10 @@
 /**
- * Manages this node's local PersistentVolumes: removes deleted volumes and enforces their capacity. They are
- * independent of task volumes, so a task's cleanup never touches them.
+ * Manages this node's local PersistentVolumes. This module enforces their capacity, and removes the volumes
+ * that are being deleted. PersistentVolumes are separate from a task's own volumes, so cleaning up a task
+ * never touches them.
  *
- * Invariant: data is deleted only for a volume that is being deleted and has reclaim policy Delete. Its
- * finalizer is removed after the data.
+ * Invariant: a volume's data is deleted only if the volume is being deleted and has reclaim policy Delete.
+ * The volume's finalizer is removed only after the data has been deleted.
  */
 import { join } from 'node:path';
 import { PersistentVolume } from '../../api/kinds/resources.ts';

@@ -17,9 +17,12 @@ const directoryFlags = anyFlags | constants.O_DIRECTORY;
 const pathFlags = constants.O_NOFOLLOW | 0o10_000_000;
 
 /**
- * Opens `path` below `base`. The caller closes the handle, which identifies the file (`handlePath`) but
- * cannot be read. With `create`, missing directories get the same mode as `base`. Throws the system error,
- * with a user-facing message for symlinks (ELOOP, ENOTDIR).
+ * Opens `path` below `base` and returns a handle, which the caller must close. The handle identifies the file
+ * (see `handlePath`), but cannot be used to read it. With `create`, missing directories are created with the
+ * same mode as `base`.
+ *
+ * On failure, throws the operating system's error. If a symlink caused the error (ELOOP, ENOTDIR), its
+ * message is rewritten for users.
  */
 export async function openBelow(
   base: string | FileHandle,
@@ -97,7 +100,8 @@ export function handlePath({ fd }: FileHandle): string {
 
 /**
  * Creates the mount point `place` and bind-mounts the open file there. `--no-canonicalize` stops mount(8)
- * from resolving the handle back to a path, in which a task could meanwhile have planted a symlink.
+ * from resolving the handle back to an ordinary path. That would be unsafe, because a task could have added a
+ * symlink to the path since the file was opened.
  */
 export async function bindHandle(handle: FileHandle, place: string): Promise<void> {
   await mkdir(dirname(place), { recursive: true, mode: 0o711 });

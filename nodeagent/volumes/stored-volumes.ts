@@ -1,6 +1,7 @@
 /**
- * The persistent volumes whose data is on this node's disk. The agent writes a record for each of them, so that
- * `gantry down` and `gantry leave` can name their claims when the API server cannot be reached.
+ * Tracks the PersistentVolumes whose data is on this node's disk. The agent saves a copy of each volume's
+ * spec on the node. With these copies, `gantry down` and `gantry leave` can show each volume's claim even if
+ * the API server is unreachable.
  *
  *   <root>/persistent/<volume>/          the data
  *   <root>/volume-records/<volume>.json  the spec of its PersistentVolume

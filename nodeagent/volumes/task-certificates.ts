@@ -1,7 +1,8 @@
 /**
- * Provides task identity certificates for the `podCertificate` and `clusterTrustBundle` projected volume
- * sources. Private keys are generated on the node and written only to the task's tmpfs. A certificate is
- * renewed well before it expires, and when a new Service selects the task.
+ * Provides the certificates that identify tasks. Tasks get them through the projected volume sources
+ * `podCertificate` and `clusterTrustBundle`. Private keys are generated on the node and written only to the
+ * task's tmpfs. A certificate is renewed well before it expires. It is also renewed when a new Service
+ * selects the task.
  */
 import { serviceCaConfigMap } from '../../api/kinds/certificates/certificate-names.ts';
 import { ConfigMap, type Service } from '../../api/kinds/resources.ts';

@@ -1,7 +1,8 @@
 /**
- * Manages one task's volumes, which are created on first use in `<volumes>/<uid>/volumes/<name>`. Subpaths
- * and host paths are first bind-mounted to `<volumes>/<uid>/mounts/<cid>/<n>`, which only the agent controls.
- * PersistentVolumes are managed by local-volumes.ts.
+ * Manages one task's volumes. Each volume is created on first use, in `<volumes>/<uid>/volumes/<name>`. A
+ * subPath or hostPath is not mounted into the container directly. It is first bind-mounted to
+ * `<volumes>/<uid>/mounts/<cid>/<n>`, a location that only the agent controls. PersistentVolumes are managed
+ * by local-volumes.ts.
  *
  * Invariant: every operation is safe to interrupt and repeat. Removing the task's directory cleans up
  * everything.
@@ -50,7 +51,10 @@ export class TaskVolumes {
   readonly #configs: Pick<ConfigSource, 'read'>;
   /** The last data read from each ConfigMap and Secret, used when the API server is unreachable. */
   readonly #known = new Map<string, ConfigData>();
-  /** The refresh in progress. It runs in the background so that task syncs do not wait for the API server. */
+  /**
+   * The update of the volumes' files that is currently in progress, if any. It runs in the background, so
+   * that the task's sync loop does not wait for the API server.
+   */
   #refreshing: Promise<void> | undefined;
   /** Volume setups by volume name, shared by containers that start concurrently. */
   readonly #made = new Map<string, Promise<string>>();
@@ -188,8 +192,8 @@ export class TaskVolumes {
       if ((await currentVersion(directory)) === undefined) throw error;
     });
     if (files) await this.#write(directory, volume, files);
-    // Drop the cached promise now that the volume is set up, so that the next call rewrites the volume's
-    // files. The promise is cached only so that concurrent callers can share it.
+    // Remove the setup's promise from the cache, so that the next call writes the volume's files again. The
+    // promise is cached only while the setup runs, so that concurrent callers can share it.
     this.#made.delete(name);
     return directory;
   }

@@ -1,7 +1,8 @@
 /**
- * Enforces the capacity of local PersistentVolumes, which are plain directories without quotas. Usage is
- * measured once a minute, and tasks that can write to an over-full volume are evicted, as for an emptyDir
- * over its `sizeLimit`. The data is retained, and a restarted task has until the next check to free space.
+ * Enforces the capacity of local PersistentVolumes, which are plain directories without quotas. The agent
+ * measures their usage once a minute. If a volume exceeds its capacity, the agent evicts the tasks that can
+ * write to it. An emptyDir that exceeds its `sizeLimit` is handled in the same way. The volume's data is
+ * retained, and a restarted task has until the next measurement to free space.
  */
 import type { PersistentVolume } from '../../api/kinds/resources.ts';
 import { isProvisioned } from '../../api/kinds/storage/volume-names.ts';

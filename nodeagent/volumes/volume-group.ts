@@ -1,10 +1,11 @@
 /**
- * Applies `fsGroup` to an existing volume: sets the group of all files, makes them group-readable and
- * writable, and sets the setgid bit on directories. These are on-disk IDs; containers with a user namespace
- * see them through an idmapped mount.
+ * Applies `fsGroup` to an existing volume. This sets the group of all files, lets the group read and write
+ * them, and sets the setgid bit on directories. The group ID is the one stored on disk. A container with a
+ * user namespace sees it through an idmapped mount.
  *
- * Invariant: symlinks are never followed, because other tasks may write to the volume concurrently. The root
- * is changed last, so `OnRootMismatch` can trust a matching root even after an interrupted walk.
+ * Invariant: symlinks are never followed, because other tasks may write to the volume concurrently. The
+ * volume's root directory is changed last. So if the root has the right group, the whole volume was
+ * processed, and the `OnRootMismatch` policy can rely on that even after an interruption.
  */
 import type { Stats } from 'node:fs';
 import { type FileHandle, lchown, readdir } from 'node:fs/promises';

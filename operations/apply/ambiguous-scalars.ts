@@ -1,6 +1,7 @@
 /**
- * Resolves ambiguous unquoted YAML scalars, such as `no`, `on` or `1_000`, by the field's type: they stay
- * strings in a string field. If the type is unknown, they are parsed as kubectl parses them.
+ * Resolves ambiguous unquoted YAML scalars, such as `no`, `on` or `1_000`. The type of the field decides: in
+ * a string field, the scalar stays a string. If the field's type is unknown, the scalar is parsed as kubectl
+ * would parse it.
  */
 import { isStringInYaml12 } from '../../api/meta/yaml-options.ts';
 

@@ -14,8 +14,8 @@ export async function applyManifestObjects(
 ): Promise<Applied[]> {
   try {
     const [first] = group;
-    // If the resource lists no verbs, it was not found through discovery: its CustomResourceDefinition was
-    // only just applied by this command. Wait until the API server serves the new kind.
+    // A resource without verbs did not come from API discovery. It is defined by a CustomResourceDefinition
+    // that this command has just applied. Wait until the API server serves the new kind.
     if (first?.resource.verbs.length === 0 && !settings.pretend && !settings.parameters.dryRun)
       await untilServed(client, first.resource, clock);
     return await applyTogether(client, group, settings);

@@ -1,6 +1,7 @@
 /**
- * The core of `gantry apply`: creates missing objects and updates existing ones, with a three-way merge patch
- * or, if requested or required, with server-side apply.
+ * The core of `gantry apply`, which creates missing objects and updates existing ones. By default, an update
+ * uses a three-way merge patch. Server-side apply is used instead if the user requests it or the object
+ * requires it.
  */
 import { hasReason } from '../../api/meta/api-error.ts';
 import type { AnyObject, KubeObject } from '../../api/meta/object-meta.ts';
@@ -42,7 +43,10 @@ export interface Applied {
 /** The planned action for one object. Without `write`, the object is unchanged. */
 interface Step extends Applied {
   write?: Extract<Write, { verb: 'create' | 'patch' }>;
-  /** The server-side field manager that takes over the fields previously set by client-side apply. */
+  /**
+   * Set when the object moves from client-side to server-side apply. It names the field manager that takes
+   * ownership of the fields that client-side apply had set.
+   */
   successor?: string;
 }
 

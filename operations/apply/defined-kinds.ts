@@ -1,6 +1,6 @@
 /**
- * Resolves kinds that are defined by CustomResourceDefinitions (CRDs) in the manifests being applied, so that
- * one command can apply both a CRD and its custom resources.
+ * Resolves custom kinds whose CustomResourceDefinition (CRD) is among the manifests being applied. This lets
+ * one command apply both a CRD and its custom resources.
  */
 import { apiVersionOf } from '../../api/kinds/names.ts';
 import type { CustomResourceDefinition } from '../../api/kinds/resources.ts';

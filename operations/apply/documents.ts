@@ -1,8 +1,9 @@
 /**
- * Splits text into YAML documents as kubectl does: separated by `---`, or as concatenated JSON values, each
- * with an optional byte order mark.
+ * Splits text into YAML documents, as kubectl does. Documents are either separated by `---` or written as
+ * consecutive JSON values. Each document may start with a byte order mark.
  *
- * Invariant: a returned document has no syntax errors, has bounded depth, and contains only JSON values.
+ * Invariant: a returned document has no syntax errors, is nested no deeper than a fixed limit, and contains
+ * only JSON values.
  */
 import {
   type Document,
@@ -120,8 +121,8 @@ function yamlMessage({ code, message }: YAMLError): string {
 }
 
 /**
- * Validates the syntax tree, where errors still have source positions. Returns whether it has unquoted
- * scalars that may be intended as strings.
+ * Validates a document's syntax tree. The tree still has source positions, so errors can include them.
+ * Returns whether the document has unquoted scalars, such as `no`, that may be intended as strings.
  */
 function checkTree(document: Document.Parsed, source: SourceText): boolean {
   let hasDoubts = false;

@@ -23,7 +23,10 @@ export interface DesiredObject {
 }
 
 interface NamespaceOption {
-  /** A namespace that the user chose explicitly. A manifest that names another one is an error. */
+  /**
+   * The namespace that the user specified explicitly, if any. It is an error for a manifest to specify a
+   * different namespace.
+   */
   namespace?: string;
 }
 

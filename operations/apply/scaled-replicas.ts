@@ -1,7 +1,7 @@
 /**
- * Keeps `apply` from overwriting a `replicas` value that an autoscaler manages. The live value is kept if the
- * manifest omits `replicas` or repeats the last applied value. A changed value is applied, and so is 0, which
- * turns the autoscaler off.
+ * Prevents `apply` from overwriting a `replicas` value that an autoscaler manages. The live value is kept if
+ * the manifest omits `replicas`, or if the manifest has the same value as in the last apply. If the
+ * manifest's value has changed, it is applied. A value of 0 is always applied, and turns the autoscaler off.
  */
 import type { AnyObject } from '../../api/meta/object-meta.ts';
 import type { Client } from '../../client/client.ts';
@@ -18,8 +18,8 @@ interface Patch {
 }
 
 /**
- * Removes `replicas` from `body`, the merge patch from `live` to the desired object, if an autoscaler manages
- * it.
+ * Removes `replicas` from a merge patch if an autoscaler manages that field. `body` is the patch, which turns
+ * `live` into the desired object.
  */
 export async function omitAutoscaledReplicas(
   client: Client,

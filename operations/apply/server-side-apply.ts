@@ -33,8 +33,9 @@ export interface ServerSide {
 export const serverSideFallback: ServerSide = { fieldManager: serverSideManager, force: true };
 
 /**
- * Returns whether the object requires server-side apply, because its annotations would be too large or it is
- * already managed that way. `modified` includes the last-applied annotation.
+ * Returns whether the object requires server-side apply. It does if its annotations would exceed the size
+ * limit, or if server-side apply already manages it. `modified` is the desired object, including the
+ * last-applied annotation.
  */
 export function needsServer(modified: AnyObject, live: AnyObject | undefined): boolean {
   const { annotations = {} } = modified.metadata;

@@ -11,7 +11,10 @@ export interface Place {
   text: string;
 }
 
-/** The text of a file, or of a section that is parsed separately. Offsets are relative to the section. */
+/**
+ * The text of a manifest file, or of one section of it that is parsed separately. Offsets are counted from
+ * the start of this text, not from the start of the file.
+ */
 export class SourceText {
   readonly file: string;
   readonly text: string;

@@ -1,7 +1,9 @@
 /**
- * Computes the JSON merge patch (RFC 7386) of client-side apply from the last applied, desired and live
- * objects. The patch sets the desired fields, deletes previously applied fields that are no longer desired,
- * and leaves other fields alone. It uses the same algorithm and annotation as kubectl (apimachinery,
+ * Computes the JSON merge patch (RFC 7386) for client-side apply. The inputs are three versions of an object:
+ * the last applied, the desired and the live one. The patch sets the desired fields. It deletes the fields
+ * that were applied before but are no longer desired. It leaves all other fields alone.
+ *
+ * The algorithm and annotation are the same as in kubectl (apimachinery,
  * jsonmergepatch.CreateThreeWayJSONMergePatch), so both tools can manage the same object.
  */
 import type { AnyObject } from '../../api/meta/object-meta.ts';

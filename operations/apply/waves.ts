@@ -1,7 +1,7 @@
 /**
- * Groups objects into waves that can each be written concurrently. Objects that others depend on (namespaces,
- * CustomResourceDefinitions, classes, roles, service accounts) are written before the objects that follow
- * them.
+ * Splits a list of objects into consecutive batches, called waves. The objects in one wave can be written
+ * concurrently. Other objects may depend on namespaces, CustomResourceDefinitions, classes, roles and service
+ * accounts. Such an object is therefore written before the objects that come after it in the list.
  */
 
 import type { ObjectKey } from '../../client/client.ts';

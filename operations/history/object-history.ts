@@ -9,9 +9,11 @@ import type { Located } from '../objects/object-source.ts';
 import { recordedVersions, type Version } from './recorded-versions.ts';
 
 /**
- * Yields the object's versions, newest first, as far back as they are retained. Store revisions that differ
- * only in status or metadata count as one version. The search samples older revisions more sparsely, so it
- * may miss an old version that existed only briefly.
+ * Yields all retained versions of the object, newest first. Store revisions that differ only in status or
+ * metadata count as one version.
+ *
+ * If the API server has no recorded history of the object, this searches past store revisions. The search
+ * takes larger steps the further back it goes, so it may miss an old version that existed only briefly.
  */
 export async function* versionsOf(client: Client, located: Located): AsyncGenerator<Version> {
   const recorded = await recordedVersions(client, located);
@@ -52,8 +54,8 @@ async function versionAt(client: Client, located: Located, revision: number): Pr
 }
 
 /**
- * Finds the version that preceded `version`, by stepping back exponentially until the object differs and then
- * bisecting.
+ * Finds the version that preceded `version`. The search goes back through the store revisions, doubling its
+ * step size until the object differs. A binary search then finds the revision at which the object changed.
  */
 async function previousVersion(
   version: Version,
@@ -78,8 +80,9 @@ async function previousVersion(
 }
 
 /**
- * Returns whether two revisions have the same UID and generation. For kinds without a generation (which also
- * have no status), every revision is a separate version.
+ * Returns whether two revisions of an object count as the same version, which requires the same UID and
+ * generation. Some kinds have no generation, and those kinds have no status either. For them, every revision
+ * is a separate version.
  */
 function isSame(one: AnyObject | undefined, other: AnyObject | undefined): boolean {
   if (!one || !other) return one === other;

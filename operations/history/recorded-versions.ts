@@ -16,8 +16,8 @@ export interface Edit {
   /** The field manager (client program) that made the change. */
   manager?: string;
   /**
-   * The labels and annotations right after the change. They may have changed later without creating a new
-   * version.
+   * The object's labels and annotations immediately after this change. They may have been edited since,
+   * because editing them does not create a new version.
    */
   labels?: Record<string, string>;
   annotations?: Record<string, string>;

@@ -27,8 +27,8 @@ export interface TimelineQuery {
 
 export interface Timeline {
   /**
-   * The matching journal entries, oldest first. An entry's `details` describes what changed and who changed
-   * it or, if that is unknown, repeats the entry's message.
+   * The matching journal entries, oldest first. An entry's `details` field describes what changed and who
+   * changed it. If that is unknown, `details` repeats the entry's message.
    */
   entries: (JournalEntry & { details: string })[];
   /** The number of matching entries before the limit was applied. */
@@ -122,8 +122,9 @@ async function changesOf(
     for await (const version of versionsOf(access.client, located)) {
       const edit = after?.edit;
       const entry =
-        // Match this version of the object to its journal entry, by timestamp and user. If several entries
-        // match, take the newest one that has no version yet, because versions are read newest first.
+        // Find the journal entry for this version of the object, by timestamp and user. Several entries may
+        // match. Versions are read newest first, so take the newest entry that has not been matched to a
+        // version yet.
         edit && group.findLast((one) => one.time === edit.time && one.user === edit.user && !texts.has(one));
       if (edit && entry)
         texts.set(entry, [changeBetween(version.object, after?.object), authorOf(edit).by].join('  by '));

@@ -99,9 +99,9 @@ function refuseReclaim(
 }
 
 /**
- * Returns the version of the job that actually ran. When a user changes a job, the job controller then writes
- * the current ConfigMap and Secret revisions into its template, which creates a second version. If `job` is
- * the first of two such versions, this returns the second.
+ * Returns the version of the job that actually ran. One change by a user can create two versions. The first
+ * is the user's change. The second follows when the job controller writes the current ConfigMap and Secret
+ * revisions into the job's template. If `job` is the first of such a pair, this returns the second.
  */
 async function asItRan(client: Client, located: Located, job: AnyObject): Promise<AnyObject> {
   if (!awaitsSettings(job)) return job;

@@ -1,7 +1,8 @@
 /**
- * Displays and restores the ConfigMap and Secret revisions that a job's template records (pins). A job with
- * `update.follow: settings` records them so that a change to a ConfigMap or Secret triggers a rolling update.
- * Only `planSettingsRestore` makes API requests.
+ * Displays and restores the ConfigMap and Secret revisions that a job uses. A job with `update.follow:
+ * settings` records these revisions in its template. Changing a ConfigMap or Secret then changes the
+ * template, which triggers a rolling update. Of the exported functions, only `planSettingsRestore` makes API
+ * requests.
  */
 import { followedAnnotation } from '../../api/kinds/jobs/job-labels.ts';
 import { ConfigMap, Job, type Resource, Secret } from '../../api/kinds/resources.ts';
@@ -28,8 +29,8 @@ export function formatLocalTime(time: string, nowMs?: number): string {
 }
 
 /**
- * Lists the ConfigMap and Secret revisions that the job's current update introduces, such as `configmap/conf
- * of 14:02`.
+ * Lists the ConfigMaps and Secrets whose revision changes in the job's current rolling update. Each item
+ * includes the time of the new revision, as in `configmap/conf of 14:02`.
  */
 export function newSettings({ spec, status }: Job, nowMs: number): string[] {
   const before = parseConfigPins(status.stableTemplate?.metadata ?? {});
@@ -43,9 +44,9 @@ interface WithTemplate {
 }
 
 /**
- * Prepares a Job for display and diffs: replaces the template annotation that records ConfigMap and Secret
- * revisions with a readable `settings` field, which shows when each of those objects changed. Objects of
- * other kinds are returned unchanged.
+ * Prepares a Job for display and diffs. An annotation on the job's template records the revisions of its
+ * ConfigMaps and Secrets. This function replaces that annotation with a readable `settings` field, which
+ * shows when each ConfigMap and Secret changed. Objects other than Jobs are returned unchanged.
  */
 export function withSettingsApart(content: Record<string, unknown>): Record<string, unknown> {
   if (content['kind'] !== Job.kind || content['apiVersion'] !== Job.apiVersion) return content;
@@ -65,8 +66,9 @@ export function withSettingsApart(content: Record<string, unknown>): Record<stri
 }
 
 /**
- * Returns whether the job updates on ConfigMap and Secret changes (`update.follow: settings`), but its
- * template does not yet record a revision for every ConfigMap and Secret that it follows.
+ * Returns whether ConfigMap or Secret revisions are still missing from the job's template. This applies only
+ * to a job with `update.follow: settings`. The template of such a job must record a revision for every
+ * ConfigMap and Secret whose changes trigger an update.
  */
 export function awaitsSettings(job: AnyObject): boolean {
   const { update, template } = job['spec'] as Job['spec'];
@@ -81,8 +83,8 @@ export function differInSettingsAlone(one: AnyObject, other: AnyObject): boolean
 
 export interface SettingsRestore {
   /**
-   * Annotations to set on the job. They mark the restored ConfigMap and Secret revisions as already rolled
-   * out, so that restoring those objects does not trigger another rolling update.
+   * Annotations to set on the job. They tell the job controller that the restored ConfigMaps and Secrets have
+   * already been rolled out. Without them, the restore would trigger another rolling update.
    */
   annotations: Record<string, string>;
   writes: Write[];
@@ -90,7 +92,10 @@ export interface SettingsRestore {
   told: string[];
 }
 
-/** Returns the writes that restore the ConfigMaps and Secrets pinned by a version of a job. */
+/**
+ * Takes an earlier version of a job, whose template records the revisions of its ConfigMaps and Secrets.
+ * Returns the writes that restore those ConfigMaps and Secrets to the recorded revisions.
+ */
 export async function planSettingsRestore(client: Client, job: AnyObject): Promise<SettingsRestore> {
   const { template } = job['spec'] as Job['spec'];
   const pins = parseConfigPins(template.metadata);

@@ -1,9 +1,12 @@
 /**
- * Drains a node: cordons it and evicts its tasks, one priority band at a time, lowest first. Evictions
- * respect disruption budgets and are retried until they are granted. If a service allows surge, a replacement
- * task starts on another node before the evicted task terminates. If the drain has a deadline, each band gets
- * a part of the time. Tasks that outlast their band's time are deleted regardless of disruption budgets.
- * Tasks of PerNode jobs stay, because they serve the node itself.
+ * Drains a node by cordoning it and evicting its tasks. Tasks are evicted one priority band at a time, lowest
+ * first. Evictions respect disruption budgets and are retried until they are granted. If a service allows
+ * surge (extra tasks), a new task starts on another node before the evicted task terminates.
+ *
+ * If the drain has a deadline, the time is divided among the bands. When a band's time runs out, its
+ * remaining tasks are deleted regardless of disruption budgets.
+ *
+ * PerNode jobs are like DaemonSets. Their tasks are not evicted, because they serve the node itself.
  */
 import { Job, Node, Task } from '../../api/kinds/resources.ts';
 import { nextBandToEvict } from '../../api/kinds/scheduling/priority-bands.ts';
@@ -37,8 +40,9 @@ export type DrainEvent =
   | { type: 'forecast'; troubles: DrainForecast }
   | { type: 'warning'; message: string }
   /**
-   * The drain acted on a task. `deleted` means that the task was deleted because the deadline left no time
-   * for an eviction. `replacing` means that the task will terminate once its replacement is ready.
+   * The drain acted on a task. `deleted` means that the deadline left no time for an eviction, so the task
+   * was deleted. `replacing` means that a new task is starting on another node, and this task will terminate
+   * once the new one is ready.
    */
   | { type: 'evicted' | 'deleted' | 'replacing'; task: string; band: string }
   | { type: 'blocked'; task: string; reason: string };
@@ -135,7 +139,10 @@ class Drain {
   readonly #startMs: number;
   /** The UIDs of tasks that were already evicted or deleted. */
   readonly #terminated = new Set<string>();
-  /** For each task that is waiting for its replacement, by UID: the time of the last eviction request. */
+  /**
+   * The tasks that keep running until a new task on another node is ready to replace them. Maps each task's
+   * UID to the time of its last eviction request.
+   */
   readonly #leaving = new Map<string, number>();
   /** The UIDs of tasks that the drain no longer waits for, because their priority band's time is up. */
   readonly #late = new Set<string>();
@@ -179,8 +186,9 @@ class Drain {
   }
 
   /**
-   * Returns whether to request the task's eviction now. For a task that awaits its replacement, the request
-   * is repeated periodically, because the move may have been abandoned.
+   * Returns whether to request the task's eviction now. A task may keep running until a new task on another
+   * node is ready to replace it. For such a task, the request is repeated periodically, in case the attempt
+   * to replace it was abandoned.
    */
   #isDue(task: Task): boolean {
     const askedMs = this.#leaving.get(uidOf(task));
@@ -189,9 +197,9 @@ class Drain {
   }
 
   /**
-   * Returns whether the task must be deleted now to meet the drain's deadline. Each priority band gets a part
-   * of the drain's time. A task is deleted when its band has only the task's grace period left, but never in
-   * the first half of the band's time.
+   * Returns whether the task must be deleted now to meet the drain's deadline. The drain's time is divided
+   * among the priority bands. A task is deleted once the time left for its band is no longer than the task's
+   * grace period. However, no task is deleted during the first half of its band's time.
    */
   #isUrgent({ spec }: Task): boolean {
     const { startMs, endMs } = this.#band;
@@ -228,7 +236,10 @@ class Drain {
     return evictTask(this.#context.client, task, { ...options, reason });
   }
 
-  /** Reports once that the task is being replaced, and once if its replacement has a problem. */
+  /**
+   * Tracks an evicted task while a new task starts on another node to replace it. The first call emits a
+   * `replacing` event. Later calls check the new task, and report a problem with it at most once.
+   */
   async #follow(task: Task): Promise<void> {
     const uid = uidOf(task);
     const isNew = !this.#leaving.has(uid);

@@ -1,4 +1,7 @@
-/** Explains why the surge replacement of a task that is being evicted is not ready. */
+/**
+ * When a task is evicted with surge, a new task starts on another node before the old one stops. This module
+ * explains why that new task is not ready.
+ */
 import { findReplacement } from '../../api/kinds/disruptions/surge-replacement.ts';
 import { Task } from '../../api/kinds/resources.ts';
 import { isServing, isTerminal, whyNotRunning } from '../../api/kinds/tasks/task-phase.ts';

@@ -1,4 +1,7 @@
-/** What an operation needs to find objects by the names that users type. */
+/**
+ * The API client, API discovery and default namespace. Operations use these to resolve the object names that
+ * users type.
+ */
 import type { Client } from '../../client/client.ts';
 import type { Discovery } from './discovery.ts';
 

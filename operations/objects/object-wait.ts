@@ -1,7 +1,8 @@
 /**
- * Waits until a predicate holds for one object, or for its absence. This module avoids RxJS, for commands
- * that must start fast, such as `gantry delete`. The RxJS equivalent is ../watch/object-states.ts, which
- * reuses this module's list and watch code.
+ * Waits until a predicate is true for one object. The predicate can also test that the object does not exist.
+ *
+ * This module does not use RxJS, so that commands such as `gantry delete` start fast. The RxJS equivalent is
+ * ../watch/object-states.ts, which reuses this module's list and watch code.
  */
 import type { Resource } from '../../api/kinds/resources.ts';
 import { ApiError, hasReason } from '../../api/meta/api-error.ts';
@@ -19,8 +20,9 @@ export interface WaitOptions {
 }
 
 /**
- * Receives the object, or `undefined` while it does not exist. It may throw to stop the wait, but must not
- * throw Gone, which is treated as a stale resourceVersion and retried.
+ * The condition to wait for. It receives the object, or `undefined` while the object does not exist. It may
+ * throw to stop the wait. It must not throw ApiError Gone, because the wait treats that error as a stale
+ * resourceVersion and retries.
  */
 export type Predicate<T> = (object: T | undefined) => boolean;
 

@@ -96,8 +96,9 @@ export class SchemaReader {
 }
 
 /**
- * Returns the name of the referenced schema. A `$ref` is either direct, or wrapped in a single-item `allOf`
- * so that it can have a description.
+ * Returns the name of the schema that this schema refers to. The `$ref` may be set directly on the schema. It
+ * may also be wrapped in a single-item `allOf`, which lets the schema have a description next to the
+ * reference.
  */
 function refOf({ $ref, allOf }: OpenApiSchema): string | undefined {
   const ref = $ref ?? (allOf?.length === 1 ? allOf[0]?.$ref : undefined);

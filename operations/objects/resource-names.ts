@@ -23,8 +23,8 @@ export interface ApiResource extends Resource<AnyObject> {
 export function resourcesNamed(word: string, resources: readonly ApiResource[]): ApiResource[] {
   const wanted = word.toLowerCase();
   const [first] = resources.filter((resource) => isCalled(resource, wanted)).sort(byPreference);
-  // If Gantry has a kind with the same name as the match, prefer Gantry's kind. This also applies to short
-  // names that only the Kubernetes kind declares: `cj` resolves to Gantry's CronJob.
+  // Gantry and Kubernetes can both have a kind with the same name. In that case, prefer Gantry's kind. Do so
+  // even for a short name that only the Kubernetes kind declares: `cj` resolves to Gantry's CronJob.
   const own = wanted.includes('.') ? undefined : resources.find((each) => isOwnKind(each, first));
   if (first) return [own ?? first];
   const members = resources.filter(

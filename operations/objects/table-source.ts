@@ -67,7 +67,8 @@ function pagePath(query: Query, from: string | undefined): string {
     ...selectorsOf(query),
     includeObject,
     limit: pageSize > 0 ? pageSize : undefined,
-    // Send the past revision only for the first page. For later pages, the continue token already encodes it.
+    // A query can ask for the objects as they were at a past revision. Send that revision only with the first
+    // page. For later pages, the continue token already encodes it.
     ...(from === undefined ? historicalReadParameters(query) : { continue: from }),
   });
 }

@@ -96,9 +96,9 @@ export async function taskNamed(
 }
 
 /**
- * Resolves a reference to a task name. For a workload or a Service, tries each of `phases` in order and picks
- * the first task in that phase, preferring ready tasks and skipping terminating tasks. Throws UsageError for
- * kinds without tasks, and ApiError NotFound if no task matches.
+ * Resolves a reference such as `job/web` to a task name. For a workload or a Service, it picks a task from
+ * the first of `phases` that has one. It prefers ready tasks and skips terminating tasks.
+ * Throws UsageError for a kind that has no tasks, and ApiError NotFound if no task matches.
  */
 export async function findTask(
   { kind, name, text }: ObjectReference,

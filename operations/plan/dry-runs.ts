@@ -1,7 +1,7 @@
 /**
- * Uses server-side dry runs to get the defaulted and validated form of objects without storing them.
- * Namespaces and priority classes from the same manifest do not exist on the server yet, so references to
- * them are removed for the dry run and restored afterwards.
+ * Uses server-side dry runs to apply defaults to objects and validate them, without storing them.
+ * An object can refer to a namespace or priority class that the same manifest creates. These do not exist on
+ * the server yet. Such references are therefore removed for the dry run and restored afterwards.
  */
 import { defaultNamespace } from '../../api/kinds/names.ts';
 import { Namespace, PriorityClass, type Resource } from '../../api/kinds/resources.ts';

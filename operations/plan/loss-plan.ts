@@ -1,7 +1,7 @@
 /**
- * Implements `gantry plan drain` and `gantry plan lose`, which predict where tasks would go if their nodes
- * were drained or lost. The scheduler's code places replacement tasks on a copy of the cluster without those
- * nodes.
+ * Implements `gantry plan drain` and `gantry plan lose`. These commands predict where tasks would go if their
+ * nodes were drained or lost. They copy the cluster state, remove those nodes from the copy, and run the
+ * scheduler's code to place the replacement tasks.
  */
 
 import { coversLabels } from '../../api/kinds/disruptions/pod-budget-counts.ts';
@@ -97,9 +97,9 @@ export async function forecastDrain(
 }
 
 /**
- * Lists the services that would have downtime: all their tasks run on these nodes, and replacements cannot
- * start before those tasks terminate. Services that fit on no other node are omitted, because they are
- * reported separately.
+ * Lists the services that would have downtime. A service has downtime if all its tasks run on the removed
+ * nodes, and must terminate before their replacements can start. A service whose tasks fit on no other node
+ * is omitted, because it is reported separately.
  */
 function downtimeWarnings(
   { jobs, tasks }: ClusterSnapshot,

@@ -1,10 +1,13 @@
 /**
- * Implements `gantry plan`, which predicts where a manifest's tasks would run. Server-side dry runs default
- * and validate the objects, and the scheduler's code places the tasks on a copy of the cluster.
+ * Implements `gantry plan`, which predicts where a manifest's tasks would run. First, server-side dry runs
+ * apply defaults to the objects and validate them. Then the scheduler's code places the tasks on a copy of
+ * the cluster.
  *
- * The plan covers one run of a cron job, the workflow steps that have no dependencies, and the jobs that back
- * Kubernetes workloads. A user who may not read the whole cluster gets validation and task counts, but no
- * placement.
+ * For a cron job, the plan covers one run. For a workflow, it covers the steps that have no dependencies. For
+ * a Kubernetes workload such as a Deployment, it covers the Gantry Job that runs the pods.
+ *
+ * Predicting placement requires permission to read the whole cluster. Other users get only validation and
+ * task counts.
  */
 
 import { cronJobDraft } from '../../api/kinds/jobs/cron-job-draft.ts';

@@ -5,9 +5,9 @@ import { keyOf } from '../../api/meta/object-meta.ts';
 import type { DryRuns } from './dry-runs.ts';
 
 /**
- * Returns the PersistentVolumeClaims that the planned tasks need and that do not exist yet. For each claim
- * template, one claim is created with a dry run to get the server's defaults, and the other claims are
- * renamed copies of it.
+ * Returns the new PersistentVolumeClaims that the planned tasks would need. For each claim template, a dry
+ * run creates one claim to get the server's defaults. The template's other claims are copies of that claim
+ * with different names.
  */
 export async function plannedClaims(
   dryRuns: DryRuns,

@@ -1,7 +1,7 @@
 /**
- * Predicts the tasks that applying jobs would create and terminate. The prediction is the final state of the
- * rollout: tasks with an old template are replaced, and the others stay where they are. For a queued job,
- * only the tasks that its queue would admit are created.
+ * Predicts which tasks would be created and terminated if a manifest's jobs were applied. The prediction
+ * describes the end of the rollout: tasks with an old template are replaced, and the others stay where they
+ * are. If a job belongs to a queue, a task counts as created only if the queue would admit it.
  */
 import { withClaims } from '../../api/kinds/jobs/claim-names.ts';
 import { jobNameLabel, taskIndexLabel, templateHashLabel } from '../../api/kinds/jobs/job-labels.ts';
@@ -59,8 +59,8 @@ export async function changesOfJobs(
 }
 
 /**
- * Like `changesOfJobs`, for a user who cannot read nodes and queues. Queues are assumed to admit every task,
- * and PerNode jobs are omitted.
+ * Predicts the task changes for each job, like `changesOfJobs`, but for a user who cannot read nodes and
+ * queues. It assumes that queues admit every task. It omits PerNode jobs, which run one task on each node.
  */
 export async function changesWithoutCluster(
   dryRuns: DryRuns,
@@ -73,8 +73,8 @@ export async function changesWithoutCluster(
 }
 
 /**
- * Applies queue limits to tasks that belong to no job. A task that its queue would not admit now is counted
- * as queued instead of created.
+ * Applies queue limits to standalone tasks, which belong to no job. If a task's queue would not admit it now,
+ * the task is counted as queued instead of created.
  */
 export async function afterQueues(client: Client, changes: readonly TaskChange[]): Promise<TaskChange[]> {
   const waiting = changes.flatMap(({ created }) => created.filter(waitsForQueue));
@@ -184,8 +184,8 @@ async function tasksOf(
   const { queue: _queue, ...spec } = job.spec;
   const action = { type: 'create', index: first, attempt: attemptOf(first), failures: 0 } as const;
   const draft = taskDraft({ ...job, spec }, action);
-  // A job with `spec.identity` reuses task names, so the task being replaced still has the new task's name.
-  // Use a generated name for the dry run to avoid the conflict.
+  // A job with `spec.identity` reuses task names, as a StatefulSet does. The new task's name may therefore
+  // still belong to the old task. Use a generated name for the dry run to avoid that conflict.
   const { name: _taken, ...nameless } = draft.metadata;
   const metadata = job.spec.identity ? { ...nameless, generateName: 'plan-' } : draft.metadata;
   const model = outsideQueue(await dryRuns.create(Task, { ...draft, metadata }));

@@ -80,7 +80,8 @@ export interface SkippedJob {
   job: string;
   why: string;
   /**
-   * Describes how moving a task of this job would improve placement, using the first move that was skipped.
+   * A description of how placement would improve if one of this job's tasks were moved. It refers to the
+   * job's first skipped move.
    */
   gain: string;
 }

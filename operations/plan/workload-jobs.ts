@@ -17,8 +17,8 @@ interface Replicated extends KubeObject {
 }
 
 /**
- * Returns the Job for each workload. An existing batch/v1 Job is skipped, because applying it again does not
- * change its tasks.
+ * Returns the Gantry Job that would run each Kubernetes workload. Skips a Kubernetes batch/v1 Job that
+ * already exists, because applying it again does not change its tasks.
  */
 export async function jobsOfWorkloads(
   dryRuns: DryRuns,
@@ -53,8 +53,8 @@ function specOf(workload: KubeObject, haveNetworks: boolean): Draft<Job>['spec']
 }
 
 /**
- * Returns the existing Job with the new replica count and template. An equivalent template is left as it is,
- * so that its pods are not counted as replaced.
+ * Returns the existing Job, updated with the new replica count and pod template. If the two templates are
+ * equivalent, the old template is retained, so that the plan does not count the Job's pods as replaced.
  */
 function changed(known: Job, { spec }: Job): Job {
   const isSame = isDeepStrictEqual(unversioned(spec.template), unversioned(known.spec.template));

@@ -1,6 +1,6 @@
 /**
- * Injects machine failures while a trace is replayed. Failures are limited to machines of node pools, because
- * a pool replaces its machines, so the cluster loses nothing permanently.
+ * Injects machine failures while a workload trace is replayed. Only machines in a node pool are made to fail.
+ * The pool replaces them, so the cluster loses nothing permanently.
  */
 import { poolLabel } from '../../api/kinds/nodes/node-labels.ts';
 import { Node } from '../../api/kinds/resources.ts';

@@ -41,7 +41,8 @@ type Run = LiveTraceOptions & { namespace: string };
 /** The maximum number of writes per transaction. */
 const writesAtOnce = 100;
 /**
- * After the last task is submitted, stop waiting for pending tasks if none has been scheduled for this long.
+ * The timeout for tasks that are still pending after the whole trace has been submitted. The replay stops
+ * waiting when no task has been scheduled for this long.
  */
 const idleTimeoutMs = 60_000;
 const pollMs = 250;
@@ -167,8 +168,8 @@ async function submit(trace: readonly SimTask[], run: Run, meter: LiveMeter): Pr
 }
 
 /**
- * Builds a task with the trace task's requests and placement constraints. A simulated node treats its `sleep`
- * argument as the run time.
+ * Builds a Task for one entry of the trace, with the entry's resource requests and placement constraints. The
+ * Task's command is `sleep N`, which a simulated node interprets as a run time of N seconds.
  */
 function draftOf({ task, duration }: SimTask, name: string, { namespace, speed }: Run): Draft<Task> {
   const { priority, nodeSelector, affinity, tolerations } = task.spec;

@@ -72,8 +72,8 @@ export async function comparePolicies(options: PolicyOptions): Promise<LoadStudy
 }
 
 /**
- * If all tasks of a trace arrive at once, returns the time to end the simulation, which is `hours` after that
- * arrival. Other traces need no explicit end time.
+ * Returns the end time of the simulation for a trace whose tasks all arrive at the same time. The simulation
+ * ends `hours` after that arrival. Other traces need no explicit end time.
  */
 function endOf(trace: readonly SimTask[], hours = defaultHours): Pick<StudyOptions, 'untilSeconds'> {
   const [first = 0, last = 0] = [trace[0]?.arrival, trace.at(-1)?.arrival];

@@ -37,8 +37,8 @@ export interface LogSelection {
 }
 
 /**
- * A log line, or the failure of one container's log. A failure is emitted as an event instead of a stream
- * error, so that the other logs continue.
+ * A log line, or an error from reading one container's log. The error is emitted as an ordinary event,
+ * because failing the stream would also stop the other containers' logs.
  */
 export type LogEvent =
   | { type: 'line'; source: LogSource; line: string }
@@ -47,8 +47,8 @@ export type LogEvent =
 const retryMs = 1000;
 
 /**
- * Streams the merged logs, including those of tasks created later. Nothing is buffered: the next line is read
- * only after the subscriber has handled the previous one.
+ * Streams the logs of all selected tasks as one stream, including tasks that are created later. Nothing is
+ * buffered: the next line is read only after the subscriber has handled the previous line.
  */
 export function mergedLogs(
   context: WatchContext,

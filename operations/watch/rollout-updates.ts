@@ -96,8 +96,8 @@ export function rolloutUpdates(context: WatchContext, rollout: Rollout): Observa
       );
       const stalls = steps.pipe(
         switchMap(() => stalled),
-        // Start with an update that has no reasons, as the baseline for `distinctUntilChanged`. A stalled
-        // rollout is then reported only once there is a reason to show.
+        // Report a stalled rollout only when there is a reason to show. To do so, start with an empty list of
+        // reasons. `distinctUntilChanged` then drops updates until the list changes.
         startWith<RolloutUpdate>({ summary: '', reasons: [] }),
         distinctUntilChanged((left, right) => left.reasons.join('\n') === right.reasons.join('\n')),
         skip(1),

@@ -62,7 +62,10 @@ export interface Disconnected {
   error: ApiError;
 }
 
-/** Resubscribes `pauseMs` after the source completes or fails for one of the `transient` reasons. */
+/**
+ * Returns an RxJS operator that resubscribes to its source after a delay of `pauseMs`. It does so when the
+ * source completes, or when the source fails with an error reason listed in `transient`.
+ */
 export function reconnect<T>(
   clock: Clock,
   pauseMs: number,

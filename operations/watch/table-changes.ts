@@ -12,8 +12,10 @@ export interface RowsChanged {
 const retryMs = 1000;
 
 /**
- * The first value is the initial list. When the watch ends, the stream lists again and emits the rows that differ. It emits
- * one `disconnected` per outage, completes when the signal aborts, and fails if the initial list fails.
+ * Streams the changes to a table's rows. The first value is the initial list. When the watch ends, the stream
+ * lists the rows again and emits those that changed. It emits one `disconnected` event for each API server
+ * outage.
+ * The stream completes when the signal aborts, and fails if the initial list request fails.
  */
 export function tableChanges(context: WatchContext, query: Query): Observable<RowsChanged | Disconnected> {
   const listAndWatch = defer(() => fetchTable(context, query)).pipe(
@@ -45,7 +47,10 @@ export function tableChanges(context: WatchContext, query: Query): Observable<Ro
   });
 }
 
-/** Records the row's resource version by UID. Returns false if the event repeats what was already emitted. */
+/**
+ * Stores the row's resourceVersion in `versions`, keyed by the object's UID. Returns false if the watch event
+ * is a duplicate of an event that was already emitted.
+ */
 function record({ type, row: { object } }: RowEvent, versions: Map<string, string>): boolean {
   const { uid = object.metadata.name, resourceVersion = '' } = object.metadata;
   if (type === 'DELETED') return versions.delete(uid);

@@ -22,7 +22,10 @@ export interface LogQuery {
 export interface LogSource {
   task: Task;
   container: string;
-  /** Whether the task has been deleted, so that its log is requested by UID and node (ended-tasks.ts). */
+  /**
+   * Whether the task has been deleted. The log request for a deleted task also specifies the task's UID and
+   * node (see ended-tasks.ts).
+   */
   isGone?: boolean;
 }
 

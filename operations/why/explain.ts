@@ -63,8 +63,9 @@ export type Explanation = (
 export interface ExplainRequest extends ExplainOptions {
   namespace: string;
   /**
-   * Receives each note (partial finding) as soon as it is found, so that the caller gets the notes even if
-   * the explanation then fails because the workload has no task.
+   * Receives each note as soon as it is found. A note is a partial finding, such as the autoscaler's
+   * decision. The caller therefore gets the notes even if `explain` later throws because the workload has no
+   * task.
    */
   onNote?: ((note: Note) => void) | undefined;
 }

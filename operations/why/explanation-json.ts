@@ -7,8 +7,9 @@ import type { Explanation } from './explain.ts';
  * it is omitted if empty.
  */
 export function explanationJson(explanation: Explanation, warnings: readonly string[] = []): string {
-  // Omit the `assumptions` fields, because they hold functions, which cannot be serialized. No information is
-  // lost: the explanation also describes each assumption as text.
+  // Omit the `assumptions` fields, which hold the hypothetical changes that were simulated. They contain
+  // functions, which cannot be serialized. No information is lost, because the explanation also describes
+  // each change as text.
   const withoutAssumptions = (key: string, value: unknown): unknown =>
     key === 'assumptions' ? undefined : value;
   const fields = { ...fieldsOf(explanation), ...(warnings.length > 0 ? { warnings } : {}) };

@@ -14,7 +14,10 @@ export interface ReservationExplanation {
   reason: string;
   message: string;
   units: number;
-  /** The number of the Reservation's placeholder tasks, which hold its capacity, that are placed on nodes. */
+  /**
+   * The number of the Reservation's placeholder tasks that have been placed on nodes. A placeholder task only
+   * holds capacity for the Reservation.
+   */
   placed: number;
   /** The number of tasks that run in the reserved capacity. */
   tasks: number;

@@ -15,8 +15,8 @@ export interface CapacityHold {
   /** The UIDs of the tasks that must terminate first. */
   awaited: readonly string[];
   /**
-   * The time by which enough tasks on the node will have reached their deadlines, in milliseconds since the
-   * epoch.
+   * When the held capacity becomes free at the latest, in milliseconds since the epoch. By then, enough of
+   * the node's tasks will have reached their deadlines and terminated.
    */
   endsByMs?: number;
 }
@@ -91,8 +91,8 @@ export class CapacityHolds {
   }
 
   /**
-   * Reports whether the node would have enough resources for the hold (existing or proposed) once the
-   * `leaving` tasks are removed.
+   * Reports whether a pending task would fit on the node after the `leaving` tasks are removed. This works
+   * whether or not capacity is already held for the pending task.
    */
   #fitsWithout({ node, task }: CapacityHold, leaving: readonly Resident[]): boolean {
     const slot = this.#table.slotOf(node);
@@ -106,8 +106,8 @@ export class CapacityHolds {
   }
 
   /**
-   * Reports whether the hold is still waiting for tasks to terminate, and whether they will free enough
-   * resources.
+   * Reports whether a pending task should keep waiting for the capacity that is held for it. This requires
+   * that some tasks on the node have yet to terminate, and that they will free enough resources.
    */
   isAwaiting(room: CapacityHold): boolean {
     const leaving = room.endsByMs === undefined ? this.#terminatingVictims(room) : this.#endingBy(room);
@@ -140,16 +140,16 @@ export class CapacityHolds {
   }
 
   /**
-   * Records that a task was placed from the queue, so that `isOvertaken` can detect older tasks that are
-   * still pending.
+   * Records that the scheduler placed a task. `isOvertaken` uses this to detect pending tasks that a newer
+   * task has passed in the queue.
    */
   notePlaced({ priority, created }: SchedulingTask): void {
     if (created > (this.#newestPlaced.get(priority) ?? '')) this.#newestPlaced.set(priority, created);
   }
 
   /**
-   * Reports whether a newer task of equal or lower priority has been placed. If so, this task could starve
-   * unless capacity is held for it.
+   * Reports whether the scheduler has placed a task that is newer than this pending task and has no higher
+   * priority. If so, the pending task could starve unless capacity is held for it.
    */
   isOvertaken({ priority, created }: SchedulingTask): boolean {
     for (const [other, newest] of this.#newestPlaced) if (other <= priority && newest > created) return true;

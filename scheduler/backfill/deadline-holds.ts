@@ -1,9 +1,10 @@
 /**
- * Holds capacity for a task that has waited a long time, on the node whose tasks reach their deadlines first,
- * so that newer tasks cannot take the resources as they become free. In the meantime, tasks that are certain
- * to finish earlier may use the held capacity (backfill, as in EASY and Slurm).
+ * Holds capacity for a task that has been pending for a long time. Newer tasks then cannot take the resources
+ * as they become free. The chosen node is the one whose running tasks reach their deadlines first.
+ * In the meantime, another task may use the held capacity if it is certain to finish before the capacity is
+ * needed. This is called backfill, as in the EASY and Slurm schedulers.
  *
- * Invariant: the search leaves the cluster state unchanged.
+ * Invariant: the search for a node leaves the cluster state unchanged.
  */
 
 import type { ClusterState } from '../cluster-state.ts';
@@ -17,8 +18,8 @@ import type { PlacedTask } from '../placed-task.ts';
 /** The maximum number of nodes to simulate, in order of when their capacity becomes free. */
 const maxTries = 16;
 /**
- * The maximum number of simultaneous capacity holds for tasks outside gangs, so that a backlog of large tasks
- * cannot block the whole cluster.
+ * The maximum number of pending tasks for which capacity is held at the same time. The limit prevents a
+ * backlog of large tasks from blocking the whole cluster. It does not apply to gang members.
  */
 const maxHolds = 16;
 /**
@@ -93,7 +94,8 @@ function candidateOn(state: ClusterState, task: SchedulingTask, slot: number): C
 }
 
 /**
- * Places a task on capacity held for another task, provided that it finishes before the capacity is needed.
+ * Places a task on capacity that is held for another pending task. This is allowed only if the placed task
+ * will finish before the other task needs the capacity.
  */
 export function backfill({ state, schedule }: SimulationContext, task: SchedulingTask): Decision | undefined {
   const { nowMs } = state.rooms;

@@ -1,7 +1,9 @@
 /**
- * Frees capacity for a gang that does not fit. Each required member gets a node that is free or can be freed
- * by preemption, taking the earlier members' placements into account. A gang that must stay within one domain
- * of its `topologyKey` gets the domain that is cheapest to clear.
+ * Frees capacity for a gang (tasks that must be scheduled together) that does not fit. The members are
+ * handled one at a time, taking earlier placements into account. Each required member gets a node that has
+ * capacity, or where preemption can free capacity.
+ * A gang with a `topologyKey` must stay within one topology domain. It gets the domain with the lowest
+ * preemption cost.
  *
  * Invariant: afterwards, either capacity is held for `needed` members or the cluster state is unchanged.
  */

@@ -1,8 +1,9 @@
 /**
- * Frees capacity for a task that has waited a long time by moving other tasks. Services never finish, so a
- * node that is slightly too full would otherwise stay that way. The search simulates on the cluster state to
- * find a node where the pending task fits and every moved task fits on another node. Tasks in a lower
- * priority band are preempted instead of moved.
+ * Moves running tasks to other nodes to free capacity for a long-pending task. Without moves, a node that is
+ * slightly too full would stay that way, because services never finish.
+ * The search simulates moves on the cluster state. It looks for a node where the pending task would fit, and
+ * requires that every moved task fits on another node. Tasks in a lower priority band are preempted instead
+ * of moved.
  *
  * Invariants: the search leaves the cluster state unchanged, and no move violates a disruption budget.
  */
@@ -23,8 +24,9 @@ import { holdUntilDeadlines } from './deadline-holds.ts';
 const cooldownMs = 60_000;
 
 /**
- * Rate-limits the search for tasks to move, which scans every node. Only tasks that have waited a long time
- * qualify, and equivalent tasks share one cooldown after a failure.
+ * Limits how often the scheduler searches for running tasks to move, because each search scans every node. It
+ * searches only on behalf of tasks that have been pending for a long time. After a failed search, a cooldown
+ * applies to all equivalent pending tasks.
  */
 export class MoveSearch {
   /** The number of cluster-wide searches so far. */

@@ -14,7 +14,8 @@ import { type NodeFacts, nodeFacts } from '../core/snapshot/node-facts.ts';
 
 export class ClusterCopy {
   /**
-   * Incremented on every relevant change. While it is unchanged, a repeated simulation gives the same result.
+   * A counter that is incremented whenever this copy of the cluster changes in a way that affects
+   * simulations. Until the counter changes, repeating a simulation gives the same result.
    */
   version = 0;
   readonly state = new ClusterState(() => {});

@@ -48,8 +48,8 @@ export function classesOf({ state }: PlacementSimulation, tasks: readonly Schedu
 
 /**
  * Estimates how many machines to provision from each node pool (`supplies`) to run the tasks at the lowest
- * cost, using resource totals only. `limits` gives the maximum number of tasks per machine for each class of
- * equivalent tasks.
+ * cost. The estimate uses only resource totals. `limits` is keyed by group of equivalent tasks, and gives the
+ * maximum number of the group's tasks on one machine.
  */
 export function machinesFor(
   trial: PlacementSimulation,
@@ -69,8 +69,9 @@ export function machinesFor(
 }
 
 /**
- * Returns, for each class of equivalent tasks, the indexes of the node pools (`supplies`) whose machines pass
- * the scheduler's filters. Topology spread constraints are ignored here and checked in the later simulation.
+ * Finds the node pools that can run each group of equivalent tasks, and returns their indexes in `supplies`.
+ * A pool qualifies if its machines pass the scheduler's filters. Topology spread constraints are ignored
+ * here, because a later simulation checks them.
  */
 function feasibleSupplies(
   { state, profile }: PlacementSimulation,

@@ -1,7 +1,7 @@
 /**
- * Finds machines that can be scaled down: empty machines, and machines whose tasks can all be rescheduled
- * elsewhere within their disruption budgets. Each machine found is treated as removed when the next is
- * evaluated, so all of them can be removed together.
+ * Finds machines that the autoscaler can remove. A machine qualifies if it is empty, or if all its tasks can
+ * move to other nodes without violating a disruption budget. Each check assumes that the machines found
+ * earlier are already removed. It is therefore safe to remove all of them together.
  */
 
 import type { Task } from '../../api/kinds/resources.ts';
@@ -60,8 +60,8 @@ export class DrainSimulation {
   }
 
   /**
-   * Reports whether all of the node's tasks fit elsewhere. If so, the simulation keeps them on their new
-   * nodes and cordons this node.
+   * Simulates draining the node, and reports whether all of its tasks fit on other nodes. If they do, the
+   * tasks stay on their new nodes in the simulation, and this node is cordoned there.
    */
   empty(node: string, tasks: readonly Task[]): boolean {
     if (this.#failures >= (this.#rules.maxFailures ?? defaultMaxFailures) || this.#trial.isUsed(node))

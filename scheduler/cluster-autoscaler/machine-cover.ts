@@ -1,7 +1,7 @@
 /**
- * Estimates the cheapest set of machines for a demand from resource totals alone. The scheduler then verifies
- * the estimate by simulation (scale-up.ts). Equivalent tasks form a single demand, so ten thousand of them take
- * no longer to evaluate than one.
+ * Estimates the cheapest set of machines that can run the pending tasks, using only resource totals. The
+ * scheduler then verifies the estimate by simulation (scale-up.ts). Equivalent tasks are evaluated as one
+ * group (`Demand`), so ten thousand of them take no longer than one.
  */
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 
@@ -76,8 +76,8 @@ export function coverOf(kinds: readonly MachineKind[], demands: readonly Demand[
 }
 
 /**
- * The maximum number of machine types for which a solution that uses only that type is also tried. The greedy
- * algorithm, which mixes types, can end up with one machine too many.
+ * The greedy algorithm mixes machine types, and can end up with one machine too many. Solutions that use a
+ * single machine type are therefore also tried. This is the maximum number of types to try in that way.
  */
 const maxSingleTypeTries = 8;
 
@@ -99,8 +99,8 @@ function shareOf({ requests }: Demand, { room }: MachineKind): number {
 }
 
 /**
- * Greedily picks the machine type that packs the most per unit of cost, and repeats that packing as often as
- * the remaining tasks allow.
+ * Chooses machines greedily. Each step picks the machine type that holds the most work per unit of cost. It
+ * then adds as many identically packed machines of that type as the remaining tasks can fill.
  */
 function cover(kinds: readonly MachineKind[], demands: readonly Sized[], choice: readonly number[]): Cover {
   const machines = kinds.map(() => 0);
@@ -109,8 +109,8 @@ function cover(kinds: readonly MachineKind[], demands: readonly Sized[], choice:
   const fills = new Map<number, Fill>();
   const fillWith = (kind: number): Fill => {
     const known = fills.get(kind);
-    // Reuse the cached assignment of tasks to one machine of this type. It stays valid as long as enough of
-    // those tasks remain unplaced.
+    // `fills` caches, for each machine type, how many tasks of each group were packed onto one machine. Reuse
+    // that packing as long as enough tasks of those groups remain unplaced.
     if (known?.counts.every(([at, count]) => left[at]! >= count)) return known;
     const fill = fillOf(kinds[kind]!, { kind, demands, left });
     fills.set(kind, fill);

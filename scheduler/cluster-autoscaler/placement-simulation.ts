@@ -93,8 +93,9 @@ function needsMoreNodes({ reason }: Explanation): boolean {
 }
 
 /**
- * Derives a scheduling profile that keeps the filters but scores nodes only by best fit. With the original
- * score plugins, a preference for spreading would put every task on a new machine.
+ * Returns a copy of the scheduling profile that has the same filters but always prefers the fullest node
+ * (best fit). The original score plugins may prefer to spread tasks, which would put every task on a new
+ * machine.
  */
 function packing(profile: Profile): Profile {
   const demands = profile.plugins.map(({ preScore: _preScore, score: _score, ...plugin }) => ({

@@ -76,8 +76,8 @@ export class PoolScaler {
   }
 
   /**
-   * Plans the scale-up. Pools in backoff, whose last machines failed to join, are tried last and only for the
-   * remaining tasks.
+   * Plans the scale-up. A node pool is in backoff if its last machines failed to join the cluster. Such pools
+   * are tried last, and only for tasks that the other pools cannot run.
    */
   #grow({ pools, waiting, nowMs }: ScalingInput, coming: Map<string, string>): ScaleUpPlan {
     const isInBackoff = ({ name }: Pool): boolean => nowMs < this.#arrivals.restsUntil(name);

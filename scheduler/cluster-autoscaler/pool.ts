@@ -21,16 +21,16 @@ export interface Pool {
   /** The provisioning timeout. A machine that has not joined by then is considered failed. */
   arrivesWithinMs: number;
   /**
-   * A node label to balance by: scale-down first removes nodes with the label value that is most common in
-   * the pool. If unset, the oldest node is removed first.
+   * A node label, such as the zone, over which the pool stays balanced. Scale-down groups the nodes by this
+   * label's value and removes nodes from the largest group first. If unset, the oldest node is removed first.
    */
   balancedBy?: string;
   /** The desired number of machines from the last decision. */
   wanted: number;
   leaving: readonly string[];
   /**
-   * The pool's nodes, including nodes marked for removal, but excluding nodes that the pool controller has
-   * given up on.
+   * The pool's nodes. Nodes that are marked for removal are included. Nodes that the node pool controller has
+   * given up on are excluded.
    */
   nodes: readonly PoolNode[];
   /** The reason why the pool's provider cannot provision machines at present. */

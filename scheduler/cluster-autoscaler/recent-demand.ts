@@ -1,6 +1,6 @@
 /**
- * Tracks recent peak demand, so that scale-down does not remove machines that would be provisioned again when
- * the load returns.
+ * Tracks the recent peak of resource requests. Scale-down uses this peak to avoid removing machines that
+ * would be needed again when the load returns.
  */
 import { addAmounts, type ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { ClusterCopy } from './cluster-copy.ts';

@@ -1,8 +1,9 @@
 /**
- * Decides which machines to provision for unschedulable tasks. An estimate from resource totals picks the
- * cheapest machines (machine-cover.ts). The scheduler then places the tasks on simulated machines of those
- * types, and the machines that it uses are provisioned. Tasks that remain, because of constraints that totals
- * cannot express, go through another round.
+ * Decides which machines to provision for unschedulable tasks. It first estimates the cheapest machines from
+ * resource totals (machine-cover.ts). The scheduler then places the tasks on simulated machines of those
+ * types. Only machines that receive a task are provisioned.
+ * Some tasks may remain unplaced, because the estimate cannot express all scheduling constraints. Both steps
+ * are repeated for those tasks.
  */
 import { classesOf, machinesFor, type Supply, simulatedNode, type TaskClass } from './demand.ts';
 import type { PlacementSimulation, UnplacedTask } from './placement-simulation.ts';

@@ -96,8 +96,8 @@ export class UnneededMachines {
     const basis = trial.isEmpty ? JSON.stringify([fork.version, demand, terms]) : undefined;
     if (basis !== undefined && basis === this.#last.basis) return this.#last.names;
     const names: string[] = [];
-    // Update the totals incrementally: summing over all machines for each candidate would be too slow in a
-    // large cluster.
+    // Compute the machine counts and the remaining capacity once, and adjust them for each machine that is
+    // chosen for removal. Recomputing them for every candidate machine would be too slow in a large cluster.
     const counts = new Map<Pool, number>();
     let remainingCapacity: ResourceAmounts = {};
     for (const pool of pools) {

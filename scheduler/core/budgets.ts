@@ -63,7 +63,10 @@ export class Budgets {
     this.changes++;
   }
 
-  /** Records whether a task is available. Returns whether that changed the allowance of its job's budget. */
+  /**
+   * Records whether a task is available. Returns whether this changed the number of disruptions that the
+   * job's disruption budget allows.
+   */
   setAvailable(job: string, uid: string, available: boolean): boolean {
     const uids = this.#available.get(job) ?? new Set();
     if (uids.has(uid) === available) return false;

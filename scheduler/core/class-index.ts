@@ -1,13 +1,15 @@
 /**
  * Schedules equivalent tasks without rescanning all nodes (score caching and equivalence classes in Borg,
- * EuroSys'15 section 3.4). A drop-in replacement for scheduleTask:
+ * EuroSys'15 section 3.4). It is a drop-in replacement for scheduleTask.
  *
- *   first task of a class   filter and score every node, and store the totals in a tree
- *   later tasks             update only the nodes in the change log, then read the root of the tree
+ * For the first task of an equivalence class, it filters and scores every node, and stores the scores in a
+ * tree. The root of the tree holds the best node. For later tasks, it rescores only the nodes that have
+ * changed, and then reads the root.
  *
- * Topology spread and affinity are evaluated once per group of equivalent nodes (group-ranking.ts). Scores
- * that differ within a class, such as job spreading, are applied as penalties on a few nodes during the
- * search.
+ * Topology spread and affinity are evaluated once per group of equivalent nodes (group-ranking.ts). Some
+ * scores, such as job spreading, differ between tasks of the same class. These are applied during the search,
+ * as penalties on a few nodes.
+ *
  * Invariant: `schedule` returns the same decision as scheduleTask.
  */
 
@@ -25,9 +27,9 @@ export class ClassIndex {
   readonly #profile: Profile;
   readonly #snapshot: Snapshot;
   /**
-   * Two LRU caches of equivalence classes, keyed by class key, with the most recently used entry last.
-   * `#ofJobs` holds the classes whose scores spread a job's tasks over topology domains. `#others` holds all
-   * other classes.
+   * Two LRU caches of node scores, with one entry per class of equivalent tasks. The most recently used entry
+   * is last. A class is in `#ofJobs` if a score plugin spreads its job's tasks over topology domains such as
+   * zones. All other classes are in `#others`.
    */
   readonly #ofJobs = new Map<string, EquivalenceClass>();
   readonly #others = new Map<string, EquivalenceClass>();

@@ -1,9 +1,10 @@
 /**
- * Sums task counts (or weights) per domain of one topology, updated incrementally per node. Only eligible
- * nodes contribute, and only domains with an eligible node are counted as domains.
+ * Sums task counts or weights for each domain of one topology, for example for each zone. The sums are
+ * updated incrementally, one node at a time. The caller decides which nodes are eligible. Other nodes
+ * contribute nothing, and a domain without an eligible node is ignored.
  *
- * Invariant: a domain's sum is the total passed to `add` for its eligible nodes, and `least` is the lowest
- * sum of any domain.
+ * Invariant: a domain's sum is the total of the amounts passed to `add` for its eligible nodes. `least` is
+ * the lowest sum of any domain.
  */
 import type { Topology } from './snapshot/topology.ts';
 

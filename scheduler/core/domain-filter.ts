@@ -1,9 +1,10 @@
 /**
- * Wraps a filter that depends on whole topology domains (spread, anti-affinity), so that preemption can ask
- * whether a node would pass after some of its tasks are removed (kube-scheduler's PreFilterExtensions).
+ * Lets preemption check whether a node would pass a topology spread or anti-affinity filter after some of its
+ * tasks are removed. These filters depend on task counts in whole topology domains, so this class wraps a
+ * filter and adjusts the counts. It corresponds to kube-scheduler's PreFilterExtensions.
  *
- * Invariant: the wrapper owns its domain counts exclusively, and a caller of `takeOff` must call `putBack`
- * afterwards.
+ * Invariant: no other code uses the wrapper's counts. A caller that removes a task with `takeOff` must
+ * restore it with `putBack`.
  */
 
 import type { DomainLedger } from './domain-ledger.ts';

@@ -1,9 +1,9 @@
 /**
- * Holds the per-domain task counts that topology spread and affinity need for one class of tasks, with one
- * DomainCounts per rule. The counts are read from the node table once and then updated from its change log.
+ * Counts tasks per topology domain, as needed to evaluate topology spread and affinity rules for one class of
+ * equivalent tasks. Each rule has its own DomainCounts. The counts are computed once from the scheduler's
+ * table of nodes. After that, they are updated from the table's log of changes.
  *
- * Invariant: after `follow` has been called for every change since the initial read, the counts equal a full
- * recount.
+ * Invariant: the counts equal a full recount, provided that `follow` has been called for every change.
  */
 
 import { DomainCounts } from './domain-counts.ts';
@@ -21,8 +21,8 @@ export interface Dimension {
   /** Whether terminating tasks are counted. */
   countsEnding: boolean;
   /**
-   * Reports whether the node's tasks are counted, based only on the node's own attributes. If unset, all
-   * nodes count.
+   * Reports whether the tasks on this node are included in the topology domain counts. The result must depend
+   * only on the node's own attributes. If this function is unset, all nodes are included.
    */
   counts?(slot: number): boolean;
 }
@@ -43,8 +43,9 @@ const maxRemembered = 100_000;
 export class DomainLedger {
   readonly counts: readonly DomainCounts[];
   /**
-   * The nodes that may have to move to another score-caching group, because their key (see `partOf`) may have
-   * changed. Each entry is a row number in the node table. The caller clears the list.
+   * The nodes whose grouping key (see `partOf`) may have changed. The scheduler caches scores per group of
+   * nodes, so these nodes may have to move to another group. Each entry is a row number in the node table.
+   * The caller clears the list.
    */
   readonly moved: number[] = [];
   readonly #snapshot: Snapshot;
@@ -83,8 +84,9 @@ export class DomainLedger {
   }
 
   /**
-   * Returns the node's grouping key. Nodes with the same key are equivalent for these rules: they are in the
-   * same domains, or in small domains with equal counts.
+   * Returns the key by which the scheduler groups nodes that are equivalent for the spread and affinity
+   * rules. Nodes in the same topology domains get the same key. So do nodes in different domains, if those
+   * domains have few nodes (`smallDomain`) and equal task counts.
    */
   partOf(slot: number): string {
     let part = '';

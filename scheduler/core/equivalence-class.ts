@@ -1,10 +1,13 @@
 /**
- * Caches the ranking of nodes for all tasks with identical scheduling requirements (the same signature).
- * `place` first applies the changes made to the node table since the last call.
+ * Caches the ranking of nodes for all tasks with identical scheduling requirements (the same `signature`).
+ * Each call to `place` first updates the cache with the node changes since the previous call.
  *
- * Invariant: as of change number `#cursor`, the cached values equal what scheduleTask would compute. Two
- * kinds of plugin are not cached: scorers that depend on the task's job (those with `exceptions`) run for
- * each task, and plugins that read other nodes run once per group of nodes in each decision.
+ * Two kinds of plugin are not cached. Score plugins that depend on the task's job (those that implement
+ * `exceptions`) run for each task. Plugins whose result for a node depends on other nodes run in each
+ * decision, once per group of equivalent nodes.
+ *
+ * Invariant: the cached values equal what scheduleTask would compute after the node table change with
+ * sequence number `#cursor`.
  */
 
 import type { DomainLedger } from './domain-ledger.ts';
@@ -45,8 +48,8 @@ export interface ClassRules extends SlotForms {
 }
 
 /**
- * The default score from a job-dependent score plugin. Every node gets it unless the plugin lists the node in
- * `exceptions`.
+ * The default node score for plugins whose score depends on the task's job. Such a plugin implements
+ * `exceptions`, which lists the nodes that may score lower. All other nodes get this score.
  */
 const usualScore = 100;
 /**
@@ -84,8 +87,9 @@ export class EquivalenceClass {
   readonly #layout: number;
   #cursor = 0;
   /**
-   * The plugins that read only node attributes. `#factTotals` caches their result per node: the total score,
-   * or `infeasible`.
+   * The filter and score plugins that depend only on a node's own attributes, and not on its tasks.
+   * `#factTotals` caches their combined result for each node: the total score, or `infeasible` if a filter
+   * rejects the node.
    */
   readonly #factFilters: FilterRule[];
   readonly #factScorers: ScoreRule[];
@@ -135,8 +139,8 @@ export class EquivalenceClass {
   }
 
   /**
-   * Reports whether the cache is still usable. It is not once the node table's layout changes, because the
-   * plugin states then refer to stale columns.
+   * Reports whether the cached node scores are still usable. They become invalid when the node table's
+   * `layout` counter changes, because the plugins' cached state then refers to outdated columns of the table.
    */
   get isValid(): boolean {
     const { layout, topologyChanges, forgottenChanges } = this.#snapshot;
@@ -182,7 +186,8 @@ export class EquivalenceClass {
   }
 
   /**
-   * Evaluates the plugins that read other nodes for each node group, given one representative node per group.
+   * Runs the plugins whose result for a node depends on other nodes, such as topology spread. They run once
+   * for each group of equivalent nodes. `slots` holds one representative node from each group.
    */
   #judge(slots: readonly number[], raises: number[]): void {
     const snapshot = this.#snapshot;
@@ -242,7 +247,10 @@ export class EquivalenceClass {
     this.#cursor = changes;
   }
 
-  /** Moves nodes whose domain counts changed into their new groups. */
+  /**
+   * Regroups nodes after the task counts of their topology domains have changed. Equivalent nodes are scored
+   * as one group, and the group depends on those counts.
+   */
   #moveSlots(): void {
     const { rank } = this.#snapshot;
     for (const { moved } of this.#ledgers) {
@@ -300,8 +308,10 @@ function isPerTask({ plugin }: { plugin: SlotScorer }): boolean {
 }
 
 /**
- * Returns a function that computes a node's grouping key. Two nodes get the same key if they have equivalent
- * task counts in every one of `ledgers` and are in the same domain of every topology in `domains`.
+ * Returns a function that computes the key by which equivalent nodes are grouped. Two nodes get the same key
+ * if both of these hold:
+ * - Each of `ledgers`, which count tasks per topology domain, treats the nodes as equivalent.
+ * - The nodes are in the same domain of each topology in `domains`, such as zone and rack.
  */
 function partKeys(ledgers: readonly DomainLedger[], domains: readonly Topology[]): GroupRules['keyOf'] {
   const numberOf = (slot: number): number =>

@@ -34,9 +34,11 @@ const topologyKeys = [rackLabel, zoneLabel];
 const maxTries = 16;
 
 /**
- * Returns the domains that may fit `count` such tasks, in the order to try them: racks before zones, and the
- * tightest fit first within a level. A final undefined entry stands for the whole cluster. A gang with a
- * `topologyKey` instead gets all fitting domains of that key, and no fallback.
+ * Returns the topology domains that may fit `count` copies of the task, in the order in which to try them.
+ * Racks come before zones. Among racks or among zones, the tightest fit comes first. The last entry is
+ * undefined and stands for the whole cluster.
+ * If the gang has a `topologyKey`, the result instead lists all domains of that key that may fit, with no
+ * entry for the whole cluster.
  */
 export function gangDomains(snapshot: Snapshot, task: SchedulingTask, count: number): (Domain | undefined)[] {
   const fitting = (key: string): Domain[] => {
@@ -52,8 +54,9 @@ export function gangDomains(snapshot: Snapshot, task: SchedulingTask, count: num
 }
 
 /**
- * Returns the domains of the gang's `topologyKey` that could fit `count` such tasks after preempting
- * lower-priority tasks, sorted by most free capacity first.
+ * Returns the topology domains that could fit `count` copies of the task if lower-priority tasks were
+ * preempted. The gang's `topologyKey` defines the domains. The domain with the most free capacity comes
+ * first.
  */
 export function clearableDomains(
   cell: Pick<PreemptionState, 'snapshot' | 'residents'>,
@@ -117,8 +120,8 @@ function capacitiesIn(
 }
 
 /**
- * Returns the maximum number of such tasks per node: 1 if they use a host port or have hostname anti-affinity
- * to each other, otherwise unlimited.
+ * Returns how many copies of the task can share one node, ignoring resources. The limit is 1 if the task uses
+ * a host port, or if the copies have anti-affinity to each other by hostname. Otherwise there is no limit.
  */
 function mostOnNode({ ports, relations, identity }: SchedulingTask, { namespaces }: Snapshot): number {
   const isAlone = relations.far.some(

@@ -118,8 +118,8 @@ export class GroupRanking implements Ranking {
   }
 
   /**
-   * Returns the group with the highest adjusted value. Searching it first allows most other groups to be
-   * skipped.
+   * Returns the node group whose best node has the highest score, including the group's topology spread and
+   * affinity score. Searching this group first allows most other groups to be skipped.
    */
   #mostPromising(): number {
     const tops = this.#tops;

@@ -32,8 +32,8 @@ export function mayBecomeSchedulable(
 }
 
 /**
- * Reports whether the event may newly allow the task to fit on the node by preempting lower-priority tasks.
- * Considers resources only.
+ * Reports whether preemption may have become possible for the pending task as a result of the event. It
+ * checks only whether the affected node would have enough resources once lower-priority tasks are evicted.
  */
 export function mayEnablePreemption(
   { filters }: Profile,

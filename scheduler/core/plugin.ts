@@ -76,8 +76,8 @@ export interface ScoreBounds {
 export type ClusterEvent =
   | SlotEvent
   /**
-   * A change that affects the tasks using this claim. If `claim` is undefined, it affects all tasks that use
-   * any claim.
+   * A change that affects the tasks that use this PersistentVolumeClaim. If `claim` is undefined, the change
+   * affects every task that uses any PersistentVolumeClaim.
    */
   | { type: 'ClaimChanged'; claim: string | undefined };
 
@@ -104,8 +104,9 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
    */
   readonly readsNodeFactsOnly?: boolean;
   /**
-   * Whether the plugin reads task labels. Signatures normally omit labels, so this puts tasks with different
-   * labels in different equivalence classes.
+   * Whether the plugin reads task labels. The scheduler shares cached results between equivalent tasks, and
+   * normally ignores labels when it compares tasks. If this is set, tasks with different labels are not
+   * treated as equivalent.
    */
   readonly readsTaskLabels?: boolean;
   /** Whether the result for a node also depends on other nodes. Such a plugin implements `ledgerOf`. */
@@ -128,9 +129,9 @@ export interface Plugin<FilterState = unknown, ScoreState = unknown> {
   /** The single-node form of `filter`. Returns true if the node passes. */
   admits?(state: FilterState, snapshot: Snapshot, slot: number): boolean;
   /**
-   * For filters that depend on the tasks on a node: returns the state for checking whether the node would
-   * pass after those tasks are preempted. Undefined means that it always would. Preemption checks resource
-   * totals separately.
+   * Adapts the filter's state for preemption. A filter implements this if it depends on the tasks on a node.
+   * The returned state is used to check whether a node would pass after its tasks are preempted. Returning
+   * undefined means that every node would pass. Preemption checks resource totals separately.
    */
   cleared?(state: FilterState): FilterState | undefined;
   /**

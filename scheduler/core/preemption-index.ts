@@ -1,7 +1,8 @@
 /**
- * Finds the cheapest preemption for an unschedulable task. Candidates are cached per class of equivalent
- * tasks and recomputed only for nodes in the change log, and only the affected node groups are compared
- * again. Thousands of preemptors therefore cost little more than one.
+ * Finds the cheapest preemption for an unschedulable task. The victims on each node are cached for each class
+ * of equivalent tasks, and recomputed only when the node changes. Nodes are compared in groups, and only
+ * groups with a changed node are compared again. Thousands of preempting tasks therefore cost little more
+ * than one.
  *
  * Invariant: `find` returns the same result as a full scan of all nodes, and has no side effects on the
  * cluster state.
@@ -29,13 +30,13 @@ export interface Preemption {
   /** Whether evicting the victims violates a disruption budget. */
   overridesBudgets: boolean;
   /**
-   * Whether this is a move: victims that the task could not preempt have been verified to fit on another
-   * node.
+   * Whether the victims include tasks that are moved rather than preempted. The pending task is not allowed
+   * to preempt those tasks, so the scheduler has verified that they fit on other nodes.
    */
   byMoves?: boolean;
   /**
-   * Set if no task is evicted: the time by which enough tasks on the node reach their deadlines, in
-   * milliseconds since the epoch.
+   * Set if the pending task evicts nothing and instead waits for running tasks to reach their deadlines. This
+   * is the time by which enough of them will have terminated, in milliseconds since the epoch.
    */
   endsByMs?: number;
 }
@@ -50,8 +51,9 @@ interface PreemptorClass {
   domainFilters: readonly DomainFilter[];
   candidates: (PreemptionCandidate | undefined)[];
   /**
-   * The cheapest node to preempt on, for each block of adjacent rows in the node table. An entry is the
-   * node's row number, -1 if the block has no candidate, or undefined if it must be recomputed.
+   * The rows of the node table are divided into blocks. For each block, this holds the row of the node with
+   * the lowest preemption cost. An entry is -1 if preemption helps on no node in the block, and undefined if
+   * the entry must be recomputed.
    */
   leaders: (number | undefined)[];
 }

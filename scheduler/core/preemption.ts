@@ -1,13 +1,18 @@
 /**
- * Selects preemption victims on one node and compares their cost between nodes (kube-scheduler's
- * DefaultPreemption with Borg's priority bands). It only names victims and evicts nothing.
+ * Selects preemption victims on one node, and compares the cost of preemption between nodes. This is
+ * kube-scheduler's DefaultPreemption with Borg's priority bands. The module only selects victims and evicts
+ * nothing.
  *
- * A victim must have a lower priority than the preemptor, and production tasks never preempt each other.
- * Possible victims are reprieved for as long as the preemptor still fits: first tasks protected by a
- * disruption budget, then the rest by importance. This leaves the least important tasks that really block the
- * preemptor. Required anti-affinity and spread constraints are resolved like a resource shortage, by evicting
- * tasks on the same node. A gang that would drop below its minimum size is evicted entirely, because the
- * remainder could not work.
+ * A victim must have a lower priority than the preemptor. Tasks in the production priority band never preempt
+ * each other.
+ *
+ * The simulation first removes all possible victims. It then adds each back if the preemptor still fits.
+ * Tasks that a disruption budget protects are added first, then the rest in order of importance. The final
+ * victims are the least important tasks that really block the preemptor.
+ *
+ * Required anti-affinity and spread constraints are resolved like a resource shortage, by evicting tasks on
+ * the same node. A gang that would drop below its minimum size is evicted entirely, because its remaining
+ * tasks could not work.
  */
 
 import { victimLimit } from '../../api/kinds/scheduling/priority-bands.ts';
@@ -56,8 +61,8 @@ const lowestPriority = -(2 ** 31);
 /** The parts of the cluster state that victim selection reads. */
 export interface PreemptionState {
   /**
-   * Invalidates the cached preemption victims of every node that runs a job whose gang or disruption budget
-   * has changed.
+   * Invalidates cached preemption results after changes to a job's gang or disruption budget. This applies to
+   * every node that runs a task of such a job.
    */
   settleJobs?(): void;
   snapshot: Snapshot;
@@ -67,15 +72,15 @@ export interface PreemptionState {
   /** The filters that reject nodes because of other tasks in their topology domains. Defaults to none. */
   domainFilters?: readonly DomainFilter[];
   /**
-   * Caches the cost of evicting a whole gang, by job and minimum size. Valid for one preemptor while the
-   * cluster state is unchanged.
+   * Caches the cost of evicting all tasks of a gang. The key is the gang's job and minimum size. The entries
+   * apply to a single preempting task, and are valid only until the cluster state changes.
    */
   wholeGangs?: Map<string, PreemptionCandidate>;
 }
 
 /**
- * Returns how much of a resource would be free on the node without its terminating tasks and its tasks with a
- * priority below `limit`.
+ * Returns how much of a resource preemption could make available on the node. This is the free amount, plus
+ * the requests of tasks that are terminating or have a priority below `limit`.
  */
 export function clearable(
   { snapshot, residents }: Pick<PreemptionState, 'snapshot' | 'residents'>,
@@ -187,8 +192,8 @@ function withVolumes(task: SchedulingTask, snapshot: Snapshot): Pick<SchedulingT
 }
 
 /**
- * Tracks whether the preemptor fits on a node while victims are removed and reprieved. Checks resources,
- * GPUs, host ports and topology constraints.
+ * Tracks whether the preempting task fits on a node while a simulation removes possible victims and adds them
+ * back. Checks resources, GPUs, host ports and topology constraints.
  */
 class PreemptorFit {
   readonly #left: Record<string, number> = {};
@@ -228,7 +233,10 @@ class PreemptorFit {
     this.#takeOff(resident);
   }
 
-  /** Reprieves a victim. Returns false, and changes nothing, if the preemptor would no longer fit. */
+  /**
+   * Adds a possible victim back to the node in the simulation, so that it is not evicted. Returns false, and
+   * changes nothing, if the preempting task would then no longer fit.
+   */
   takeBack(resident: Resident): boolean {
     if (this.conflictsWith(resident)) return false;
     const { requests } = resident;

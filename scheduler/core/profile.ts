@@ -190,7 +190,10 @@ export class Profile {
     this.slotForms = slotFormsOf(this);
   }
 
-  /** Returns the task with its labels added to its signature if any plugin reads task labels. */
+  /**
+   * Returns the task, with its labels appended to `signature` if any plugin reads task labels. The signature
+   * is the key under which equivalent tasks share cached results.
+   */
   sign(task: SchedulingTask): SchedulingTask {
     if (!this.plugins.some(({ readsTaskLabels }) => readsTaskLabels)) return task;
     return { ...task, signature: `${task.signature}\n${task.identity.key}` };

@@ -35,7 +35,10 @@ export interface NoPlacement {
   explanation: Explanation;
 }
 
-/** The multiplier for the total score in `nodeValue`. It exceeds any tie-breaking score. */
+/**
+ * The factor by which `nodeValue` multiplies a node's total score before it adds the tie-breaking score. The
+ * factor is larger than any tie-breaking score, so a higher total always wins.
+ */
 export const worthOfTotal = 1024;
 
 /**

@@ -1,12 +1,13 @@
 /**
- * A tournament tree that tracks the cluster node with the highest score. Ties are broken by node order. A
- * cluster node is identified by its slot, which is its row in the node table. Updating a slot repeats only
- * the comparisons whose outcome can change. Each leaf covers a group of adjacent slots, so most updates touch
- * only one group's memory.
+ * A tournament tree that tracks the cluster node with the highest score. A cluster node is identified by its
+ * slot, which is its row in the node table. Each cluster node also has a rank, which breaks ties.
  *
- * Invariant: after `set` or `build`, each leaf holds the best slot of its group, and each inner vertex holds
- * the better of its two children. The caller may renumber the tie-breaking ranks between calls, as long as
- * the slots that were not `set` keep their order.
+ * Updating a score repeats only the comparisons whose outcome can change. Each leaf of the tree covers a
+ * group of adjacent slots, so most updates touch only one group's memory.
+ *
+ * Invariant: after `set` or `build`, each leaf holds the best slot of its group. Each inner vertex holds the
+ * better of its two children. The caller may renumber the ranks between calls. If that changes a slot's
+ * relative order, the caller must call `set` for the slot.
  */
 
 /** The score of a node that cannot be chosen. All other scores are at least 0. */
@@ -105,9 +106,9 @@ export class ScoreTree implements Ranking {
       if (handicap(winner) === 0) {
         consider(winner);
       } else if (at < groups) {
-        // The score of this subtree's best node is lowered for this search, so another node may beat it.
-        // First search the child that does not contain that node, because the result helps to prune the other
-        // child.
+        // The best cluster node in this subtree has a score penalty in this search, so another node may beat
+        // it. Start with the child subtree that does not contain the penalized node. Its result may allow
+        // parts of the other child to be skipped.
         const side = winners[2 * at] === winner ? 1 : 0;
         search(2 * at + side);
         search(2 * at + 1 - side);

@@ -14,9 +14,9 @@ import type { Snapshot } from '../core/snapshot/snapshot.ts';
 import { isolatedPlugin } from '../user-plugins/isolated-plugin.ts';
 
 /**
- * How to choose among feasible nodes, by the mean utilization of the listed resources. `pack` prefers the
- * fullest node, which keeps others empty, and `spread` prefers the emptiest. An empty list means no
- * preference.
+ * The strategy for choosing among the nodes on which a task fits. Nodes are compared by the mean utilization
+ * of the listed resources. `pack` prefers the fullest node, which keeps other nodes empty. `spread` prefers
+ * the emptiest node. An empty list means no preference.
  */
 export type Fitness = { pack: readonly string[] } | { spread: readonly string[] };
 

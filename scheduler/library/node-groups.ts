@@ -20,8 +20,9 @@ export interface NodeGroup {
   minSize?: number;
   maxSize?: number;
   /**
-   * The cooldown: the minimum time between scaling decisions, in seconds. Defaults to 300. Unschedulable
-   * tasks can trigger a scale-up during the cooldown, but each task does so only once per cooldown period.
+   * The minimum time between scaling decisions, in seconds. Defaults to 300. As an exception, an
+   * unschedulable task can trigger a scale-up during this cooldown. Each task can do so only once per
+   * cooldown period.
    */
   cooldownSeconds?: number;
   /**
@@ -75,8 +76,8 @@ export function decideGroup(group: NodeGroup, state: GroupState): ScalingDecisio
 }
 
 /**
- * Picks `count` nodes to remove, each from the label value with the most idle nodes. Without a label, picks
- * the last nodes by name.
+ * Picks `count` idle nodes to remove. The nodes are grouped by their value of `label`, and each pick comes
+ * from the largest remaining group. If `label` is undefined, picks the nodes whose names sort last.
  */
 function leaving(idle: readonly NamedNode[], count: number, label: string | undefined): string[] {
   const domains = new Map<string, string[]>();

@@ -1,9 +1,12 @@
 /**
- * Tracks the outstanding offers and running tasks of each node, and mirrors them into the cluster state. A
- * node's allocatable resources are the sum of its offers and its tasks' requests.
+ * Tracks each node's outstanding resource offers (as in Mesos) and its running tasks, and copies them into
+ * the scheduler's cluster state. A node's allocatable resources are the sum of its offers and its tasks'
+ * requests.
  *
- * Invariant: after `settle`, no task fits on a node without offers. Such a node is retained while it runs
- * tasks, which affect other tasks' constraints, or if it was offered recently.
+ * A node without offers is retained while it runs tasks, because those tasks affect the constraints of other
+ * tasks. It is also retained for a while after its last offer.
+ *
+ * Invariant: after `settle` has been called, a node without offers has no capacity for new tasks.
  */
 import { hostnameLabel } from '../../api/kinds/names.ts';
 import { addAmounts, type ResourceAmounts, resourceAmounts } from '../../api/meta/quantity.ts';
@@ -124,8 +127,9 @@ export class OfferedNodes {
     for (const node of this.#changed) {
       const isEmpty = node.offers.size + node.running.size === 0;
       const isOld = nowMs - (node.offeredMs ?? Number.NEGATIVE_INFINITY) >= this.#rememberMs;
-      // Keep rechecking a node that is marked for removal until the mark expires. Also keep rechecking an
-      // empty node until its retention period ends.
+      // Nodes in `#changed` are checked again on the next call. A node that is marked for removal stays in
+      // the set until the mark expires. An empty node stays in the set until `#rememberMs` has passed since
+      // its last offer.
       if (node.leavingMs <= nowMs && (!isEmpty || isOld)) this.#changed.delete(node);
       if (!isEmpty || !isOld) {
         this.#show(node, nowMs);
@@ -151,8 +155,8 @@ export class OfferedNodes {
 }
 
 /**
- * A fast shallow comparison. Most offers repeat those of the previous call, so comparing them dominates the
- * cost.
+ * Compares two records shallowly. This must be fast: most resource offers are the same as in the previous
+ * scheduling call, so most of the time is spent comparing them.
  */
 function areEqual(
   left: Readonly<Record<string, unknown>>,

@@ -1,6 +1,7 @@
 /**
- * Makes the scaling decision for each node group after a `scheduleOnce` call, from idle nodes, missing
- * capacity and cooldowns.
+ * Decides whether to add or remove nodes in each node group after a `scheduleOnce` call. The decision depends
+ * on the group's idle nodes, the capacity that unschedulable tasks need, and the cooldown since the last
+ * scaling.
  */
 import { resourceAmounts } from '../../api/meta/quantity.ts';
 import type { Offer } from '../../client/framework/offer.ts';
@@ -24,8 +25,8 @@ export class Scaling {
   /** The time at which each group's cooldown expires, by group name. */
   readonly #coolUntilMs = new Map<string, number>();
   /**
-   * The tasks for which nodes were already requested, by UID, with the time until which they are not counted
-   * again.
+   * The unschedulable tasks that have already triggered a scale-up, by task UID. Each value is the time until
+   * which the task cannot trigger another scale-up.
    */
   readonly #providedMs = new Map<string, number>();
   #trial: PlacementSimulation | undefined;
@@ -35,8 +36,8 @@ export class Scaling {
   }
 
   /**
-   * Decides how to scale each group, given the unschedulable tasks in `refused`. Also returns, as `leaving`,
-   * the offers of the nodes to remove.
+   * Decides how to scale each node group. `refused` lists the unschedulable tasks. The result's `leaving`
+   * field lists the outstanding resource offers of the nodes that were chosen for removal.
    */
   decide(
     refused: readonly SchedulingTask[],

@@ -17,8 +17,8 @@ export interface TaskRequest {
   /** The number of host ports that the task needs. The assignment contains the port numbers. */
   ports?: number;
   /**
-   * The task's labels, which plugins can read. `uniqueBy` and `balancedBy` constraints consider the tasks
-   * that have all of these labels.
+   * The task's labels, which plugins can read. They also act as the selector for the task's `uniqueBy` and
+   * `balancedBy` constraints. Those constraints count only tasks that have all of these labels.
    */
   labels?: Readonly<Record<string, string>>;
   /**
@@ -42,7 +42,10 @@ export type Constraint =
   /** Requires that no other task runs on the node. */
   | { exclusive: true };
 
-/** Caches converted tasks, because requests often differ only in their ID and order. */
+/**
+ * Caches the result of converting a TaskRequest to the scheduler's internal form. Many requests can share an
+ * entry, because they often differ only in their ID and queue position.
+ */
 const convertedTasks = new JsonMemo<SchedulingTask>(1000);
 
 /**

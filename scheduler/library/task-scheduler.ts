@@ -30,8 +30,8 @@ export interface TaskSchedulerOptions {
   /** Custom filter and score plugins, in the same format as for the cluster's scheduler. */
   plugins?: readonly SchedulerPlugin[];
   /**
-   * How long unused offers are held for later calls. Defaults to 0, so that each call returns the offers that
-   * it does not use.
+   * How long the scheduler keeps an unused resource offer for later `scheduleOnce` calls. Defaults to 0,
+   * which means that each call hands its unused offers back to the caller.
    */
   holdOffersSeconds?: number;
   /** The node groups to make autoscaling decisions for. */

@@ -38,8 +38,8 @@ function bestFrom(cell: MoveSimulation, from: string): ReturnType<Objective['nex
     const { to } = relocation;
     const after = [cell.fullness(from), cell.fullness(to)] as const;
     cell.takeBack(relocation);
-    // Compare the utilization of the fuller of the source and destination nodes before and after the move.
-    // The decrease is the benefit of the move.
+    // The benefit of a move is how much it lowers the peak utilization. The peak is the utilization of the
+    // source node or the destination node, whichever is higher.
     const gain = before - Math.max(...after);
     const text =
       `${from} is ${percent(before)} full, ${to} ${percent(cell.fullness(to))}; ` +

@@ -23,8 +23,8 @@ const maxNodes = 100;
 const maxSingles = 500;
 
 /**
- * Creates the objective. Each task in `waiting` is placed in the simulation as soon as it fits, and needs no
- * further moves.
+ * Creates the rebalancing objective that frees capacity for the pending tasks in `waiting`. As soon as one of
+ * them fits, it is placed in the simulation, and no further tasks are moved for it.
  */
 export function freeCapacityFor(waiting: readonly Task[]): Objective {
   const left = new Set(waiting);
@@ -69,8 +69,8 @@ function byNode(cell: MoveSimulation): Movable[][] {
 }
 
 /**
- * Returns the candidate sets of tasks to move. Each node contributes one set, and the `most` parameter is the
- * maximum size of a set. If that maximum is 1, every task forms its own set instead.
+ * Returns the sets of tasks to try moving. `nodes` lists the movable tasks of each node. Normally each node
+ * yields one set of up to `most` tasks. If `most` is 1, each task forms its own set instead.
  */
 function groupsOf(nodes: readonly Movable[][], most: number): Movable[][] {
   return most === 1

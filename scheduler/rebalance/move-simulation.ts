@@ -1,7 +1,7 @@
 /**
- * Simulates task moves on a copy of the cluster, using the real scheduling algorithm. A surge replacement is
- * scheduled while the old task is still running. Without surge, the task is rescheduled after it has
- * terminated.
+ * Simulates task moves on a copy of the cluster, using the real scheduling algorithm. There are two kinds of
+ * move. With surge, a replacement task is scheduled while the old task is still running. Without surge, the
+ * old task terminates first and is then rescheduled.
  *
  * Invariant: undoing the moves in reverse order restores the original state.
  */

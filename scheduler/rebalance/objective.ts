@@ -13,8 +13,8 @@ export interface RebalanceStep {
 
 export interface Objective {
   /**
-   * Finds and applies the next step, of at most `atMost` moves. Returns undefined, and changes nothing, if no
-   * step would help.
+   * Finds the next set of task moves that advances this objective, and applies it to the simulation. `atMost`
+   * limits the number of moves. Returns undefined, and changes nothing, if no moves would help.
    */
   next(cell: MoveSimulation, atMost: number): RebalanceStep | undefined;
 }

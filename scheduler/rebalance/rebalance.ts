@@ -1,9 +1,10 @@
 /**
- * Plans the most useful task moves and describes the benefit of each, by simulating them in sequence on a
- * copy of the cluster. Has no side effects.
+ * Plans the most useful task moves for rebalancing, and describes the benefit of each. It simulates the moves
+ * one after another on a copy of the cluster, and has no side effects.
  *
- * Invariants: a step for one objective never undoes progress on an earlier objective, so planning terminates
- * and nothing remains to do once all moves are made. No task moves twice.
+ * Invariants: no task moves twice. The objectives, such as spreading or packing, are ordered by importance. A
+ * move for one objective never undoes progress on a more important objective. Planning therefore terminates,
+ * and nothing remains to do once all moves are made.
  */
 import { taskSlotKey } from '../../api/kinds/disruptions/surge-replacement.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';

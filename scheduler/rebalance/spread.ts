@@ -64,8 +64,9 @@ function moveOneOut(
 }
 
 /**
- * Moves a task on behalf of another objective. Returns undefined if the task cannot move, or if the move
- * would worsen its job's spread.
+ * Simulates moving a task, unless the move would spread its job's tasks less evenly. Other rebalancing
+ * objectives call this to avoid undoing the work of `spread`. Returns undefined if the move is rejected or
+ * the task cannot move.
  */
 export function moveApart(cell: MoveSimulation, movable: Movable): Relocation | undefined {
   const members = cell.jobs.get(keyOf(movable.job)) ?? [];

@@ -2,8 +2,9 @@
  * Measures a simulated cluster: the mean and peak utilization of each resource, and the fragmentation of free
  * capacity.
  *
- * Fragmentation is the fraction of free CPU that is on nodes where a task would not fit, averaged over the
- * trace's most frequent requests and weighted by their frequency.
+ * For one task, fragmentation is the fraction of free CPU that is on nodes where the task would not fit. This
+ * fraction is computed for each of the most frequent resource requests in the trace. The reported value is
+ * their mean, weighted by frequency.
  */
 import type { ResourceAmounts } from '../../api/meta/quantity.ts';
 import type { SchedulingTask } from '../core/snapshot/scheduling-task.ts';
@@ -23,7 +24,10 @@ export interface Sample {
 interface Total {
   used: number;
   allocatable: number;
-  /** The used amount integrated over time, in seconds. */
+  /**
+   * The resource's usage accumulated over time: the sum of each used amount multiplied by its duration in
+   * seconds.
+   */
   integral: number;
   peak: number;
 }

@@ -13,8 +13,8 @@ import { simulate } from './simulation.ts';
 export interface Compaction {
   nodes: number;
   /**
-   * The number of nodes needed, as the 90th percentile of the trials. `trials` lists every result in
-   * ascending order.
+   * The number of nodes that the workload needs. Each trial removes nodes in a different random order, and
+   * this is the 90th percentile of the results. `trials` lists every result in ascending order.
    */
   needed: number;
   trials: number[];

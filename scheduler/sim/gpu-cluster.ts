@@ -49,7 +49,8 @@ export class GpuCluster {
   readonly capacity: number;
   allocated = 0;
   /**
-   * The node of every placement, in order. Per-node caches read the entries added since their last update.
+   * A log of all placements in order, where each entry is the index of the chosen node. Caches of per-node
+   * results read the new entries to find out which nodes have changed.
    */
   readonly changes: number[] = [];
   /**

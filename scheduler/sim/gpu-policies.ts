@@ -66,8 +66,8 @@ function dotProduct(cell: GpuCluster, node: number, { cpuMilli, gpus, gpuMilli }
 }
 
 /**
- * Prefers nodes that run tasks with the same GPU count, then fuller nodes. This follows the packing policy of
- * the Gandiva scheduler.
+ * Prefers nodes whose tasks request the same number of GPUs as this task. Among such nodes, prefers fuller
+ * nodes. This follows the packing policy of the Gandiva scheduler.
  */
 function clustering(cell: GpuCluster, node: number, shape: GpuShape): number {
   if (shape.gpus === 0) return 0;
@@ -132,8 +132,8 @@ function devicesFor({ deviceFree, gpuCount }: GpuCluster, node: number, { gpuMil
 }
 
 /**
- * Returns the feasible GPUs, keeping only the first of those with the same free amount, because they would
- * score the same.
+ * Returns the node's GPUs on which the task fits. If several GPUs have the same free capacity, only the first
+ * is returned, because they would all get the same score.
  */
 function distinctDevices(cell: GpuCluster, node: number, shape: GpuShape): number[] {
   const free = (device: number): number => cell.deviceFree[node * maxGpus + device]!;

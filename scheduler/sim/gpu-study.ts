@@ -1,10 +1,11 @@
 /**
- * Reproduces the simulation of Weng et al. (USENIX ATC'23). Tasks arrive until their requests reach 130% of
- * the GPU capacity. Each is placed or permanently rejected, and none finishes. The result is a curve of
- * allocated against requested GPU capacity, and is deterministic for a given seed.
+ * Reproduces the GPU scheduling simulation of Weng et al. (USENIX ATC'23). Tasks arrive until their requests
+ * reach 130% of the GPU capacity. Each task is placed or permanently rejected, and no task finishes. The
+ * result shows how much GPU capacity is allocated as the total requests grow. It is deterministic for a given
+ * seed.
  *
- * Scores are cached per task shape and recomputed only for changed nodes, which gives the same result as
- * scoring every node with about a thirtieth of the work.
+ * Tasks with equal resource requests share cached scores, which are recomputed only for nodes that changed.
+ * This gives the same result as scoring every node, and takes about a thirtieth of the work.
  */
 import { type Random, shuffled } from '../../lib/random.ts';
 import { DecisionHash } from '../core/snapshot/decision-hash.ts';
@@ -13,8 +14,8 @@ import type { GpuPolicy } from './gpu-policies.ts';
 
 export interface GpuStudyResult {
   /**
-   * The allocated percentage of GPU capacity when the arrived requests reach 0%, 1%, … 130% of capacity.
-   * Empty if the cluster has no GPUs.
+   * The percentage of GPU capacity that is allocated as tasks arrive. Entry N is recorded when the tasks so
+   * far have requested N% of the capacity, for N from 0 to 130. Empty if the cluster has no GPUs.
    */
   allocation: number[];
   placed: number;
@@ -25,8 +26,8 @@ export interface GpuStudyResult {
 const unfit = -1;
 
 /**
- * The cached score on every node for tasks with one set of resource requests. `seen` is the number of
- * placements that the scores already reflect.
+ * The cached node scores, shared by all tasks that have the same resource requests. `seen` is the number of
+ * placements that had been made when the scores were last updated.
  */
 interface ShapeScores {
   scores: Int16Array;
@@ -75,8 +76,8 @@ export function study(
 }
 
 /**
- * Pads the workload with random samples of itself until its GPU requests reach `ratio` times the capacity,
- * then shuffles it.
+ * Enlarges the workload by adding copies of randomly chosen tasks, and then shuffles it. Tasks are added
+ * until the total GPU requests reach `ratio` times the capacity.
  */
 export function inflate(
   workload: readonly GpuShape[],

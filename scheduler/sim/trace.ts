@@ -240,8 +240,8 @@ function quantityOf(record: CsvRecord, column: string, place: string): string {
 }
 
 /**
- * Throws ApiError BadRequest if tasks request a resource that no node has and that is not an extended
- * resource, which indicates a misspelled column.
+ * Throws ApiError BadRequest if a task requests a resource that no node has. This usually means that a column
+ * name in the trace is misspelled. Extended resources, whose names contain a slash, are exempt.
  */
 export function rejectUnknownResources(nodes: readonly Node[], trace: readonly SimTask[]): void {
   const offered = new Set(nodes.flatMap(({ status }) => Object.keys(status.allocatable ?? {})));

@@ -1,7 +1,9 @@
 /**
- * Adapts a user-written plugin to the scheduler's plugin interface. The plugin is called in its sandbox once
- * for all nodes, and again for each node whose relevant fields change. A plugin that throws, times out or
- * returns an invalid result is disabled: it no longer filters or scores, and `onFailure` is called.
+ * Adapts a user-written plugin to the scheduler's plugin interface. The plugin runs in a sandbox. The first
+ * call evaluates all nodes. After that, a node is evaluated again only if a field that the plugin can read
+ * changes.
+ * If the plugin throws, times out or returns an invalid result, it is disabled and `onFailure` is called. A
+ * disabled plugin no longer filters or scores nodes.
  */
 import type { PluginAmounts, PluginNode } from '../../client/scheduler-plugin.ts';
 import { feasible, type Plugin } from '../core/plugin.ts';
@@ -27,8 +29,8 @@ export interface IsolatedPluginOptions {
 type Point = 'filter' | 'score';
 
 /**
- * The plugin's cached result for each node, indexed by node table row. A result is valid only for the node
- * generation stored in `asOf`.
+ * The plugin's cached result for each node, indexed by the node's row in the node table. `asOf` holds each
+ * node's generation at the time of the call. A result is stale once that generation changes.
  */
 interface PluginResults<T> {
   task: SchedulingTask;

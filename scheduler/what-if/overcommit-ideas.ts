@@ -1,6 +1,7 @@
 /**
- * Suggests overcommit changes that could help a pending task: let a node reclaim more of the resources that
- * its production tasks request but do not use, or let the task run on such reclaimed resources.
+ * Suggests overcommit changes that could help a pending task. With overcommit, a node reclaims resources that
+ * its production-priority tasks request but do not use. One suggestion is to let a node reclaim more. The
+ * other is to allow the pending task to run on reclaimed resources.
  */
 
 import type { Node, Task } from '../../api/kinds/resources.ts';

@@ -35,8 +35,8 @@ const roundMs = 20_000;
  */
 export function planTasks(cell: PlanInput, tasks: readonly Task[]): PlannedTask[] {
   const rehearsal = new PlanSimulation(cell, tasks);
-  // The loop is bounded: every round but the last places a task, preempts a task or defers some tasks to the
-  // next round.
+  // The loop terminates because each round except the last makes progress. A round places a task, preempts a
+  // task, or defers some tasks to the next round.
   for (let round = 0; rehearsal.playRound() && round < 2 * (tasks.length + cell.tasks.length); round++);
   return rehearsal.outcome();
 }

@@ -1,6 +1,7 @@
 /**
- * Suggests that a pending task use another reservation's capacity or wait for its release, and explains why
- * the task's own reservation does not help.
+ * Suggests how Reservations could help a pending task. The task could use the capacity of a Reservation other
+ * than its own, or wait until that Reservation is released. If the task already names a Reservation, this
+ * module also explains why that Reservation does not help.
  */
 import { reservationLabel } from '../../api/kinds/jobs/job-labels.ts';
 import {
@@ -31,8 +32,9 @@ export function reservationIdeas({ tasks }: WhatIfCluster, task: Task): Idea[] {
 }
 
 /**
- * Suggests labeling the task so that it uses the Reservation. The task must be in the Reservation's
- * namespace, and must not itself be a Reservation's placeholder task.
+ * Suggests adding the label that lets the task use the Reservation. Suggests nothing if the task is in
+ * another namespace than the Reservation. Also suggests nothing for a placeholder task, which only holds
+ * capacity for a Reservation.
  */
 function usesOf(reservation: string, { metadata, spec }: Task): Idea[] {
   const [namespace, name = ''] = reservation.split('/');
@@ -46,8 +48,9 @@ function usesOf(reservation: string, { metadata, spec }: Task): Idea[] {
 }
 
 /**
- * Explains why the task does not fit in its Reservation. Returns undefined if the task names no Reservation,
- * or fits in the capacity that one of the Reservation's placeholder tasks holds.
+ * Explains why the task does not fit in the capacity that its Reservation holds. That capacity is split among
+ * placeholder tasks, and the task must fit within one of them. Returns undefined if the task fits, or if it
+ * names no Reservation.
  */
 export function whyNoUnit({ tasks }: WhatIfCluster, task: Task): string | undefined {
   const reservation = reservationFor(task);

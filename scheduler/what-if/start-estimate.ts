@@ -1,6 +1,7 @@
 /**
- * Estimates when a pending task will start, from how the scheduler treats long-pending tasks: it moves other
- * tasks away, or holds capacity on the node whose tasks finish first. Has no side effects.
+ * Estimates when a pending task will start. Has no side effects.
+ * The estimate models the two ways in which the scheduler helps a long-pending task. The scheduler either
+ * moves other tasks away, or holds capacity on the node whose tasks finish first.
  */
 import { desiredTaskCount, isFinished } from '../../api/kinds/jobs/job-state.ts';
 import type { Job, Task } from '../../api/kinds/resources.ts';
@@ -30,9 +31,9 @@ export interface StartEstimateTimes {
   /** How long a task must be pending before other tasks may be moved for it. */
   movesAfterMs: number;
   /**
-   * The longest run-time limit (`activeDeadlineSeconds`, in milliseconds) of any task that could be placed
-   * ahead of the pending task before capacity is held for it. Unset if no such task is expected. See
-   * longestCompetingDeadlineMs.
+   * Until the scheduler holds capacity for the pending task, other tasks can be placed ahead of it. This is
+   * the longest `activeDeadlineSeconds` among those tasks, in milliseconds. Unset if no such task is
+   * expected. See longestCompetingDeadlineMs.
    */
   toComeLastsMs?: number | undefined;
 }
@@ -44,8 +45,9 @@ interface Prospect extends Omit<StartEstimate, 'event'> {
 }
 
 /**
- * Returns the longest deadline among other pending tasks and the tasks that batch jobs have yet to create, or
- * undefined if none has a deadline.
+ * Returns the longest `activeDeadlineSeconds`, in milliseconds, of the tasks that compete with this task for
+ * capacity. These are other pending tasks, and tasks that batch jobs will create later. Returns undefined if
+ * none of them has a deadline.
  */
 export function longestCompetingDeadlineMs(
   asked: Task,
@@ -136,8 +138,8 @@ function neededOf({ tasks, finished }: WhatIfCluster, asked: SchedulingTask | un
 }
 
 /**
- * Estimates the gang's start within one domain. Each member sees the earlier members' placements, as when the
- * scheduler holds capacity.
+ * Estimates when the gang could start within one topology domain. The members are simulated one at a time,
+ * taking earlier placements into account. The scheduler does the same when it holds capacity for a gang.
  */
 function togetherIn(
   cell: WhatIfCluster,
@@ -189,7 +191,8 @@ function byMoves(
     0,
     ...leaving.map((one) => one.task?.spec.terminationGracePeriodSeconds ?? 0),
   );
-  // The scheduler retries a long-pending task once every `movesAfterMs`, so allow for one more interval.
+  // The scheduler retries a long-pending task only once every `movesAfterMs`. Add that interval to the latest
+  // start time, because the task may have to wait for its next retry.
   const toMs = fromMs + movesAfterMs + graceSeconds * 1000;
   return { fromMs, toMs, node: room.node, how: 'move', leaving };
 }

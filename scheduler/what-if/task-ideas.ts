@@ -62,8 +62,8 @@ function largestRequest(
 }
 
 /**
- * Returns each node's free amount of the resource. For GPUs it adds each device's free amount, because a
- * fractional request cannot span devices.
+ * Returns a list with each node's free amount of the resource. For GPUs, the list also includes the free
+ * amount of each individual GPU, because a fractional request must fit on a single GPU.
  */
 function freeAmounts({ snapshot }: WhatIfCluster, resource: string): number[] {
   const free = [...(snapshot.resource(resource)?.free ?? [])].slice(0, snapshot.size);

@@ -10,7 +10,10 @@ import { systemNamespace } from '../names.ts';
 export const bootstrapSecretType = 'bootstrap.kubernetes.io/token';
 /** The group of every bootstrap token. Its members may join as nodes. */
 export const bootstrapGroup = 'system:bootstrappers';
-/** The group of tokens that may join as servers. Each server gets its own intermediate CA. */
+/**
+ * The group of bootstrap tokens that let a machine join as a control plane server. Each such server gets its
+ * own intermediate CA.
+ */
 export const serversGroup = 'system:bootstrappers:servers';
 
 const namePrefix = 'bootstrap-token-';
@@ -88,7 +91,10 @@ export function storedToken({ metadata, type, data = {} }: Stored): StoredToken 
   };
 }
 
-/** Parses `auth-extra-groups`. Returns no groups, which disables the token, if any group name is invalid. */
+/**
+ * Parses the `auth-extra-groups` value of a bootstrap token Secret. If any group name is invalid, returns an
+ * empty list. A token without groups cannot authenticate.
+ */
 function groupsIn(extra: string): string[] {
   const groups = extra === '' ? [] : extra.split(',');
   return groups.every((group) => groupShape.test(group)) ? [bootstrapGroup, ...new Set(groups)] : [];

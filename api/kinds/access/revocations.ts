@@ -37,8 +37,8 @@ export function revocationKey({ user, serial = '' }: Pick<Revocation, 'user' | '
 }
 
 /**
- * Reports whether a certificate was issued at or before `timeMs`. Gantry's signers set a certificate's start
- * time slightly in the past, so that offset is added back first.
+ * Reports whether a certificate was issued at or before `timeMs`. Gantry backdates the start of each
+ * certificate's validity by `backdateMs`, so the real issue time is `validFromMs + backdateMs`.
  */
 export function wasIssuedBy(validFromMs: number, timeMs: number): boolean {
   return validFromMs + backdateMs <= timeMs;

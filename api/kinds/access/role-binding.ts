@@ -110,8 +110,8 @@ function defaultGroups({ subjects, roleRef }: Binding): void {
 }
 
 /**
- * Requires a namespace on the service accounts of a ClusterRoleBinding. In a RoleBinding it defaults to the
- * binding's namespace.
+ * Checks that each ServiceAccount subject of a ClusterRoleBinding specifies a namespace. A RoleBinding needs
+ * no such check, because its subjects default to the binding's own namespace.
  */
 function accountCauses({ subjects }: Binding): Cause[] {
   return subjects.flatMap(({ kind, namespace }, index): Cause[] =>

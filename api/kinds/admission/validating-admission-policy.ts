@@ -140,8 +140,8 @@ export const validatingAdmissionPolicyKind = defineKind<ValidatingAdmissionPolic
 });
 
 /**
- * Returns the CEL variables available to a policy's expressions. `known` is how many entries of
- * spec.variables, counted from the start, an expression may refer to.
+ * Returns the CEL variables that a policy's expressions may use. Of the entries in `spec.variables`, only the
+ * first `known` are visible.
  */
 export function policyTerms(
   { paramKind, variables = [] }: PolicySpec,

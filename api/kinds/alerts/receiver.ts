@@ -39,8 +39,8 @@ export function receiverLabel({ webhook, email, alertmanager }: Receiver): strin
 }
 
 /**
- * Returns whether any notification is still waiting for delivery. Until then, the object must not be deleted
- * automatically.
+ * Returns whether any notification is still waiting for delivery. While one is waiting, the object that it
+ * reports on must not be deleted automatically.
  */
 export function hasUnsent(notifications: readonly Notification[] = []): boolean {
   return notifications.some(({ state }) => state === 'Pending');

@@ -32,13 +32,15 @@ export const sizedResources = ['cpu', 'memory'] as const;
 export type SizedResource = (typeof sizedResources)[number];
 
 /**
- * A scaled limit that differs from its request is rounded up to a multiple of this step (1 MiB for memory).
+ * The rounding step for limits. When the autoscaler changes a request, it scales the limit too. The new limit
+ * is rounded up to a multiple of this step (1 MiB for memory), unless it equals the request.
  */
 const limitSteps: Record<string, number> = { memory: 1024 ** 2 };
 
 /**
- * Returns the job's vertical autoscaling policy. A Kubernetes workload sets it in an annotation, which is
- * copied to `status.recommendation.resources`.
+ * Returns the job's vertical autoscaling policy, normally from `spec.resources`. A Kubernetes workload, such
+ * as a Deployment, specifies the policy in an annotation instead. That value is copied to
+ * `status.recommendation.resources`, and is read from there.
  */
 export function sizingPolicy({ spec, status }: Sized): JobResources | undefined {
   return spec.resources ?? status.recommendation?.resources;
@@ -55,7 +57,8 @@ export function isAutoSized(job: Sized, container?: string): boolean {
 }
 
 /**
- * Returns the minimum and maximum requests that the policy allows for a container, including its overrides.
+ * Returns the minimum and maximum requests that the vertical autoscaling policy allows for a container.
+ * Bounds set for this container override the bounds set for the whole job.
  */
 export function requestBounds(
   resources: JobResources | undefined,
@@ -119,8 +122,8 @@ function amountsOf(recommended: ContainerRecommendation): Amounts {
 }
 
 /**
- * Returns the requests to override for a container. Omits requests that are within the recommended bounds or
- * that the vertical autoscaler must not change.
+ * Returns the new requests that the vertical autoscaler sets for a container. A resource is omitted if its
+ * current request is within the recommended bounds, or if the autoscaler must not change it.
  */
 export function requestOverrides(
   job: Sized,

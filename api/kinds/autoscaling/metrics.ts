@@ -21,8 +21,8 @@ export interface TargetReference {
 }
 
 /**
- * The possible sources of a metric. `Value` adds the target value (in a spec) or the current value (in a
- * status).
+ * The possible sources of a metric. The type parameter `Value` adds fields to each source: the target value
+ * in a spec, or the current value in a status.
  */
 interface MetricSources<Value> {
   resource?: { name: string } & Value;

@@ -10,8 +10,8 @@ import { machineLabel, poolLabel } from '../nodes/node-labels.ts';
 import type { NodePool, ProviderCall } from './node-pool-schema.ts';
 
 /**
- * A machine ID is the pool name followed by a number and a pool-specific suffix. It must be short enough to
- * serve as a node name and a hostname.
+ * The maximum length of a pool name. Each machine's ID consists of the pool name, a number and a
+ * pool-specific suffix. That ID must be short enough to serve as a node name and a hostname.
  */
 export const maxPoolNameLength = 40;
 

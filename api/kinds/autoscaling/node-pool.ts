@@ -1,10 +1,11 @@
 /**
  * NodePool is an autoscaled group of identical machines. Machines are provisioned when tasks are pending for
- * lack of capacity, and deprovisioned when they are idle. The cluster operator supplies the programs or
- * webhooks that do both.
+ * lack of capacity. Idle machines are deprovisioned. The cluster operator supplies the programs or webhooks
+ * for both operations.
  *
- * The scheduler decides the size (`status.wanted`, `leaving` and `reason`). controllers/node-pool acts on the
- * decision and writes the rest of the status. A deleted pool deprovisions its machines before it is removed.
+ * The scheduler decides the pool's size, and writes that decision to `status.wanted`, `status.leaving` and
+ * `status.reason`. controllers/node-pool carries out the decision and writes the rest of the status. When a
+ * pool is deleted, its machines are deprovisioned before the object is removed.
  */
 import { dnsLabelError } from '../../meta/names.ts';
 import { keepFinalizer } from '../../meta/object-meta.ts';

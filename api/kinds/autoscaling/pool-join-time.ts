@@ -4,8 +4,8 @@
  */
 
 /**
- * The minimum delay beyond the usual join time before a machine counts as overdue, even in a pool whose
- * machines join quickly.
+ * A new machine counts as overdue only after the pool's usual join time plus a margin. This is the smallest
+ * margin, which applies even if the pool's machines join quickly.
  */
 const marginSeconds = 30;
 /**
@@ -15,8 +15,9 @@ const marginSeconds = 30;
 const decayRate = 0.05;
 
 /**
- * Returns the updated join time estimate after a machine joined in `tookSeconds`. The estimate rises at once
- * and decays slowly, so it tracks the slowest recent machine.
+ * Updates the estimate of how long a machine takes to join the cluster. `tookSeconds` is the time that the
+ * latest machine took. The estimate rises immediately but falls slowly, so it tracks the slowest recent
+ * machine.
  */
 export function updateJoinTimeEstimate(known: number | undefined, tookSeconds: number): number {
   const decayed = (known ?? 0) * (1 - decayRate) + tookSeconds * decayRate;
@@ -44,8 +45,9 @@ interface PendingMachines {
 }
 
 /**
- * Returns how many more machines to request, including replacements for machines that are overdue to join. At
- * most two machines are outstanding for each missing node, because machines that never join still cost money.
+ * Returns how many more machines to request. If a requested machine is overdue to join the cluster, an extra
+ * one is requested in its place. The pool waits for at most two machines per missing node, because machines
+ * that never join still cost money.
  */
 export function machinesToRequest({ missing, awaitedSeconds, arrivalSeconds }: PendingMachines): number {
   const overdue = awaitedSeconds.filter((seconds) => seconds >= overdueAfterSeconds(arrivalSeconds)).length;

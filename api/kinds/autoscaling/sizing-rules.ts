@@ -44,8 +44,8 @@ export function sizingCauses({ resources, template }: Sized): Cause[] {
 }
 
 /**
- * Validates min and max. `given` holds the bounds written at `path`, and `effective` also includes the
- * inherited ones.
+ * Validates the minimum and maximum requests of a vertical autoscaling policy. `given` holds the bounds that
+ * the user wrote at `path`. `effective` also includes the bounds that a container inherits from the job.
  */
 function boundsCauses(given: Bounds, effective: Bounds, path: string): Cause[] {
   const [least, most] = [resourceAmounts(effective.min), resourceAmounts(effective.max)];
@@ -75,8 +75,8 @@ function boundsCauses(given: Bounds, effective: Bounds, path: string): Cause[] {
 const minMemoryBytes = 1024 ** 2;
 
 /**
- * Warns about a maximum memory bound that is so small that its unit was probably forgotten. `path` is the
- * field path of the policy in its object.
+ * Warns if a `max` memory value is below 1 MiB, which suggests that the user forgot the unit. `path` is the
+ * field path of the vertical autoscaling policy in its object.
  */
 export function sizingWarnings(resources: JobResources | undefined, path: string): string[] {
   if (!resources) return [];

@@ -12,8 +12,8 @@ export interface UsageForecast {
   /** The recent peak usage. It decays towards the current usage. */
   peak: number;
   /**
-   * The histogram: for each bucket index, the seconds spent at that level of usage. Older observations have
-   * decayed and weigh less.
+   * The usage histogram. Each key is a bucket index, and each value is the number of seconds that the task
+   * spent at that level of usage. The values decay over time, so older observations weigh less.
    */
   weights: Readonly<Record<string, number>>;
 }

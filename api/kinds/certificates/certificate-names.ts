@@ -11,7 +11,10 @@ import { systemNamespace } from '../names.ts';
 export const certificateAnnotation = 'gantry.dev/certificate';
 export const automatic = 'auto';
 
-/** Set by the certificate controller: what issuance is waiting for, or when the certificates expire. */
+/**
+ * Annotation in which the certificate controller reports its progress. The value explains why the
+ * certificates have not been issued yet, or states when they expire.
+ */
 export const certificateStatusAnnotation = 'gantry.dev/certificate-status';
 
 /**

@@ -15,8 +15,8 @@ export const kubernetesSigners = {
 } as const;
 
 /**
- * The names of the signers that issue intermediate CAs to servers. A server uses its intermediate CA to sign
- * cluster or etcd certificates, with a key that never leaves that server.
+ * The names of the signers that issue intermediate CAs to control plane servers. A server uses its
+ * intermediate CA to sign cluster or etcd certificates. The private key of that CA never leaves the server.
  */
 export const gantrySigners = {
   authority: 'gantry.dev/authority',

@@ -1,7 +1,7 @@
 /**
- * Recognizes CRDs for kinds that are built into Gantry, such as the Gateway API CRDs that many manifests
- * include. Creating or deleting such a CRD has no effect, but it is reported as Established for clients that
- * wait for it.
+ * Recognizes a CRD that defines a kind already built into Gantry. For example, many manifests include the
+ * Gateway API CRDs. Creating or deleting such a CRD has no effect. The CRD still gets the Established
+ * condition, because some clients wait for that condition.
  */
 import { type KindNames, names } from '../names.ts';
 import type { CustomResourceDefinition } from './custom-definition-schema.ts';

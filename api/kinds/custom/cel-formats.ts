@@ -22,7 +22,10 @@ const mustBe =
   (text) =>
     holds(text) ? undefined : `must be ${what}`;
 
-/** Adapts a check to name prefixes such as `generateName`, which may end in a dash. */
+/**
+ * Turns a name check into a check for name prefixes, such as `generateName`. Unlike a name, a prefix may end
+ * in a dash.
+ */
 const prefixOf =
   (check: Check): Check =>
   (text) =>

@@ -61,8 +61,9 @@ interface Place extends Node {
 }
 
 /**
- * Parses an expression. The CEL library only accepts `has(x.y)` where x is an identifier, so `has(x[0].y)` is
- * rewritten to bind `x[0]` to a variable first.
+ * Parses an expression, working around a limitation of the CEL library. The library accepts `has(x.y)` only
+ * if x is an identifier. A call such as `has(x[0].y)` is therefore rewritten to bind `x[0]` to a variable
+ * first.
  */
 function parsed(environment: Environment, expression: string): ReturnType<Environment['parse']> {
   let text = expression;
@@ -90,7 +91,10 @@ function unnamedHas(value: unknown): Place | undefined {
   return isHas && selectionIn(value)[1].op === '[]' ? (value as Place) : unnamedHas(value.args);
 }
 
-/** Returns the argument of a `has` call, and the expression at the root of its field selections. */
+/**
+ * Returns the argument of a `has` call, and that argument without its trailing field selections. For
+ * `has(x[0].y.z)`, these are `x[0].y.z` and `x[0]`.
+ */
 function selectionIn({ args }: Node): [argument: Place, owner: Place] {
   const [, [argument]] = args as [string, [Place]];
   let owner = argument;

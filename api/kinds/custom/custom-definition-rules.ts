@@ -20,8 +20,8 @@ export function definitionCauses(
     ...versionsCauses(definition),
     ...(old ? changeCauses(definition, old) : []),
   ];
-  // CRDs for built-in kinds are never served, so skip their schemas, which may use features of newer
-  // Kubernetes versions.
+  // Do not validate the schemas of a CRD that defines a built-in kind. Gantry never serves those schemas, and
+  // they may use features of newer Kubernetes versions.
   if (causes.length > 0 || isBuiltIn(definition)) return causes;
   return definition.spec.versions.flatMap((version, index) =>
     versionCauses(version, `spec.versions[${index}]`),

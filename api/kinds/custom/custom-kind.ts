@@ -62,7 +62,8 @@ function customKind(
 }
 
 /**
- * Returns the CRD's accepted names. A CRD whose new names conflict with another's keeps its previous ones.
+ * Returns the names under which a CRD is served, using `status.acceptedNames` if it is set. If an update
+ * gives the CRD names that conflict with another CRD, the previous names stay in effect.
  */
 function namesOf({ spec, status }: CustomResourceDefinition, version: string): KindNames {
   const { plural, kind, listKind } = spec.names;

@@ -1,7 +1,8 @@
 /**
- * Validates CRD schemas: OpenAPI v3 as `apiextensions.k8s.io/v1` accepts it, with the rules for structural
- * schemas. In a structural schema, everything that controls pruning and defaulting is declared outside
- * `allOf`, `anyOf`, `oneOf` and `not`, which may only add constraints on declared fields.
+ * Validates CRD schemas. A schema must use the subset of OpenAPI v3 that `apiextensions.k8s.io/v1` accepts,
+ * and it must be structural. A structural schema declares everything that controls pruning and defaulting
+ * outside `allOf`, `anyOf`, `oneOf` and `not`. Those four keywords may only add constraints to fields that
+ * are already declared.
  */
 import { RE2JS } from '@bufbuild/re2';
 import { isJsonObject } from '../../../lib/json.ts';
@@ -99,8 +100,8 @@ const listOf = (what: string, [, holds]: Test): Test => [
 const anything: Test = ['anything', () => true];
 const texts = listOf(' of strings', text);
 /**
- * The required type of each keyword's value. Omits nested schemas, which are validated recursively, and
- * keywords that accept any value.
+ * Maps each schema keyword to the type that its value must have. Keywords that accept any value are not
+ * listed. Neither are keywords that hold nested schemas, because those are validated recursively.
  */
 const keywordValues: ReadonlyMap<string, Test> = new Map(
   Object.entries({

@@ -1,6 +1,7 @@
 /**
- * Converts a CRD schema to the form that built-in kinds use: objects are closed (unknown fields are pruned),
- * ObjectMeta is added, and bounds and nulls follow JSON Schema.
+ * Converts a CRD schema to the schema format of the built-in kinds. The conversion adds ObjectMeta and
+ * disallows additional properties, so that unknown fields are pruned. It also rewrites OpenAPI's numeric
+ * bounds and nullable fields in JSON Schema syntax.
  */
 
 import { apiVersionOf, type KindNames } from '../names.ts';
@@ -35,8 +36,8 @@ function typeMeta(apiVersions?: string[], kinds?: string[]): Schema {
 }
 
 /**
- * Returns the ObjectMeta schema with the CRD's extra constraints, which may only apply to name and
- * generateName.
+ * Returns the ObjectMeta schema, extended with the CRD's own constraints on metadata. A CRD may constrain
+ * only `name` and `generateName`.
  */
 function metadataSchema(given: CustomSchema | undefined): Schema {
   const shape = objectMetaShape as unknown as { properties: Schema };
@@ -48,7 +49,10 @@ function metadataSchema(given: CustomSchema | undefined): Schema {
   return { ...shape, properties: { ...shape.properties, ...Object.fromEntries(named) } };
 }
 
-/** Converts a node of the structural schema, which determines what is pruned. */
+/**
+ * Converts one node of a CRD's structural schema. The structural schema is the part that declares fields, and
+ * so determines which fields are pruned.
+ */
 function structure(schema: CustomSchema): Schema {
   const { properties, additionalProperties, items, ...rest } = schema;
   const node: Schema = { ...condition(rest), ...(items ? { items: structure(items) } : {}) };

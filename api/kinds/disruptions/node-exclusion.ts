@@ -1,13 +1,13 @@
 /**
- * Adds and removes the node affinity that keeps a replacement task off the node that the original task is
- * leaving. Pure functions.
+ * When a task is moved off a node, its replacement must not be scheduled on that same node. This file adds
+ * and removes the node affinity that ensures this. Pure functions.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Job } from '../jobs/job.ts';
 
 /**
- * Annotation on a replacement task: the name of the node that it must avoid, because the task that it
- * replaces is leaving that node.
+ * Annotation on a task that replaces a task being moved off a node. The value is the name of that node, which
+ * the new task must avoid.
  */
 export const awayFromAnnotation = 'gantry.dev/away-from';
 
@@ -34,8 +34,8 @@ export function withNodeExclusion<Spec extends Placeable>(node: string, spec: Sp
 }
 
 /**
- * Returns the task spec without the affinity that excludes `node`, so that the replacement can run on the
- * same nodes as any other task of its job.
+ * Returns the task spec without the node affinity that `withNodeExclusion` added for `node`. The task can
+ * then run on the same nodes as any other task of its job.
  */
 export function withoutNodeExclusion<Spec extends Placeable>(node: string | undefined, spec: Spec): Spec {
   if (node === undefined) return spec;

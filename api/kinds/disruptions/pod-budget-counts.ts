@@ -36,9 +36,9 @@ export function coversLabels(
 }
 
 /**
- * Computes the status counts of a budget from the `tasks` that it selects. Unless the budget is an integer
- * `minAvailable`, this needs the desired task count of each task's controller. Returns undefined if such a
- * count is needed but not available.
+ * Computes the status counts of a PodDisruptionBudget. `tasks` are the tasks that the budget selects. If
+ * `minAvailable` is an integer, the tasks alone are enough. Any other budget also needs the desired task
+ * count of each task's controller. Returns undefined if such a count is unavailable.
  */
 export function podBudgetCounts(
   { spec: { minAvailable, maxUnavailable } }: PodDisruptionBudget,

@@ -1,8 +1,10 @@
 /**
- * Surge eviction moves a task without downtime. The task keeps running until a replacement with the same
- * index is ready on another node. The API server marks the task as leaving (verbs/eviction.ts), and the job
- * controller creates the replacement and then terminates the task (controllers/job/plan-service.ts). If the
- * replacement is not ready in time, the move is abandoned and the task stays.
+ * Surge eviction moves a task to another node without downtime. The old task keeps running until its
+ * replacement is ready on another node. The replacement is a new task with the same job and index.
+ *
+ * First, the API server marks the old task as leaving (verbs/eviction.ts). The job controller then creates
+ * the replacement, and later terminates the old task (controllers/job/plan-service.ts). If the replacement is
+ * not ready in time, the move is abandoned and the old task stays.
  */
 
 import { resolveCount } from '../../../lib/percent.ts';
@@ -13,8 +15,9 @@ import type { Task } from '../tasks/task.ts';
 import { leavingCondition } from '../tasks/task-phase.ts';
 
 /**
- * Annotation whose value `first` requests that a replacement is ready before the evicted task terminates. Set
- * it on an Eviction, or on a task to apply it to every eviction of that task.
+ * Annotation that requests surge eviction when set to `first`: the evicted task keeps running until a new
+ * task is ready to replace it. On an Eviction, the annotation applies to that eviction only. On a task, it
+ * applies to every eviction of the task.
  */
 export const surgeAnnotation = 'gantry.dev/stand-in';
 export const replacementFirst = 'first';
@@ -58,8 +61,8 @@ export function taskSlotKey({ metadata, spec }: Task): string {
 }
 
 /**
- * Returns the tasks that are marked as leaving and whose replacement satisfies `ready`. Terminating them does
- * not reduce availability.
+ * Returns the tasks that can be terminated without reducing availability. Such a task is marked as leaving
+ * its node, and another task with the same job and index already satisfies `ready`.
  */
 export function tasksWithReadyReplacement(
   tasks: readonly Task[],

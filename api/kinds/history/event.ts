@@ -133,8 +133,9 @@ export const eventKind = defineKind<Event>({
 });
 
 /**
- * Translates an event field selector to stored names: Pod becomes Task, and the source `kubelet` becomes the
- * node agent. `reference` is the field that identifies the event's object.
+ * Rewrites a field selector for events, so that Kubernetes names match the names that Gantry stores. The kind
+ * Pod becomes Task, and the source `kubelet` becomes the name of Gantry's node agent. `reference` is the name
+ * of the Event field that refers to the involved object.
  */
 export function translateEventSelector(
   requirements: readonly FieldRequirement[],

@@ -38,7 +38,10 @@ function isTaskOf(task: string, job: string): boolean {
   return task.startsWith(`${job}-`) && /^\d+(-\d+)?$/.test(task.slice(job.length + 1));
 }
 
-/** Reports whether the entry concerns the given object, including the tasks of a job or on a node. */
+/**
+ * Reports whether the journal entry concerns the given object. An entry about a task also concerns the task's
+ * job and the task's node.
+ */
 export function isAbout(entry: JournalEntry, { kind, name }: Pick<JournalEntry, 'kind' | 'name'>): boolean {
   if (entry.kind === kind) return entry.name === name;
   if (kind === 'Node') return entry.node === name;
@@ -46,8 +49,8 @@ export function isAbout(entry: JournalEntry, { kind, name }: Pick<JournalEntry, 
 }
 
 /**
- * Reports whether an entry is worth highlighting. Routine task entries and node creations are not, since
- * there can be thousands.
+ * Reports whether a journal entry is worth highlighting. Warnings always are. Other entries about tasks or
+ * about the creation of a node are not, because there can be thousands of them.
  */
 export function isNotable({ kind, what, isWarning }: JournalEntry): boolean {
   return isWarning === true || !(kind === 'Task' || (kind === 'Node' && what === 'Created'));

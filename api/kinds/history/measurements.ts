@@ -1,6 +1,6 @@
 /**
- * The response of `GET /measurements`: the last day of resource metrics, which the API server retains and
- * `gantry top --from` and the dashboard display.
+ * The response of `GET /measurements`. It holds resource metrics for the last day, which the API server
+ * retains. `gantry top --from` and the dashboard display them.
  */
 
 /** The scopes for which metrics are recorded. */

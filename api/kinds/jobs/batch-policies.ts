@@ -1,7 +1,10 @@
 /**
- * Schemas for the failure and success policies of a batch job: which failures count, and when the job
- * finishes before every index has succeeded. The gantry.dev Job and the batch/v1 Job share these fields.
- * batch-policy-rules.ts validates them, and controllers/job/batch/failure-rules.ts applies them.
+ * Schemas for the failure policy and the success policy of a batch job. The failure policy decides which task
+ * failures count. The success policy decides when the job may finish even though some indexes have not
+ * succeeded.
+ *
+ * The gantry.dev Job and the batch/v1 Job share these fields. batch-policy-rules.ts validates them, and
+ * controllers/job/batch/failure-rules.ts applies them.
  */
 import Type, { type Static, type TSchema } from 'typebox';
 import { closedObject, count, list, oneOf, optional, text, withDefault } from '../shapes.ts';

@@ -10,9 +10,9 @@ export function claimNameOf(volume: string, task: string): string {
 }
 
 /**
- * Returns the spec with one volume for each volume claim template. These replace any volumes of the same
- * name. `task` is the name of the task that owns the claims; the default is a placeholder for validating a
- * template.
+ * Returns the spec with one volume added for each volume claim template. An added volume replaces an existing
+ * volume of the same name. `task` is the name of the task that owns the PersistentVolumeClaims. It defaults
+ * to a dummy name, for validating a job's template.
  */
 export function withClaims<T extends { volumes?: Volume[] }>(
   spec: T,

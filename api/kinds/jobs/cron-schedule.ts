@@ -1,9 +1,10 @@
 /**
- * Computes when a CronJob is due. Accepts five-field cron expressions with Kubernetes semantics, macros such
- * as `@daily`, and intervals such as `@every 90m`, in any time zone.
+ * Computes when a CronJob is due, in any time zone. A schedule is a five-field cron expression with
+ * Kubernetes semantics, a macro such as `@daily`, or an interval such as `@every 90m`.
  *
- * At a daylight saving change, a fixed time of day that is skipped runs right after the change, and one that
- * is repeated runs only once. Schedules that repeat every few minutes or hours keep their interval.
+ * A daylight saving change can skip or repeat the scheduled time of day. If the time is skipped, the job runs
+ * right after the change. If the time is repeated, the job runs only once. Schedules that repeat every few
+ * minutes or hours keep their interval.
  */
 import { Cron } from 'croner';
 import { sumDurationMs } from '../../../lib/duration.ts';
@@ -84,7 +85,10 @@ function intervalOf({ schedule }: Schedule): number | undefined {
   return Math.max(60_000, Math.round(sumDurationMs(written) / 1000) * 1000);
 }
 
-/** Returns the latest time, not after `untilMs`, that is a whole number of intervals after `sinceMs`. */
+/**
+ * Returns the latest scheduled time of an `@every` schedule at or before `untilMs`. The scheduled times are
+ * `sinceMs` plus a multiple of `everyMs`.
+ */
 function lastTick({ sinceMs = 0 }: Schedule, everyMs: number, untilMs: number): number {
   return sinceMs + Math.floor((untilMs - sinceMs) / everyMs) * everyMs;
 }

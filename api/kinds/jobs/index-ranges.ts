@@ -34,7 +34,10 @@ export function parseRanges(text: string, below: number): Set<number> {
   return indexes;
 }
 
-/** Returns why `text` is not an ascending list of index ranges below `below`, or undefined if it is valid. */
+/**
+ * Validates a list of index ranges such as `0-3,7`. The ranges must be in ascending order, and every index
+ * must be less than `below`. Returns an error message, or undefined if `text` is valid.
+ */
 export function rangesProblem(text: string, below: number): string | undefined {
   let next = 0;
   for (const written of text.split(',')) {

@@ -12,7 +12,8 @@ export const taskIndexLabel = 'gantry.dev/index';
 export const templateHashLabel = 'gantry.dev/template-hash';
 
 /**
- * Annotation on a task that was created from the previous template while a rolling update was in progress.
+ * Annotation on a task that was created during a rolling update, but from the job's previous template instead
+ * of the new one.
  */
 export const keptVersionAnnotation = 'gantry.dev/kept-version';
 
@@ -20,14 +21,15 @@ export const keptVersionAnnotation = 'gantry.dev/kept-version';
 export const indexFailureCountAnnotation = 'gantry.dev/index-failure-count';
 
 /**
- * Annotation on a job: the hash of the template that was promoted, which lets its rollout continue beyond the
- * canary tasks.
+ * Annotation on a job that records the promotion of a canary rollout. The value is the hash of the promoted
+ * template. That template may then be rolled out beyond the canary tasks.
  */
 export const promotedTemplateAnnotation = 'gantry.dev/promoted-template';
 
 /**
- * Annotation on a job that rolls out changes to its ConfigMaps and Secrets (`spec.update.follow: settings`).
- * It lists the versions that were last rolled out, in the format of config-pins.ts.
+ * Annotation on a job with `spec.update.follow: settings`. Such a job starts a rollout when one of its
+ * ConfigMaps or Secrets changes. The annotation lists the versions of those objects that were last rolled
+ * out. See config-pins.ts for the format.
  */
 export const followedAnnotation = 'gantry.dev/followed-settings';
 
@@ -41,8 +43,8 @@ export const scheduledAtAnnotation = 'gantry.dev/scheduled-at';
 export const queueLabel = 'gantry.dev/queue';
 
 /**
- * Label that users set on a task: the name of a Reservation in the same namespace whose capacity the task may
- * use.
+ * Label that users set on a task to let it use reserved capacity. The value is the name of a Reservation in
+ * the task's namespace.
  */
 export const reservationLabel = 'gantry.dev/reservation';
 

@@ -1,7 +1,7 @@
 /**
- * Schema and validation for `spec.scale`, the built-in horizontal autoscaling of a Service job. The
- * autoscaler writes its decision to `status.scale.replicas`, never to `spec.replicas`, so that users and the
- * autoscaler cannot overwrite each other's values.
+ * Schema and validation for `spec.scale`, which configures built-in horizontal autoscaling for a job of type
+ * Service. The autoscaler writes its decision to `status.scale.replicas`, never to `spec.replicas`. Users and
+ * the autoscaler therefore cannot overwrite each other's values.
  */
 import type { Static } from 'typebox';
 import { durationError, durationMs } from '../../../lib/duration.ts';

@@ -37,8 +37,8 @@ interface ScalingMetrics {
 const defaultCpuTarget = '80%';
 
 /**
- * Returns the autoscaler's utilization target for each resource, as a percentage of requests. A job without
- * any metric gets the default CPU target, unless it can scale to at most one task.
+ * Returns the autoscaler's utilization target for each resource, as a percentage of requests. If the job
+ * specifies no metric and `max` is greater than 1, the default CPU target applies.
  */
 export function utilizationTargets({
   cpu,
@@ -148,7 +148,10 @@ interface WithProgress {
   status: DecidedCounts & { succeeded?: number; admission?: { tasks: number } };
 }
 
-/** Returns how many concurrent tasks the job's queue has admitted, or infinity if the job has no queue. */
+/**
+ * Returns how many tasks the job may run concurrently, as decided by its queue. Returns infinity if the job
+ * has no queue.
+ */
 export function admittedTasks({ spec, status }: WithProgress): number {
   return spec.queue === undefined ? Number.POSITIVE_INFINITY : (status.admission?.tasks ?? 0);
 }
@@ -167,8 +170,9 @@ export function concurrencyIgnoringQueue(job: WithProgress): number {
 }
 
 /**
- * Returns the job's desired number of running tasks, and how many of them voluntary disruptions may take
- * down. Returns undefined if the job has no disruption budget or is suspended.
+ * Evaluates the job's disruption budget. `wanted` is the desired number of running tasks. `maxUnavailable` is
+ * how many of those tasks may be down because of voluntary disruptions. Returns undefined if the job has no
+ * disruption budget or is suspended.
  */
 export function disruptionBudget(job: WithProgress): { wanted: number; maxUnavailable: number } | undefined {
   const { disruption, suspend } = job.spec;

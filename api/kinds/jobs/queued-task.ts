@@ -1,7 +1,7 @@
 /**
- * Queueing of standalone tasks: Pods, tasks without a job, and the placeholder tasks of Reservations. The API
- * server creates them with a scheduling gate, and the queue controller removes the gate when the queue has
- * capacity.
+ * Queueing of standalone tasks, which do not belong to a job. These include Pods and the tasks that only hold
+ * capacity for a Reservation. The API server adds a scheduling gate when it creates such a task in a queue.
+ * The queue controller removes the gate when the queue has capacity.
  */
 
 import type { Task } from '../tasks/task.ts';

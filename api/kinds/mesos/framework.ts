@@ -1,7 +1,8 @@
 /**
- * Framework represents a Mesos-style scheduler that makes its own placement decisions: it receives resource
- * offers and launches tasks on them. The component that sends the offers also records the state of the
- * scheduler's connection here. The Framework owns its tasks, so deleting it terminates them.
+ * Framework represents a Mesos-style scheduler that makes its own placement decisions. The scheduler receives
+ * resource offers from Gantry, and launches tasks on the offered resources. Gantry's component that sends the
+ * offers records the scheduler's connection state in this object. The Framework owns the launched tasks, so
+ * deleting it terminates them.
  */
 import type { Static } from 'typebox';
 import Type from 'typebox';

@@ -1,16 +1,19 @@
 /**
- * Host claims record which hosts an Ingress or a Gateway API route requests, and since when. The API server
- * stores the times in an annotation (server/admission/host-claims.ts), and controllers give precedence to the
- * oldest claim. Pure functions.
+ * A host claim records that an Ingress or a Gateway API route requests a host name, and since when. The API
+ * server stores the times in an annotation (server/admission/host-claims.ts). If several objects request the
+ * same host, controllers give precedence to the oldest claim. Pure functions.
  *
- * A claim without a recorded time dates from the creation of its object.
+ * If a claim has no recorded time, the creation time of its object is used.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import type { Ingress } from './ingress.ts';
 
 /** A JSON object that maps each host claim to an RFC 3339 time. Only the API server writes it. */
 export const hostClaimsAnnotation = 'gantry.dev/host-claims';
-/** On an Ingress with a wildcard host: the namespaces that may claim hosts under it, separated by commas, or `*` for all. */
+/**
+ * Annotation on an Ingress that has a wildcard host. It lists the namespaces that may use hosts matching the
+ * wildcard. The value is a comma-separated list, or `*` for all namespaces.
+ */
 export const shareWildcardAnnotation = 'gantry.dev/share-wildcard-with';
 
 /** The host claim key for Ingress rules that specify no host, and so match every host. */
@@ -48,8 +51,8 @@ export interface ClaimingRoute extends KubeObject {
 }
 
 /**
- * Returns the claim key for a hostname on a route's parent, such as `infra/shared/https shop.example`. An
- * empty `hostname` means all hosts.
+ * Returns the key that identifies a route's request for a hostname on one parent, such as a Gateway listener.
+ * An example is `infra/shared/https shop.example`. An empty `hostname` means all hosts.
  */
 export function routeClaim({ metadata }: KubeObject, parent: ParentReference, hostname: string): string {
   const { namespace = metadata.namespace, name, sectionName, port, group, kind } = parent;

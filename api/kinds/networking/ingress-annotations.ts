@@ -1,7 +1,8 @@
 /**
- * Classifies the annotations of other ingress controllers, none of which Gantry implements. Ignoring an
- * annotation that restricts access would expose what its author meant to protect, so an Ingress with one is
- * not served. Other annotations only cause a warning. Pure functions.
+ * Classifies annotations that are meant for other ingress controllers. Gantry implements none of them. Some
+ * of them restrict access, and ignoring those would expose a backend that the author meant to protect. Gantry
+ * therefore does not serve an Ingress that has such an annotation. The remaining annotations only cause a
+ * warning. Pure functions.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 

@@ -1,6 +1,7 @@
 /**
- * ServiceCIDR and IPAddress (networking.k8s.io/v1): the ranges of Service IP addresses, and their owners. The
- * API server publishes its range as the ServiceCIDR `kubernetes`, but tracks allocations internally.
+ * ServiceCIDR and IPAddress (networking.k8s.io/v1). A ServiceCIDR is a range of Service IP addresses, and an
+ * IPAddress records the owner of one address. The API server publishes its range as the ServiceCIDR
+ * `kubernetes`. It tracks allocated addresses internally, not through IPAddress objects.
  */
 
 import { isIpAddress } from '../../../lib/ip-address.ts';

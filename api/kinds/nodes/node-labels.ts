@@ -1,8 +1,8 @@
 /** Node labels: Gantry's own, and deprecated Kubernetes labels with their replacements. */
 
 /**
- * The node's CPU policy: `none`, or `static`, under which Guaranteed tasks get exclusive use of their whole
- * cores.
+ * Label that holds the node's CPU policy, `none` or `static`. With `static`, a task of the Guaranteed QoS
+ * class gets exclusive use of the whole cores that it requests.
  */
 export const cpuPolicyLabel = 'gantry.dev/cpu-policy';
 

@@ -1,7 +1,7 @@
 /**
- * The ConfigMap that lists each node's task CIDRs and the node address to route them to.
- * controllers/node-ipam writes it, and all node agents watch it because they may not read other Nodes.
- * Entries look like routes:
+ * The ConfigMap that holds the routes to each node's tasks. An entry lists the CIDRs of a node's tasks, each
+ * with the node address to use as the next hop. controllers/node-ipam writes the ConfigMap. All node agents
+ * watch it, because an agent may not read other Node objects. For example:
  *
  *   n1: 10.64.0.0/24 via 10.0.0.11
  *   n2: 10.64.1.0/24 via 10.0.0.12 fd64:0:0:1::/64 via fd00::12
@@ -18,7 +18,7 @@ import type { Node } from './node.ts';
 
 export const nodeRanges = { namespace: systemNamespace, name: 'gantry-node-ranges' } as const;
 
-/** A reason of the node condition TaskNetworks: the node is waiting to be allocated a CIDR for its tasks. */
+/** The `reason` of a node's TaskNetworks condition while the node has no CIDR for its tasks yet. */
 export const awaitsRange = 'AwaitsAddresses';
 
 /** A node's task CIDR. A node has one for each IP family in which it has an address. */

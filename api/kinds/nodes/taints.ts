@@ -6,7 +6,10 @@ export const taints = {
   unreachable: 'node.kubernetes.io/unreachable',
   notReady: 'node.kubernetes.io/not-ready',
   unschedulable: 'node.kubernetes.io/unschedulable',
-  /** Set while the node reports the pressure condition of the same name. */
+  /**
+   * This taint and the next two are set while the node reports the matching condition: MemoryPressure,
+   * DiskPressure or PIDPressure.
+   */
   memoryPressure: 'node.kubernetes.io/memory-pressure',
   diskPressure: 'node.kubernetes.io/disk-pressure',
   pidPressure: 'node.kubernetes.io/pid-pressure',

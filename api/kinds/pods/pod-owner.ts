@@ -1,8 +1,11 @@
 /**
- * Translates the controller owner reference between a Task and the Pod that it is served as. A task is owned
- * by its Job. If that Job runs the pods of a Kubernetes workload, the Pod shows the workload as its owner,
- * because tools such as kubectl drain and kube-state-metrics rely on that. The stored reference, which the
- * garbage collector uses, still points to the Job. Pure functions.
+ * Gantry serves each Task as a Pod too. This file translates the controller owner reference between the two
+ * forms.
+ *
+ * A task is owned by its Job. That Job may have been created for a Kubernetes workload. The Pod then shows
+ * the workload as its owner, because tools such as kubectl drain and kube-state-metrics expect that. The
+ * stored reference still points to the Job, and the garbage collector uses the stored reference. Pure
+ * functions.
  */
 import type { KubeObject, OwnerReference } from '../../meta/object-meta.ts';
 import { workloadAnnotation } from '../names.ts';
@@ -32,8 +35,9 @@ export function shownOwners(metadata: Metadata): Pick<Metadata, 'ownerReferences
 }
 
 /**
- * Returns the owner references to store for a written Pod, with the workload replaced by the Job again.
- * `before` is the metadata of the stored task.
+ * Returns the owner references to store when a client writes a Pod. The Pod shows a Kubernetes workload as
+ * its owner, so that reference is changed back to the Gantry Job that owns the task. `before` is the metadata
+ * of the stored task.
  */
 export function storedOwners(metadata: Metadata, before: Metadata = {}): Pick<Metadata, 'ownerReferences'> {
   const workload = workloadOf(before);

@@ -46,8 +46,8 @@ const flag = (description: string): Schema => ({ type: 'boolean', description })
 const count = (description: string): Schema => ({ type: 'integer', minimum: 0, description });
 const texts = (description: string): Schema => ({ type: 'array', items: { type: 'string' }, description });
 /**
- * Marks a Pod field so that unset is equivalent to empty or false, as in Kubernetes. This overrides any other
- * meaning that the Task schema gives to the unset field.
+ * Marks a Pod field so that leaving it unset means the same as empty or false, as in Kubernetes. The marker
+ * applies even if the Task schema treats the unset field differently.
  */
 const emptyWhenAbsent = (schema: Schema): Schema => ({ ...schema, [absentMeans]: 'empty' });
 /**

@@ -80,8 +80,8 @@ function renamed(condition: Json, from: 0 | 1): Json {
 }
 
 /**
- * Converts a written Pod status to a Task status, by applying only the changed fields to the stored status
- * `before`.
+ * Converts the Pod status that a client wrote to a Task status. `before` is the stored Task status. Only the
+ * fields that the client changed are applied to it.
  */
 export function taskStatus(status: Json, before: Json = {}): Json {
   const shown = podStatus(before);

@@ -1,10 +1,11 @@
 /**
  * Converts a Task to a Pod for reads, and a Pod to the stored Task for writes. Pure functions.
  *
- * Most of a Pod's spec maps directly to the task's spec. Fields that a task does not have are stored as a
- * patch in an annotation of the task, and are restored when the Pod is read, so every written field
- * round-trips. Only Pod writes can set that annotation (see task.ts). Otherwise, editing it would change what
- * the task runs on the next write of its Pod.
+ * Most of a Pod's spec maps directly to the task's spec. The remaining fields are stored as a patch in an
+ * annotation of the task. They are restored when the Pod is read, so no written field is lost.
+ *
+ * Only writes through the Pod API can set that annotation (see task.ts). If a user could edit it on the Task,
+ * the next write of the Pod would apply the edit and change what the task runs.
  */
 import type { AnyObject } from '../../meta/object-meta.ts';
 import type { View } from '../define-kind.ts';
@@ -113,8 +114,8 @@ export function asTaskSpec(spec: Json): Json {
 }
 
 /**
- * Records the type of each unsupported volume in its `foreign` field. Without it, the volume would be treated
- * as an emptyDir.
+ * Marks each volume whose type Gantry does not support, by storing the type's name in the volume's `foreign`
+ * field. A volume without this marker would be treated as an emptyDir.
  */
 function withForeign(volumes: readonly Json[], written: readonly Json[]): Json[] {
   return volumes.map((volume, at) => {

@@ -67,8 +67,8 @@ function fixedPodSpec(spec: Pod['spec']): unknown {
 }
 
 /**
- * Returns the Task spec for a Pod, with `hostNetwork` defaulting to false. A Pod gets its own network if the
- * nodes support it.
+ * Converts a Pod spec to a Task spec, in which `hostNetwork` defaults to false. The Pod thus gets its own
+ * network, if the nodes support that.
  */
 function asNetworkedSpec(spec: Pod['spec']): TaskSpec {
   return { hostNetwork: false, ...asTaskSpec(spec) } as TaskSpec;

@@ -17,7 +17,10 @@ interface Rule {
   /** The name of the field within its parent, such as the pod spec or a container. */
   field: string;
   because: string;
-  /** Whether the pod runs anyway or is rejected. If unset, the pod waits behind a scheduling gate. */
+  /**
+   * What happens to a pod that uses the field: it runs anyway (`runs`) or is rejected (`refused`). If unset,
+   * a scheduling gate keeps the pod pending.
+   */
   pod?: 'runs' | 'refused';
   /** Returns true for values that are harmless. If unset, only `false` and empty values are harmless. */
   unless?: (value: unknown) => boolean;
@@ -134,7 +137,8 @@ export function fieldsWithoutEffect(spec: Json): string[] {
 const gateOf = ({ field }: Rule): string => `unsupported.gantry.dev/${field}`;
 
 /**
- * Returns the spec with a scheduling gate added for each unsupported field that the pod cannot run without.
+ * Returns the spec with scheduling gates added, if the pod depends on fields that Gantry does not support.
+ * Each such field gets its own gate.
  */
 export function withUnsupportedFieldGates<T extends { schedulingGates?: { name: string }[] }>(spec: T): T {
   const { schedulingGates = [] } = spec;

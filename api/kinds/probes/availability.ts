@@ -48,8 +48,9 @@ export interface CheckCounts {
 }
 
 /**
- * Returns the number of successful and failed checks in the last `windowMs`. The result may include up to one
- * extra bucket.
+ * Returns the number of successful and failed checks in the last `windowMs`. Checks are stored in time
+ * buckets, and the oldest bucket is counted in full. The result may therefore include some checks from before
+ * the window.
  */
 export function countChecks(history: History, windowMs: number, nowMs: number): CheckCounts {
   const { name, sizeMs } = series.find((each) => windowMs <= each.sizeMs * (each.count - 1)) ?? series[2];
@@ -114,8 +115,8 @@ const burnAlerts = [
 const minChecks = 10;
 
 /**
- * Returns how many times faster than allowed the error budget is being spent, or undefined if the rate is too
- * low for an alert.
+ * Returns the burn rate of the error budget. For example, 2 means that checks fail twice as often as the
+ * objective allows. Returns undefined if the rate is too low for an alert.
  */
 export function burnRate(history: History, objective: string, nowMs: number): number | undefined {
   const rateIn = (windowMs: number): number => {

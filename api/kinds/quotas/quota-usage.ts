@@ -56,8 +56,9 @@ export function usageOf(kind: Kind, object: AnyObject): ResourceAmounts {
 }
 
 /**
- * Returns a namespace, other than the object's own, whose quotas the object also counts against. This applies
- * only to the Service of a Gateway's proxies, which counts against the Gateway's namespace.
+ * Returns a second namespace whose quotas the object counts against, or undefined if there is none. Only one
+ * case exists: the Service in front of a Gateway's proxies also counts against the quotas of the Gateway's
+ * namespace.
  */
 export function chargedNamespaceOf(kind: Kind, object: AnyObject): string | undefined {
   return is(kind, names.Service) ? gatewayNamespaceOf(object) : undefined;
@@ -157,8 +158,8 @@ function matchesScope({ scopeName, operator, values = [] }: QuotaScope, { spec }
 const explicit = ['cpu', 'memory', 'requests.cpu', 'requests.memory', 'limits.cpu', 'limits.memory'];
 
 /**
- * Returns an error such as `must specify limits.cpu for: main` if a container omits a CPU or memory value
- * that the quota limits.
+ * Checks that every container specifies the CPU and memory requests and limits that the quota covers. Returns
+ * an error such as `must specify limits.cpu for: main`, or undefined if no value is missing.
  */
 export function missingAmounts(
   { spec: quota }: ResourceQuota,

@@ -8,8 +8,10 @@ import type { Task } from '../tasks/task.ts';
 import { requestsOutsideUnit, unitCapacities, unitIn, unitOverflow } from './reservation-units.ts';
 
 /**
- * Returns the total resources allocated to `tasks`, which must not include terminated tasks. A task that runs
- * in the capacity held by a Reservation's placeholder task is not counted twice.
+ * Returns the total resources allocated to `tasks`. The list must not include terminated tasks.
+ *
+ * A Reservation holds capacity through placeholder tasks, which run nothing. When a real task runs in that
+ * capacity, the capacity is counted only once.
  */
 export function sumAllocatedResources(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]): ResourceAmounts {
   const taken: ResourceAmounts = {};

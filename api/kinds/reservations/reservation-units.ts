@@ -1,7 +1,9 @@
 /**
- * Links Reservations, their units and the tasks that use them, and accounts for the capacity of a unit. A
- * unit is a placeholder task that holds capacity on one node. The scheduler and the API server both apply
- * these rules when binding tasks.
+ * Capacity accounting for Reservations. A Reservation consists of units. A unit is a placeholder task: it
+ * runs nothing and only holds capacity on one node. Real tasks can then run in that capacity.
+ *
+ * This file finds the Reservation and the unit that a task uses, and computes how much of a unit is free. The
+ * scheduler and the API server both apply these rules when they bind tasks to nodes.
  */
 import { addAmounts, type ResourceAmounts } from '../../meta/quantity.ts';
 import { reservationLabel } from '../jobs/job-labels.ts';
@@ -20,7 +22,10 @@ export const nonPreemptingAnnotation = 'gantry.dev/patient';
  */
 export const partlyReservedAnnotation = 'gantry.dev/partly-reserved';
 
-/** The Reservation condition that reports whether its capacity is reserved, or will be by its start time. */
+/**
+ * Condition on a Reservation. It reports whether the capacity is already reserved or will be reserved by the
+ * Reservation's start time.
+ */
 export const acceptedCondition = 'Accepted';
 
 interface Labelled {
@@ -29,8 +34,9 @@ interface Labelled {
 }
 
 /**
- * Returns `namespace/name` of the Reservation whose capacity the task may use. Returns undefined if the task
- * has no reservation label, or is itself a Reservation's placeholder task.
+ * Returns the Reservation whose capacity the task may use, as `namespace/name`. Returns undefined if the task
+ * has no reservation label. Also returns undefined if the task exists only to hold capacity for a
+ * Reservation.
  */
 export function reservationFor({ metadata, spec }: Labelled): string | undefined {
   const name = metadata.labels?.[reservationLabel];
@@ -72,8 +78,8 @@ export function unitCapacities(tasks: readonly Pick<Task, 'metadata' | 'spec'>[]
 }
 
 /**
- * Returns the entry of `units` for the Reservation placeholder task whose capacity this task uses, or
- * undefined if there is none.
+ * Returns the reserved capacity in which the task runs, or undefined if there is none. Each entry of `units`
+ * describes one task that only holds capacity for a Reservation.
  */
 export function unitIn(
   units: ReadonlyMap<string, UnitCapacity>,
@@ -83,8 +89,9 @@ export function unitIn(
 }
 
 /**
- * Returns the requests that count against the node even though the task runs in a Reservation's capacity. The
- * only such request is `pods`, the task's place in the node's pod count, which Reservations do not reserve.
+ * Returns the requests that a Reservation does not cover. They count against the node even if the task runs
+ * in reserved capacity. The only such request is `pods`, which counts toward the node's limit on the number
+ * of pods.
  */
 export function requestsOutsideUnit({ pods = 0 }: ResourceAmounts): ResourceAmounts {
   return pods === 0 ? {} : { pods };
@@ -99,8 +106,8 @@ export function freeInUnit({ size, inside }: UnitCapacity, resource: string): nu
 }
 
 /**
- * Returns by how much the tasks that use a Reservation's placeholder task exceed the capacity that it holds.
- * They fitted when they were bound, but may have been resized since.
+ * Returns the amount by which a unit is overused. A unit is the capacity that a Reservation holds on one
+ * node. The tasks in a unit fitted when they were bound, but they may have been resized since.
  */
 export function unitOverflow(unit: UnitCapacity): ResourceAmounts {
   const beyond: ResourceAmounts = {};
@@ -119,8 +126,9 @@ export function fitsInUnit(unit: UnitCapacity, requests: ResourceAmounts): boole
 }
 
 /**
- * Chooses the Reservation placeholder task with the least free capacity that still fits `requests`, which
- * keeps the other placeholders empty. Ties are broken by name.
+ * Chooses the unit in which to run a task. A unit is the capacity that a Reservation holds on one node. Among
+ * the units that fit `requests`, the one with the least free capacity wins, so that other units stay empty.
+ * Ties are broken by name.
  */
 export function chooseUnit(
   units: Iterable<UnitCapacity>,

@@ -1,9 +1,11 @@
 /**
- * Queue sets a shared resource quota for the jobs that name it in `spec.queue`. Its guaranteed resources are
- * always available to it: other queues may borrow them while they are idle, and must give them back on
- * demand. Its limit applies no matter how much capacity is idle.
+ * Queue is a resource quota that several jobs share. A job selects its queue in `spec.queue`.
  *
- * A deleted queue admits no more tasks, and is removed once none of its jobs has tasks.
+ * A queue can always get its guaranteed resources. Other queues may borrow those resources while they are
+ * idle, but must give them back on demand. A queue can never exceed its limit, no matter how much capacity is
+ * idle.
+ *
+ * A deleted queue admits no more tasks. It is removed once no job in it has any tasks.
  */
 import type { Static } from 'typebox';
 import type { Cause } from '../../meta/api-error.ts';

@@ -19,8 +19,9 @@ export const reclaimedResourceNames = { cpu: 'lent cpu', memory: 'lent memory' }
 const reclaimableNames = Object.keys(reclaimedResourceNames) as (keyof typeof reclaimedResourceNames)[];
 
 /**
- * Returns the requests of a task that runs on reclaimed resources: cpu and memory move to their reclaimed
- * names. All other resources still come from the node's allocatable amounts.
+ * Converts the requests of a task that runs on reclaimed resources, which other tasks have requested but do
+ * not use. Reclaimed cpu and memory are counted under separate resource names, so these two requests are
+ * renamed. All other requests still count against the node's allocatable resources.
  */
 export function asReclaimedRequests(requests: ResourceAmounts): ResourceAmounts {
   const taken = { ...requests };

@@ -1,12 +1,13 @@
 /**
- * The external IPs of a Service (`spec.externalIPs`). The outside network routes them to nodes, which forward
- * traffic on the Service's ports. Traffic from nodes and tasks to such an IP is captured too, so using one
- * requires more than permission to write Services.
+ * The external IPs of a Service (`spec.externalIPs`). The network outside the cluster routes these IPs to
+ * nodes, and the nodes forward the traffic on the Service's ports. The Service also captures traffic that
+ * nodes and tasks send to these IPs. Permission to write Services is therefore not enough to use an external
+ * IP.
  *
  * Invariant: external IPs take effect only if the Service has the condition
- * `gantry.dev/ExternalAddressesAdmitted`. The API server sets it if the user who wrote the Service may use
- * all of the IPs (api/server/admission/external-ips.ts). Earlier Gantry versions ignored external IPs, and so
- * stored them without this check.
+ * `gantry.dev/ExternalAddressesAdmitted`. The API server sets the condition if the user who wrote the Service
+ * may use all of the IPs (api/server/admission/external-ips.ts). Earlier Gantry versions stored external IPs
+ * without this check, because they ignored the field.
  */
 
 import { canonicalAddress, familyOf, isInRange, parseRange } from '../../../lib/ip-address.ts';
@@ -26,8 +27,8 @@ export function externalAddresses({ spec, status }: Partial<Pick<Service, 'spec'
 }
 
 /**
- * Returns the address and port pairs that the Service holds exclusively. Services may share an external IP,
- * but not a port on it.
+ * Returns the combinations of external IP and port that no other Service may use. Two Services may share an
+ * external IP, but only on different ports.
  */
 export function externalClaims(service: Service): Claim[] {
   const { ports = [] } = service.spec;

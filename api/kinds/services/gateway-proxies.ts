@@ -8,8 +8,8 @@ import { splitKey } from '../../meta/object-meta.ts';
 import { systemNamespace } from '../names.ts';
 
 /**
- * The label that identifies the Gateway on its proxy job and Service. The full name is in an annotation,
- * since it may be too long for a label.
+ * Label on the job that runs a Gateway's proxies, and on the Service in front of them. It identifies the
+ * Gateway. The Gateway's full name may be too long for a label, so that name is stored in an annotation.
  */
 export const gatewayLabel = 'gantry.dev/gateway';
 /** The annotation on the proxy job and Service that holds the Gateway's `namespace/name`. */

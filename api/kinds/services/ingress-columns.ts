@@ -9,8 +9,8 @@ export const readyBackendsAnnotation = 'gantry.dev/ready-backends';
 /** The date on which the first TLS certificate expires, such as `2027-03-24`. */
 export const certificateExpiryAnnotation = 'gantry.dev/certificate-end';
 /**
- * The problems of an Ingress, whose status has no conditions. One per line, such as `HostTaken: host
- * shop.example: …`.
+ * Annotation that lists the problems of an Ingress, because an Ingress status has no conditions to report
+ * them in. Each line is one problem, such as `HostTaken: host shop.example: …`.
  */
 export const problemsAnnotation = 'gantry.dev/problems';
 

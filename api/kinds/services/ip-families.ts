@@ -14,8 +14,8 @@ type Families = Pick<Spec, 'clusterIPs' | 'ipFamilies' | 'ipFamilyPolicy'>;
 const invalid = (field: string, message: string): Cause => ({ field, message, reason: 'FieldValueInvalid' });
 
 /**
- * Carries over the IP family fields that an update omits, as clients unaware of dual-stack do. Drops the
- * secondary family on a switch to SingleStack.
+ * Copies IP family fields from the previous spec if an update omits them. Clients that do not know about
+ * dual-stack send such updates. If the update switches to SingleStack, the secondary family is dropped.
  */
 export function withFamiliesBefore(spec: Spec, before: Spec): Spec {
   const { clusterIP, ipFamilyPolicy = before.ipFamilyPolicy } = spec;
@@ -145,7 +145,8 @@ function factsOf({ clusterIPs, ipFamilies, ipFamilyPolicy }: Spec): Families {
 }
 
 /**
- * Returns only the primary family's slices of a dual-stack Service, for callers that need each endpoint once.
+ * For a dual-stack Service, returns only the EndpointSlices of the primary IP family. Callers then see each
+ * endpoint once, instead of once per family.
  */
 export function slicesOfFirstFamily<Slice extends Pick<EndpointSlice, 'addressType'>>(
   { ipFamilies = [], selector = {} }: Partial<Spec>,

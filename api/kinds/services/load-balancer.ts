@@ -1,9 +1,10 @@
 /**
- * The status of a LoadBalancer Service whose address comes from the cluster's own pool.
- * controllers/load-balancer chooses the address and the node that announces it, and that node's agent
- * announces it on the local network.
+ * Reads and writes the status of a LoadBalancer Service that gets its address from the cluster's own address
+ * pool. controllers/load-balancer chooses the address and a node. The agent on that node then announces the
+ * address on the local network.
  *
- * Invariant: a status without the AddressAllotted condition belongs to another load balancer implementation.
+ * Invariant: if the status lacks the AddressAllotted condition, it belongs to another load balancer
+ * implementation.
  */
 
 import { canonicalAddress, familyOf, isNetwork } from '../../../lib/ip-address.ts';
@@ -31,13 +32,17 @@ export const announcingNodeAnnotation = 'gantry.dev/answering-node';
 export const builtInLoadBalancerClass = 'gantry.dev/load-balancer';
 
 /**
- * Annotations on a node's Lease: its directly connected networks (`10.0.0.0/24,192.168.1.0/24`), and whether
- * it is currently announcing addresses.
+ * Two annotations on a node's Lease. The first lists the networks that the node is directly connected to,
+ * such as `10.0.0.0/24,192.168.1.0/24`. The second reports whether the node is currently announcing load
+ * balancer addresses on the local network.
  */
 export const linksAnnotation = 'gantry.dev/links';
 export const announcingAnnotation = 'gantry.dev/answers';
 
-/** Another node may take over announcing an address after its node has not reported for this many seconds. */
+/**
+ * The failover timeout for a load balancer address. One node announces each address on the local network. If
+ * that node has not reported for this many seconds, another node may take over.
+ */
 export const announcerTimeoutSeconds = 5;
 
 type Balanced = Pick<Service, 'status'>;

@@ -25,8 +25,8 @@ export function hasNodePorts(spec: Pick<Spec, 'type' | 'allocateLoadBalancerNode
 }
 
 /**
- * Reports whether the Service needs a health check node port, where external load balancers check whether a
- * node has local endpoints.
+ * Reports whether the Service needs a health check node port. External load balancers probe that port to find
+ * out whether a node has local endpoints.
  */
 export function hasHealthPort({ type, externalTrafficPolicy }: Partial<Spec>): boolean {
   return type === 'LoadBalancer' && externalTrafficPolicy === 'Local';

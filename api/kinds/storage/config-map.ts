@@ -49,8 +49,8 @@ export const configMapKind = defineKind<ConfigMap>({
 const maxDataBytes = 1024 * 1024;
 
 /**
- * Checks the total size of the values. An object that exceeded the limit before it was introduced may keep
- * its size or shrink.
+ * Checks that the total size of the values is within the limit. Objects stored before the limit was
+ * introduced may already exceed it. Such an object can still be updated, as long as it does not grow.
  */
 export function sizeCauses(bytes: number, bytesBefore = 0): Cause[] {
   if (bytes <= Math.max(maxDataBytes, bytesBefore)) return [];

@@ -99,8 +99,8 @@ function nameCell({ metadata: { name, annotations = {} } }: StorageClass): strin
 }
 
 /**
- * Requires WaitForFirstConsumer for local volumes: one created before scheduling would pin its tasks to a
- * node where they may not fit.
+ * Requires the binding mode WaitForFirstConsumer for local volumes. A local volume pins its tasks to one
+ * node. If the volume were created before scheduling, the tasks might not fit on that node.
  */
 function bindingCauses({ provisioner, volumeBindingMode }: StorageClass): Cause[] {
   if (provisioner !== localProvisioner || volumeBindingMode === 'WaitForFirstConsumer') return [];

@@ -15,7 +15,10 @@ export const defaultClassAnnotation = 'storageclass.kubernetes.io/is-default-cla
 /** The volume annotation that names its provisioner. */
 export const provisionedByAnnotation = 'pv.kubernetes.io/provisioned-by';
 
-/** Finalizers that block deletion of a claim while a task uses it, and of a volume while it is bound. */
+/**
+ * The first finalizer blocks the deletion of a claim while a task uses the claim. The second blocks the
+ * deletion of a volume while the volume is bound.
+ */
 export const claimProtection = 'kubernetes.io/pvc-protection';
 export const volumeProtection = 'kubernetes.io/pv-protection';
 /** The finalizer that blocks deletion of a volume until the node agent has removed its data. */
@@ -26,8 +29,8 @@ interface VolumeAffinity {
 }
 
 /**
- * Annotation set to "true" on a local volume once its node has created the volume's directory. While it is
- * unset, the directory may be created for the next task that mounts the volume.
+ * Annotation on a local volume, set to "true" once the node has created the volume's directory. Until then,
+ * the node may create the directory when a task mounts the volume.
  */
 export const hasDataAnnotation = 'gantry.dev/has-data';
 
@@ -53,16 +56,16 @@ export function nodeOfVolume({ spec }: { spec: { nodeAffinity?: VolumeAffinity }
 }
 
 /**
- * Reports whether the local provisioner created the volume, in which case its size is reserved on the node's
- * disk.
+ * Reports whether the local provisioner created the volume. The size of such a volume is reserved on the
+ * node's disk.
  */
 export function isProvisioned({ metadata }: { metadata: ObjectMeta }): boolean {
   return metadata.annotations?.[provisionedByAnnotation] === localProvisioner;
 }
 
 /**
- * Reports whether the node has created the volume's directory, in which case a missing directory means data
- * loss.
+ * Reports whether the node has created the volume's directory. If it has, and the directory is missing later,
+ * the data has been lost.
  */
 export function hasData({ metadata }: { metadata: ObjectMeta }): boolean {
   return metadata.annotations?.[hasDataAnnotation] === 'true';
@@ -79,8 +82,9 @@ interface PlacedVolume {
 }
 
 /**
- * Returns the name of the node that holds this volume's data and therefore must not be deprovisioned. Returns
- * undefined if the volume was never used, or if it is being deleted and is no longer bound.
+ * Returns the name of the node that holds this volume's data. That node must not be deprovisioned. Returns
+ * undefined if the volume was never used. Also returns undefined if the volume is being deleted and is no
+ * longer bound.
  */
 export function nodeWithDataOf(volume: PlacedVolume): string | undefined {
   const { metadata, spec, status } = volume;

@@ -1,6 +1,6 @@
 /**
- * Defines a kind whose schema is derived from its protobuf message, so that Kubernetes clients and manifests
- * can store and read it.
+ * Defines a kind that exists so that Kubernetes clients can store and read its objects, for example from
+ * manifests. The kind's schema is derived from its protobuf message definition.
  */
 import type { KubeObject } from '../../meta/object-meta.ts';
 import {

@@ -1,7 +1,8 @@
 /**
- * Pins a task to specific versions of its ConfigMaps and Secrets, for jobs with `spec.update.follow:
- * settings`. An annotation on each task records the store revision of each object. Tasks of one job can
- * therefore use different versions, and a new version is rolled out as a template change.
+ * Pins a task to specific versions of its ConfigMaps and Secrets. This applies to jobs with
+ * `spec.update.follow: settings`, which start a rollout when one of those objects changes. An annotation on
+ * each task records which store revision of each object the task uses. Tasks of one job can therefore use
+ * different versions. A new version is rolled out like any other change to the job's template.
  */
 import { taskReferences } from './task-references.ts';
 import type { TemplateSpec } from './task-spec.ts';

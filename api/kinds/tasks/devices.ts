@@ -15,8 +15,8 @@ export const wholeDevice = 1000;
 export type DeviceShares = Readonly<Record<string, number>>;
 
 /**
- * Returns a node's allocatable resources as reported by its agent, with `gantry.dev/gpu-milli` computed from
- * its devices.
+ * Returns the allocatable resources that a node's agent reports. The amount of `gantry.dev/gpu-milli` is an
+ * exception: it is computed from the node's list of devices.
  */
 export function allocatableOf({
   allocatable,
@@ -29,9 +29,9 @@ export function allocatableOf({
 }
 
 /**
- * Chooses the devices for a request of `milli`, given the free milli-GPUs of each device, and returns their
- * indexes. A fractional request gets the best-fitting device, and a request for whole GPUs gets the first
- * unused ones. Returns undefined if the request does not fit.
+ * Chooses the GPUs for a request of `milli` milli-GPUs, and returns their indexes in `free`. `free` holds the
+ * free milli-GPUs of each device. A fractional request gets the fullest device on which it still fits. A
+ * request for whole GPUs gets the first unused devices. Returns undefined if the request does not fit.
  */
 export function chooseDevices(free: readonly number[], milli: number): number[] | undefined {
   if (milli < wholeDevice) {

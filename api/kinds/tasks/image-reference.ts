@@ -1,8 +1,10 @@
 /**
- * Parses and normalizes container image references by Docker's rules. Each image has one normal form, the
- * shortest with an explicit tag or digest: `docker.io/library/busybox:latest`, `busybox:latest` and `busybox`
- * all become `busybox:latest`. If a reference has both a tag and a digest, the digest wins. Always compare
- * references in their normal form.
+ * Parses and normalizes container image references by Docker's rules. Always compare references in their
+ * normal form.
+ *
+ * The normal form is the shortest spelling that has an explicit tag or digest. For example,
+ * `docker.io/library/busybox:latest`, `busybox:latest` and `busybox` all become `busybox:latest`. If a
+ * reference has both a tag and a digest, the digest wins.
  */
 
 /** The registry for image references that do not name one. */

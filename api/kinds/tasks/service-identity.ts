@@ -1,6 +1,7 @@
 /**
- * Computes the identity in a task's certificate from the cluster's service CA: the DNS names of the Services
- * that select the task, and a SPIFFE ID for its service account. Pure functions.
+ * The cluster's CA for service-to-service TLS issues certificates to tasks. This file computes the names in
+ * such a certificate. They are the DNS names of the Services that select the task, and a SPIFFE ID for the
+ * task's service account. Pure functions.
  */
 import { matchesLabels, requirementsOf } from '../../meta/label-selector.ts';
 import type { ObjectMeta } from '../../meta/object-meta.ts';
@@ -40,8 +41,8 @@ export function taskSpiffeId({
 const suffix = '.task';
 
 /**
- * Returns the DNS name that a node agent puts in a certificate request to identify the task that it is for.
- * The name never appears in the issued certificate.
+ * Returns a DNS name that identifies the task. A node agent includes this name when it requests a certificate
+ * for the task. The name never appears in the issued certificate.
  */
 export const taskHost = ({ metadata: { name, namespace } }: Identified): string =>
   `${name}.${namespace}${suffix}`;

@@ -30,8 +30,9 @@ export function hostAddresses({ status }: Pick<Task, 'status'>): readonly string
 }
 
 /**
- * Resolves a Service's `targetPort` to the port that the task listens on, using the container port with that
- * number or name. An undeclared number is returned as is. An undeclared name resolves to undefined.
+ * Resolves a Service's `targetPort` to the port that the task listens on. `targetPort` is matched against the
+ * names and numbers of the container ports. If no container port matches, a number is returned unchanged, and
+ * a name yields undefined.
  */
 export function targetPortNumber(
   spec: PortSpec,

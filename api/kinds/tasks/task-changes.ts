@@ -29,8 +29,9 @@ export function immutableSpec(spec: Changeable): unknown {
 }
 
 /**
- * Preserves readiness gate conditions across a status update. A node reports the conditions that it last
- * observed, which must not overwrite newer ones set by other controllers. Mutates `next`.
+ * Preserves readiness gate conditions across a status update. Other controllers set these conditions. A
+ * node's status update contains the values that the node last observed, and those must not overwrite newer
+ * values. Mutates `next`.
  */
 export function preserveReadinessGates(next: Task, old: Task): void {
   for (const { conditionType } of next.spec.readinessGates ?? []) {
@@ -55,8 +56,8 @@ export function commonSpec(spec: TaskSpec): object {
 }
 
 /**
- * Preserves the Leaving condition across a status update. Only the API server may set or remove it, never a
- * node. Mutates `next`.
+ * Preserves the Leaving condition, which marks a task that is being moved to another node. Only the API
+ * server may set or remove this condition, so a node's status update must not change it. Mutates `next`.
  */
 export function preserveLeavingCondition(next: Task, old: Task): void {
   const own = conditionOf(old.status.conditions, leavingCondition);

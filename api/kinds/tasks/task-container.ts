@@ -245,7 +245,8 @@ function portCauses({ ports = [] }: Container, path: string): Cause[] {
 }
 
 function validateResources({ resources: { requests = {}, limits = {} } }: Container, path: string): Cause[] {
-  // Skip requests that were defaulted from their limit, so that an invalid value is reported only once.
+  // Skip requests that equal their limit, because they may be defaults copied from the limit. An invalid
+  // value is then reported only once, as a limit.
   const ownRequests = Object.entries(requests).filter(([name, amount]) => limits[name] !== amount);
   return [
     ...amountCauses(ownRequests, 'requests', path),

@@ -67,8 +67,8 @@ export function whyNotRunning(status: WaitingState): string | undefined {
 export const disconnectedCondition = 'Disconnected';
 
 /**
- * The condition on a task that its node terminated because of a disruption such as resource pressure. The
- * termination does not count as a failure of the task.
+ * The condition that marks a task as terminated by a disruption. For example, a node may terminate a task
+ * because of resource pressure. Such a termination does not count as a failure of the task.
  */
 export const disruptionCondition = 'DisruptionTarget';
 

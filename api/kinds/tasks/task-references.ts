@@ -1,7 +1,7 @@
 /**
- * Lists the ConfigMaps, Secrets and PersistentVolumeClaims that a task references in its namespace. Shared by
- * the node agent, which reads the ConfigMaps and Secrets, and the API server, which denies a node access to
- * any others.
+ * Lists the ConfigMaps, Secrets and PersistentVolumeClaims that a task references in its namespace. The node
+ * agent uses the list to read the task's ConfigMaps and Secrets. The API server uses it to deny the node
+ * access to all other ConfigMaps and Secrets.
  */
 import type { Task } from './task-schema.ts';
 import type { TemplateSpec } from './task-spec.ts';

@@ -38,8 +38,9 @@ export function withoutAddress(key: string): string {
 }
 
 /**
- * Returns whether two host port keys conflict: they have the same port, and either the same address or one
- * that covers all addresses.
+ * Returns whether two host ports conflict. Each is given as a key such as `TCP/8080` or `TCP/8080@10.0.0.7`.
+ * Keys with the same protocol and port conflict if their addresses are equal. They also conflict if one key
+ * has no address, which means all addresses.
  */
 export function hostPortsConflict(left: string, right: string): boolean {
   return left === right || withoutAddress(left) === right || left === withoutAddress(right);
@@ -56,8 +57,8 @@ export function listeningPort(
 }
 
 /**
- * Returns whether the port is allocated on the node. Without host networking, only ports with an explicit
- * `hostPort` are.
+ * Returns whether the container port occupies a port on the node. With host networking, every container port
+ * does. Otherwise, only a port with an explicit `hostPort` does.
  */
 export function isNodePort({ hostPort }: ContainerPort, { hostNetwork = true }: NetworkChoice): boolean {
   return hostNetwork || hostPort !== undefined;

@@ -1,7 +1,7 @@
 /**
- * In-place resize of a running task's containers (KEP-1287). The spec holds the desired resources, the
- * allocation record holds the allocated ones, and status.containerStatuses[].resources holds those applied on
- * the node.
+ * In-place resize of a running task's containers (KEP-1287). Three sets of resources are tracked. The desired
+ * resources are in the spec. The resources allocated to the task are recorded separately. The resources in
+ * effect on the node are in status.containerStatuses[].resources.
  *
  *   resize ─▶ fits: allocated, PodResizeInProgress ─▶ agent applies it ─▶ condition cleared, surplus released
  *          └─▶ does not fit: PodResizePending (Deferred | Infeasible); the task keeps its old resources
@@ -19,10 +19,7 @@ export const resizeInProgress = 'PodResizeInProgress';
 
 const resizable = ['cpu', 'memory', networkBandwidth, diskBandwidth];
 
-/**
- * Returns the spec with each container's resources replaced by those of the container with the same name in
- * `proposed`.
- */
+/** Returns a copy of `spec` with the container resources from `proposed`. Containers are matched by name. */
 export function withResources(
   spec: TaskSpec,
   proposed: Pick<TaskSpec, 'containers' | 'initContainers'>,

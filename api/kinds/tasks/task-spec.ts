@@ -238,8 +238,8 @@ function resourceFieldRefs({
 }
 
 /**
- * Returns the limits that can also be requests. `pids` is only enforced by the kernel and is not allocated by
- * the scheduler.
+ * Returns the limits without `pids`. The scheduler does not allocate `pids`, so it cannot be requested; only
+ * the kernel enforces that limit.
  */
 function schedulable(limits: Record<string, string>): Record<string, string> {
   const { pids: _pids, ...rest } = limits;

@@ -110,7 +110,7 @@ export const taskKind = defineKind<Task>({
       return phaseTransitionCauses(task.status.phase, old.status.phase);
     },
     gracePeriodSeconds: ({ spec, status }) =>
-      // A Reservation's placeholder task runs no processes, so it needs no grace period.
+      // A task that only holds capacity for a Reservation runs no processes, so it needs no grace period.
       spec.nodeName === undefined || spec.reservation !== undefined || isTerminal(status.phase)
         ? 0
         : Math.max(1, spec.terminationGracePeriodSeconds),
@@ -118,8 +118,8 @@ export const taskKind = defineKind<Task>({
 });
 
 /**
- * Preserves the annotation that stores Pod-only fields. Only writes through the Pod API may set or remove it,
- * never writes to the Task.
+ * Preserves the annotation that stores the Pod fields that a Task does not have. Only a write through the Pod
+ * API may set or remove this annotation. A write through the Task API leaves it unchanged.
  */
 function preservePodAnnotation({ metadata }: Task, old: Task | undefined): void {
   const own = old?.metadata.annotations?.[podAnnotation];

@@ -51,7 +51,8 @@ function changeCauses({ spec }: BatchJob, { spec: old, status }: BatchJob): Caus
   const changed: string[] = fixedFields.filter((field) => !isDeepStrictEqual(spec[field], old[field]));
   const isElastic = spec.completionMode === 'Indexed' && spec.completions === spec.parallelism;
   if (spec.completions !== old.completions && !isElastic) changed.push('completions');
-  // A queueing controller may set the placement of a suspended Job that has not started, and then resume it.
+  // The node placement fields may change while a Job is suspended and has never started. This lets a queueing
+  // controller choose where the Job runs before resuming it.
   const isOpen = old.suspend === true && status.startTime === undefined;
   if (
     !isDeepStrictEqual(
@@ -64,8 +65,8 @@ function changeCauses({ spec }: BatchJob, { spec: old, status }: BatchJob): Caus
 }
 
 /**
- * Returns the pod template without its metadata and node placement fields, which may change before a
- * suspended Job starts.
+ * Returns the part of a Job's pod template that can never change. Metadata and node placement fields are
+ * omitted, because they may change before a suspended Job starts.
  */
 function withoutPlacement({ template }: BatchJobSpec): object {
   const {

@@ -1,6 +1,7 @@
 /**
- * Job (batch/v1): runs pods to completion. Its controller (controllers/batch-job) keeps a Gantry Job of type
- * Batch in sync with it. Its labels and selector are generated from its UID, as Kubernetes clients expect.
+ * Job (batch/v1): runs pods to completion. For each such Job, controllers/batch-job maintains a Gantry Job of
+ * type Batch. The labels and selector of the batch/v1 Job are generated from its UID, as Kubernetes clients
+ * expect.
  */
 import { ageColumn, defineKind, nameColumn } from '../define-kind.ts';
 import { defaultBackoffLimit } from '../jobs/job-state.ts';
@@ -69,7 +70,7 @@ export const batchJobKind = defineKind<BatchJob>({
   strategy: {
     applyDefaults: (job, old) => {
       defaultBatchJob(job.spec);
-      // Restore the generated labels and selector, which a reapplied manifest lacks.
+      // A manifest that is applied again does not contain the generated labels and selector, so restore them.
       if (old) identify(job, old.metadata.uid);
     },
     identify: (job) => identify(job, job.metadata.uid),
@@ -90,8 +91,8 @@ function defaultBatchJob(spec: BatchJobSpec): void {
 }
 
 /**
- * Adds the generated labels and selector. Replaces nested objects rather than mutating them, because the
- * request may be retried under another generated name.
+ * Adds the labels and the selector that are generated from the Job's name and UID. Nested objects are
+ * replaced, not mutated, because the API server may retry the request with a different generated name.
  */
 function identify(job: BatchJob, uid = ''): void {
   const { metadata, spec } = job;

@@ -1,6 +1,6 @@
 /**
- * ControllerRevision (apps/v1): a revision of a StatefulSet or DaemonSet, retained for rollback. `data` is
- * the patch that restores it (controllers/workloads/revisions.ts).
+ * ControllerRevision (apps/v1): a revision of a StatefulSet or DaemonSet, retained for rollback. `data` is a
+ * patch that rolls the workload back to this revision (controllers/workloads/revisions.ts).
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Static } from 'typebox';

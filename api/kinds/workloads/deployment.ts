@@ -1,6 +1,7 @@
 /**
- * Deployment (apps/v1): replicated pods with rolling updates. Its controller (controllers/deployment) keeps a
- * Gantry Job of type Service in sync with it, and a ReplicaSet for each revision.
+ * Deployment (apps/v1): replicated pods with rolling updates. For each Deployment, controllers/deployment
+ * maintains a Gantry Job of type Service, which runs the pods. It also maintains one ReplicaSet for each
+ * revision.
  */
 import type { Condition } from '../../meta/conditions.ts';
 import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';

@@ -1,7 +1,7 @@
 /**
- * ReplicaSet (apps/v1): one revision of a Deployment, retained for rollback and to count that revision's
- * pods. A ReplicaSet without an owner is a workload in its own right, backed by a Gantry Job of type Service
- * (controllers/deployment).
+ * ReplicaSet (apps/v1): usually one revision of a Deployment. It is retained for rollback, and it counts the
+ * pods of that revision. A ReplicaSet without an owner is an independent workload. controllers/deployment
+ * runs its pods through a Gantry Job of type Service.
  */
 import { formatLabelSelector, type LabelSelector } from '../../meta/label-selector.ts';
 import type { KubeObject } from '../../meta/object-meta.ts';

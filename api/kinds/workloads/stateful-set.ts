@@ -1,7 +1,8 @@
 /**
- * StatefulSet (apps/v1): pods with stable names (`db-0`, `db-1`, …) and their own volumes. Its controller
- * (controllers/stateful-set) keeps a Gantry Job with `identity` in sync with it, and a ControllerRevision for
- * each revision.
+ * StatefulSet (apps/v1): pods with stable names (`db-0`, `db-1`, …) and their own volumes. For each
+ * StatefulSet, controllers/stateful-set maintains a Gantry Job that runs the pods. The Job's `spec.identity`
+ * provides the stable names and volumes. The controller also maintains one ControllerRevision for each
+ * revision.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Cause } from '../../meta/api-error.ts';

@@ -29,8 +29,9 @@ export function certificatesIn(pem: string): string[] {
 }
 
 /**
- * Returns the chain to append to certificates that a CA issues: every certificate in the CA's `pem` except
- * the root, which clients already have. Empty for a root CA.
+ * Returns the intermediate certificates in a CA's `pem`. They are appended to each certificate that the CA
+ * issues. The root certificate is omitted, because clients already have it. For a root CA, the result is
+ * therefore empty.
  */
 export function chainOf(pem: string): string {
   const isRoot = (each: X509Certificate): boolean => each.subject === each.issuer;
@@ -67,7 +68,10 @@ export function renewalMs({ fromMs, untilMs }: Validity): number {
   return untilMs - (allMs > backdateMs ? allMs - backdateMs : allMs) / 3;
 }
 
-/** Reports whether renewal is overdue: less than a fifth of the lifetime, and less than 30 days, remain. */
+/**
+ * Reports whether the certificate's renewal is overdue. It is overdue when the remaining validity is both
+ * less than 30 days and less than a fifth of the total lifetime.
+ */
 export function isExpiringSoon({ fromMs, untilMs }: Validity, nowMs: number): boolean {
   return untilMs - nowMs < Math.min(30 * dayMs, (untilMs - fromMs) / 5);
 }
@@ -84,8 +88,8 @@ export interface FollowedFiles<T> {
   /** The contents that the caller has already loaded. */
   known: T;
   /**
-   * Applies changed contents. If it throws, for example because only some files have been replaced yet, it is
-   * retried.
+   * Called with the new contents when the files change. If the callback throws, it is retried. It may throw,
+   * for example, if only some of the files have been replaced so far.
    */
   onChange: (contents: T) => void;
   /** The polling interval. Defaults to 30 seconds. */

@@ -1,7 +1,7 @@
 /**
- * Tracks the open connections of a TLS server whose clients presented a valid certificate. TLS checks a
- * certificate only at the handshake, so the server must close a connection itself if it later stops accepting
- * that certificate.
+ * Tracks the open TLS connections that were authenticated by a valid client certificate. TLS checks a
+ * certificate only during the handshake. If the server later stops accepting a certificate, it must close the
+ * affected connections itself.
  */
 import type { X509Certificate } from 'node:crypto';
 import type { DetailedPeerCertificate, Server, TLSSocket } from 'node:tls';

@@ -1,7 +1,7 @@
 /**
  * A join token, `<id>.<secret>.<hash>`, is all that a machine needs to join a cluster. The first two parts
- * are a Kubernetes bootstrap token, which authenticates the machine. The third is the hash of the cluster
- * CA's public key, with which the machine verifies the cluster before sending it any credentials.
+ * are a Kubernetes bootstrap token, which authenticates the machine. The third part is the hash of the
+ * cluster CA's public key. The machine uses this hash to verify the cluster before it sends any credentials.
  *
  * Error messages never include the token, because it may contain a secret.
  */

@@ -6,7 +6,10 @@ export function isSignedBy(certificate: X509Certificate, issuer: X509Certificate
   return certificate.issuer === issuer.subject && certificate.verify(issuer.publicKey);
 }
 
-/** Returns the root CAs of `bundle`, plus the candidates that are intermediate CAs under them. */
+/**
+ * Returns all trusted CAs. These are the root CAs in `bundle`, and every CA certificate in `candidates` that
+ * chains to one of those roots.
+ */
 export function trustedIssuers(bundle: string, candidates: Iterable<X509Certificate>): X509Certificate[] {
   const issuers = certificatesIn(bundle).map((pem) => readCertificate(pem));
   const left = new Set([...candidates].filter(({ ca }) => ca));

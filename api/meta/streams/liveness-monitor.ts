@@ -1,7 +1,7 @@
 /**
- * Detects a dead peer by probing it separately when it has been idle while requests or streams are in flight.
- * A frozen or disconnected peer leaves its connections open, so callers would otherwise wait until their
- * deadline, or forever.
+ * Detects a dead peer. A frozen or disconnected peer leaves its connections open, so callers would wait until
+ * their deadline, or forever. The monitor therefore sends a separate probe if the peer has sent nothing for a
+ * while. It does so only while requests or streams are in flight.
  */
 import { type Clock, sleep, type Timer } from '../../../lib/clock.ts';
 
@@ -11,7 +11,7 @@ export interface LivenessMonitorOptions {
    * Probes the peer, and rejects if it is unreachable. The signal aborts when the result is no longer needed.
    */
   ask: (signal: AbortSignal) => Promise<unknown>;
-  /** The probe timeout. A function is evaluated for each probe. */
+  /** The probe timeout. If this is a function, it is called before each probe to get the timeout. */
   timeoutMs: number | (() => number);
   /** Returns how long the peer may be idle before it is probed. */
   quietMs: () => number;
@@ -19,9 +19,15 @@ export interface LivenessMonitorOptions {
   onSilent: () => void;
 }
 
-/** The maximum interval between idle checks. A check runs earlier if the idle limit is reached sooner. */
+/**
+ * The maximum interval between two checks of whether the peer is idle. A check runs earlier if the peer's
+ * allowed idle time (`quietMs`) would run out before then.
+ */
 const checkEveryMs = 1_000;
-/** The extra time allowed on a busy machine to read a response that has already arrived. */
+/**
+ * The extra time added to the probe timeout if this process was stalled, for example on a busy machine. It
+ * lets the process read a response that has already arrived.
+ */
 const stallGraceMs = 1_000;
 
 export class LivenessMonitor {

@@ -65,8 +65,8 @@ export class SpdyFrames {
   #data: { streamId: number; fin: boolean; leftBytes: number } | undefined;
 
   /**
-   * Yields the frames that the chunk completes. Throws ApiError BadRequest on invalid or unsupported input,
-   * after which the parser is unusable.
+   * Adds a chunk of input, and yields the frames that can now be parsed. Throws ApiError BadRequest if the
+   * input is invalid or unsupported. The parser cannot be used after such an error.
    */
   *push(chunk: Buffer): Generator<SpdyFrame> {
     this.#rest = this.#rest.length > 0 ? Buffer.concat([this.#rest, chunk]) : chunk;

@@ -1,7 +1,10 @@
 /**
- * Writes SPDY/3 header blocks in zlib format without compressing them, for one direction of one connection.
- * Each block is a stored deflate block followed by the empty block that ends a flush, which Go's reader waits
- * for. The zlib header precedes the first block.
+ * Writes SPDY/3 header blocks in zlib format, but without compressing them. One writer serves one direction
+ * of one connection.
+ *
+ * The output starts with the zlib header. Each header block is then written as an uncompressed ("stored")
+ * deflate block. An empty deflate block follows, which marks the end of a flush; Go's reader waits for that
+ * marker. A header block has this layout, with sizes in bits:
  *
  *   count 32  ( length 32  name  length 32  value ) × count
  */

@@ -1,7 +1,7 @@
 /**
- * The wire format of streams to a running task (Kubernetes' `v5.channel.k8s.io`): binary WebSocket messages
- * whose first byte is the channel number. The CLI, API server and node agent all use it; the API server
- * forwards frames without parsing them. Pure functions.
+ * The wire format of streams to a running task, which is the Kubernetes protocol `v5.channel.k8s.io`. Each
+ * frame is a binary WebSocket message, and its first byte is the channel number. The CLI, the API server and
+ * the node agent all use this format. The API server forwards frames without parsing them. Pure functions.
  */
 
 import type { TerminalSize } from '../../../lib/terminal/terminal.ts';
@@ -25,8 +25,8 @@ export const channel = {
 } as const;
 
 /**
- * The channels of a forwarded port. Each side's first frame on each channel carries the port number as two
- * little-endian bytes.
+ * The channel numbers of a port-forward stream. On each channel, the client and the server both start by
+ * sending the port number. That first frame holds the number as two little-endian bytes.
  */
 export const portChannel = { data: 0, error: 1 } as const;
 
@@ -36,7 +36,8 @@ export const chunkBytes = 64 * 1024;
 
 /**
  * The WebSocket options for both the client and the server. They disable the WebSocket library's 30-second
- * close timeout, so that a sender that closes a stream waits for a slow reader.
+ * close timeout. After closing a stream, the sender must keep waiting until a slow reader has received all
+ * the data.
  */
 export const socketOptions = {
   maxPayload: maxFrameBytes,
@@ -129,7 +130,7 @@ function parsed(payload: Buffer): object {
     const value: unknown = JSON.parse(payload.toString());
     if (typeof value === 'object' && value !== null) return value;
   } catch {
-    // Invalid JSON gets the same error as JSON that is not an object, below.
+    // Fall through to the error below, which covers both invalid JSON and JSON that is not an object.
   }
   throw new ApiError('BadRequest', 'the frame payload is not a JSON object');
 }

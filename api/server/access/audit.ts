@@ -19,7 +19,10 @@ import {
 export interface AuditRecord {
   time: string;
   user: string;
-  /** The user who actually authenticated. Set only if that user impersonated the one in the `user` field. */
+  /**
+   * The authenticated user, if the request used impersonation. The `user` field then holds the impersonated
+   * user.
+   */
   impersonator?: string;
   verb: string;
   /**
@@ -38,7 +41,9 @@ export interface AuditRecord {
   latencyMs: number;
   userAgent: string | undefined;
   sourceIP?: string | undefined;
-  /** The query parameters that identify what a read request selected. */
+  /**
+   * For a read request, the query parameters that show which data was requested, such as a label selector.
+   */
   query?: Record<string, string>;
   /** Audit annotations added by admission, with the same keys as in Kubernetes. */
   annotations?: Record<string, string>;
@@ -95,8 +100,8 @@ export function fileAuditLog(file: string, { maxBytes, backups, onError }: Audit
   }
 
   /**
-   * Reopens the file after an error, such as a full disk, has destroyed the stream. Records are lost until
-   * the file is writable again.
+   * Reopens the log file. This is needed because an error, such as a full disk, destroys the write stream.
+   * Records are lost until the file is writable again.
    */
   function reopen(): void {
     try {

@@ -40,8 +40,8 @@ export interface RequestFacts {
 }
 
 /**
- * The fallback rule for 401 and 403 responses that match no policy rule. It is built in because an audit
- * Policy cannot select requests by status code.
+ * The audit rule for a request that gets a 401 or 403 response and matches no rule of the audit policy. This
+ * rule is built in, because a policy cannot select requests by status code.
  */
 const deniedRule: AuditRule = { level: 'Metadata' };
 

@@ -30,8 +30,8 @@ export type Verb = 'get' | 'list' | 'watch' | 'create' | 'update' | 'patch' | 'd
 export interface ResourceAttributes {
   user: User;
   /**
-   * The verb to authorize, usually a standard API verb such as `get`. A SubjectAccessReview may ask about any
-   * other string; the built-in rules generally allow such verbs only for administrators.
+   * The verb to authorize. It is usually a standard API verb such as `get`, but a SubjectAccessReview may
+   * specify any string. In general, the built-in rules allow non-standard verbs only for administrators.
    */
   verb: string;
   group: string;
@@ -64,8 +64,8 @@ export interface Rule {
   /** If set, the rule applies only in this namespace. */
   namespace?: string;
   /**
-   * If set, the rule applies only to the object with this name. A `create` request has no name yet, so it is
-   * not restricted.
+   * If set, the rule applies only to the object with this name. The restriction does not apply to `create`
+   * requests, because the name is not yet known when they are authorized.
    */
   name?: string;
 }
@@ -96,8 +96,8 @@ const commonRules: readonly Rule[] = [
 const eventRule: Rule = { verbs: ['get', ...write], group: '', resources: ['events'] };
 
 /**
- * Permissions of the controllers. They may read, update and delete every kind, but may create only the
- * resources listed here, and Services only in kube-system.
+ * The permissions of the controllers. They may read, update and delete objects of every kind. They may create
+ * only the resources listed here. They may create Services only in kube-system.
  */
 const controllerRules: readonly Rule[] = [
   { verbs: [...read, 'update', 'patch', 'delete', 'deletecollection'], group: '*', resources: ['*'] },
@@ -183,7 +183,8 @@ const ingressRules: readonly Rule[] = [
   { verbs: read, group: '', resources: ['services'] },
   { verbs: read, group: 'discovery.k8s.io', resources: ['endpointslices'] },
   { verbs: ['get'], group: '', resources: ['secrets'] },
-  // Proxies report incoming traffic, which keeps a job from being scaled to zero (see verbs/scale.ts).
+  // Lets the proxies report that a job is receiving traffic. These reports keep the job from being scaled to
+  // zero (see verbs/scale.ts).
   { verbs: ['create'], group: 'gantry.dev', resources: ['jobs/demand'] },
 ];
 
@@ -197,8 +198,8 @@ function nodeRules(name: string): readonly Rule[] {
       group: 'gantry.dev',
       resources: ['tasks/status', 'tasks/resize'],
     },
-    // Any task on the node may connect to any Service, so the node may request that any job be scaled up from
-    // zero (see verbs/scale.ts).
+    // Lets the node request a scale-up of a job that was scaled to zero (see verbs/scale.ts). The rule covers
+    // all jobs, because any task on the node may connect to any Service.
     { verbs: ['create'], group: 'gantry.dev', resources: ['jobs/demand'] },
     // Lets the node request service account tokens for the tasks that it runs (see verbs/token.ts).
     { verbs: ['create'], group: '', resources: ['serviceaccounts/token'] },
@@ -224,8 +225,8 @@ function nodeRules(name: string): readonly Rule[] {
     { verbs: ['create'], group: '', resources: ['nodes/removal'], name },
     // Lets a node renew its own certificates.
     { ...bootstrapRule, verbs: ['get', 'create'] },
-    // A node may read the kube-system Namespace, whose UID identifies the cluster. node-restriction.ts lets
-    // it read other Namespaces only if it runs tasks in them.
+    // A node may read the kube-system Namespace, because its UID identifies the cluster. The node may read
+    // another Namespace only if it runs tasks in that namespace; node-restriction.ts enforces this.
     { verbs: ['get'], group: '', resources: ['namespaces'] },
     {
       verbs: ['get', ...write],

@@ -1,7 +1,7 @@
 /**
- * Tracks the expiry of the cluster's certificates: the API server's own, and the client certificates
- * presented to it. TLS connections are the only way for the server to learn about certificates stored on
- * other machines.
+ * Tracks when the cluster's certificates expire. It covers the API server's own certificates and the
+ * certificates that clients present. The API server can learn about a certificate on another machine only
+ * when that machine connects with it.
  */
 import { isIP } from 'node:net';
 import type { Clock } from '../../../lib/clock.ts';
@@ -39,8 +39,8 @@ export class CertificateExpiryTracker {
   }
 
   /**
-   * Yields the validity period of every tracked certificate, with its file name (server certificates) or user
-   * name (client certificates).
+   * Yields the name and validity period of every tracked certificate. For the API server's own certificates,
+   * the name is the file name. For client certificates, it is the user name.
    */
   *all(): Generator<[name: string, validity: Validity]> {
     for (const [file, pem] of Object.entries(this.#own())) yield [file, validityOf(readCertificate(pem))];

@@ -1,6 +1,7 @@
 /**
- * The default ClusterRoles of every cluster, as in Kubernetes: view, edit, admin and cluster-admin for users,
- * and system:auth-delegator for programs that delegate authentication and authorization to the API server.
+ * The default ClusterRoles of every cluster, as in Kubernetes. The roles view, edit, admin and cluster-admin
+ * are for users. The role system:auth-delegator is for programs that delegate authentication and
+ * authorization to the API server.
  */
 
 import { clusterInfo, publicNamespace } from '../../kinds/access/cluster-info.ts';

@@ -1,6 +1,7 @@
 /**
- * Returns whether the Gateway proxies may read the Secret: a Gateway of a Gantry-managed class must reference
- * it for TLS, and the reference must be permitted (same namespace or a ReferenceGrant).
+ * Returns whether the proxies that serve Gateways may read the Secret. They may if a Gateway references the
+ * Secret for TLS, and Gantry implements that Gateway's class. A Gateway in another namespace also needs a
+ * ReferenceGrant that allows the reference.
  */
 import { gatewayController } from '../../kinds/gateways/gateway-names.ts';
 import { certificatesNamedBy } from '../../kinds/gateways/reference-checks.ts';

@@ -1,6 +1,7 @@
 /**
- * Resolves a user's RBAC permissions from the watch cache: the union of the rules of all roles bound to the
- * user or to one of the user's groups. The indexes are rebuilt only when a role or a binding changes.
+ * Resolves a user's RBAC permissions from the watch cache. A user has the rules of every role that is bound
+ * to the user or to one of the user's groups. Lookups use indexes of the roles and bindings, which are
+ * rebuilt only when a role or a binding changes.
  */
 
 import type { PolicyRule } from '../../kinds/access/policy-rule.ts';
@@ -70,8 +71,9 @@ function bindingsBySubject(objects: Iterable<CachedObject>): Map<string, Binding
 }
 
 /**
- * Returns the key under which an RBAC subject's bindings in one namespace are indexed. Indexing by namespace
- * keeps lookups fast for a group that has bindings in thousands of namespaces.
+ * Returns the index key for an RBAC subject in one namespace. The index maps this key to the subject's
+ * bindings. Including the namespace keeps lookups fast, even if a group has bindings in thousands of
+ * namespaces.
  */
 function within(subject: string, namespace: string | undefined): string {
   return namespace === undefined ? subject : `${subject} in ${namespace}`;

@@ -1,6 +1,6 @@
 /**
- * Returns whether the ingress proxies may read the Secret: an Ingress of a Gantry-managed class must
- * reference it for TLS.
+ * Returns whether the ingress proxies may read the Secret. They may if an Ingress references the Secret for
+ * TLS, and Gantry implements the class of that Ingress.
  */
 
 import { names } from '../../kinds/names.ts';

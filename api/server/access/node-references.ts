@@ -1,7 +1,9 @@
 /**
- * Determines which namespaces, ConfigMaps and Secrets a node may read: those referenced by non-terminal tasks
- * bound to the node. A node may read a historical revision of a ConfigMap or Secret only if such a task is
- * pinned to that revision.
+ * Determines which namespaces, ConfigMaps and Secrets a node may read. The node may read an object if one of
+ * its tasks references the object and has not terminated.
+ *
+ * A task can be pinned to an older revision of a ConfigMap or Secret. The node may read an older revision
+ * only if one of those tasks is pinned to it.
  */
 
 import { publicNamespace } from '../../kinds/access/cluster-info.ts';

@@ -1,7 +1,7 @@
 /**
- * The equivalent of the Kubernetes NodeRestriction admission plugin. It limits a node agent to its own Node,
- * Lease and Events, the tasks bound to it, and the namespaces, ConfigMaps and Secrets that those tasks
- * reference. A stolen node credential therefore compromises only that node's tasks.
+ * The equivalent of the Kubernetes NodeRestriction admission plugin. A node agent may access only its own
+ * Node, Lease and Events, and the tasks bound to its node. It may also read the namespaces, ConfigMaps and
+ * Secrets that those tasks reference. A stolen node credential therefore compromises only that node's tasks.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -117,8 +117,10 @@ function taskDenialReason(node: string, { verb, object, old, subresource }: Chan
 }
 
 /**
- * Restricts a node to creating CertificateSigningRequests for the node and service signers, and to reading
- * its own requests. The approver checks which identity the node may obtain a certificate for.
+ * Returns the reason to deny a node's access to a CertificateSigningRequest, or undefined if the access is
+ * allowed. A node may create requests only for the signers of node certificates and task certificates. It may
+ * read only its own requests. The approver checks separately whether the node may obtain the requested
+ * identity.
  */
 function csrDenialReason(node: string, { verb, object, old }: Change): string | undefined {
   const { nodeClient, nodeServer } = kubernetesSigners;

@@ -49,9 +49,9 @@ export async function createCertificateAuthority(commonName = 'gantry-ca'): Prom
       keys,
       signingAlgorithm,
       extensions: [
-        // The root CA sets no path length limit, because chains can be of any depth: each control plane
-        // server has its own intermediate CA, which signs the intermediate CAs of the servers that join
-        // through it.
+        // The root CA sets no path length limit, because certificate chains can be of any depth. Each control
+        // plane server has its own intermediate CA. When a new server joins through an existing one, the
+        // existing server's CA signs the new server's CA.
         new x509.BasicConstraintsExtension(true, undefined, true),
         new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
         await x509.SubjectKeyIdentifierExtension.create(keys.publicKey, false, webcrypto),

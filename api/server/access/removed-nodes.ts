@@ -1,7 +1,7 @@
 /**
- * Tracks nodes that were permanently removed from the cluster. The removal time is recorded, and certificates
- * issued to the node up to that time are rejected. A machine that joins later under the same name gets a
- * newer certificate, which is accepted.
+ * Tracks nodes that were permanently removed from the cluster. A ConfigMap records the time of each removal.
+ * The API server rejects all certificates that were issued to the node up to that time. A machine can still
+ * join later under the same name, because it gets a newer certificate.
  */
 
 import { wasIssuedBy } from '../../kinds/access/revocations.ts';
@@ -14,7 +14,7 @@ import type { Authenticator } from './authenticate.ts';
 
 const key = 'removedAt';
 
-/** Returns the ConfigMap in kube-system that records the removal of a node. */
+/** Builds the ConfigMap that records when a node was removed from the cluster. It belongs in kube-system. */
 export function removalOf(node: string, removedAt: string) {
   return {
     metadata: { name: removalName(node), namespace: systemNamespace },

@@ -1,7 +1,8 @@
 /**
- * Assigns each request to a lane, which is a separate concurrency limit (see http/overload.ts). Tenants,
- * administrators and system components never share a lane, so tenant load cannot lock out administrators or
- * system components (docs/security/tenant-limits.md).
+ * Assigns each request to a lane. A lane is a class of requests with its own concurrency limit (see
+ * http/overload.ts). Tenants (ordinary users), administrators and system components never share a lane. Load
+ * from tenants therefore cannot lock out administrators or system components
+ * (docs/security/tenant-limits.md).
  */
 import { names, nodeLeaseNamespace, systemNamespace } from '../../kinds/names.ts';
 import type { InFlightLimits, Lane } from '../http/overload.ts';
@@ -70,9 +71,9 @@ export class RequestLimits {
 }
 
 /**
- * Returns the dedicated lane (concurrency limit) for node requests and cluster Leases, if the request is one
- * of these. Heartbeats and leader election are isolated so that overload does not make nodes appear to have
- * failed.
+ * Returns the lane (a class of requests with its own concurrency limit) for a request from a node, or for a
+ * request to one of the cluster's own Leases. Returns undefined for other requests. These lanes protect
+ * heartbeats and leader election from overload, which could otherwise make nodes appear to have failed.
  */
 function specialLane(user: User, path: RequestPath): Lane | undefined {
   const { resource = '', namespace } = path.type === 'resource' ? path : {};

@@ -17,8 +17,8 @@ export const credentialsKey = `${credentialsRecord.namespace}/${credentialsRecor
 
 const none = new Revocations();
 /**
- * The delay before the connections of a revoked certificate are closed. It lets an administrator who revokes
- * their own certificate still receive the response.
+ * How long the API server waits before it closes connections that use a revoked certificate. Administrators
+ * may revoke their own certificate, and the delay lets them receive the response.
  */
 const closeAfterMs = 1000;
 
@@ -55,8 +55,8 @@ export function onCredentialsChange(cache: WatchCache, onChange: () => void): ()
 }
 
 /**
- * Closes the connections of a client certificate when it is revoked, which terminates its watches, followed
- * logs and streams.
+ * Watches for revoked client certificates, and closes the connections that use them. This terminates the
+ * client's watches, log streams and other streams.
  */
 export function closeRevokedConnections(
   { cache, clock }: { cache: WatchCache; clock: Clock },

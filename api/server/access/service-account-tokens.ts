@@ -1,10 +1,10 @@
 /**
- * Issues and verifies service account tokens: ES256 JWTs signed with the cluster's token signing key. By
- * default their audience is this API server.
+ * Issues and verifies service account tokens. They are ES256 JWTs, signed with the cluster's token signing
+ * key. By default their audience is this API server.
  *
- * Invariant: a token is accepted only within its validity period, and only while its ServiceAccount (with the
- * same UID) and any task or Secret that it is bound to still exist. Deleting a ServiceAccount therefore
- * revokes all its tokens.
+ * Invariant: a token is accepted only within its validity period, and only while its ServiceAccount exists
+ * with the same UID. If the token is bound to a task or a Secret, that object must also still exist. Deleting
+ * a ServiceAccount therefore revokes all its tokens.
  */
 import { createHash, createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto';
 import type { Clock } from '../../../lib/clock.ts';
@@ -23,8 +23,8 @@ const issuer = 'gantry';
 const skewSeconds = 10;
 const pemBlock = /-----BEGIN [^-]+-----[^-]+-----END [^-]+-----/g;
 /**
- * The kinds of object that a token can be bound to, keyed by their field name in the token's `kubernetes.io`
- * claim.
+ * The kinds of object that a token can be bound to. Each key is the field that identifies such an object in
+ * the token's `kubernetes.io` claim.
  */
 const boundKinds = { pod: names.Task, secret: names.Secret };
 const shape = /^([\w-]{1,500})\.([\w-]{1,3000})\.([\w-]{86})$/;
@@ -77,7 +77,10 @@ interface OwnKeys {
   privateKey: KeyObject;
   /** The encoded JWT header of the tokens that this key signs. */
   header: string;
-  /** The current and previous public keys, keyed by the encoded JWT header of the tokens that they verify. */
+  /**
+   * This server's current and previous public keys. All tokens signed with one key have the same JWT header,
+   * so the map is indexed by the encoded header.
+   */
   accepted: Map<string, KeyObject>;
 }
 
@@ -108,7 +111,8 @@ export class ServiceAccountTokens {
   readonly #clock: Clock;
   #own: OwnKeys;
   /**
-   * The public keys of the other API servers, keyed by the encoded JWT header of the tokens that they verify.
+   * The public keys of the other API servers. All tokens signed with one key have the same JWT header, so the
+   * map is indexed by the encoded header.
    */
   #others = new Map<string, KeyObject>();
   /** The latest expiry time of any token that this server has issued, in milliseconds since the epoch. */

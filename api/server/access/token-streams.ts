@@ -1,7 +1,7 @@
 /**
- * Terminates watches, followed logs and streams whose bearer token was revoked after they started. As in
- * Kubernetes, token expiry does not terminate them, and neither does revocation at an OpenID Connect
- * provider.
+ * Terminates a long-running request if its bearer token is revoked while the request is open. This covers
+ * watches, log streams and other streams. As in Kubernetes, the request continues if the token merely
+ * expires. It also continues if an OpenID Connect provider revokes the token.
  */
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';

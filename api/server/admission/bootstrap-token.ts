@@ -12,8 +12,8 @@ import type { Call } from '../call.ts';
 import { maySign } from './signing-requests.ts';
 
 /**
- * Throws ApiError Forbidden if the Secret is a bootstrap token and the user may not approve the certificates
- * that it grants. Other Secrets are ignored.
+ * Checks that the user may write a bootstrap token Secret. The user must have permission to approve the
+ * certificate requests that the token allows. Throws ApiError Forbidden otherwise. Other Secrets are ignored.
  */
 export function admitBootstrapToken(call: Call, object: AnyObject): void {
   const { groups = [] } = storedToken(object as Secret) ?? {};

@@ -1,6 +1,7 @@
 /**
- * Guards the ConfigMaps that decide which credentials the cluster accepts. A user who writes them can undo a revocation or add a
- * CA, so permission to write ConfigMaps in kube-system is not enough.
+ * Guards the ConfigMaps that determine which credentials the cluster accepts. By editing these ConfigMaps, a
+ * user could make a revoked certificate valid again or add a trusted CA. Ordinary permission to write
+ * ConfigMaps in kube-system is therefore not enough.
  */
 import { credentialsRecord, entryIn, type RecordData } from '../../kinds/access/credentials-record.ts';
 import { type Revocation, revocationPrefix } from '../../kinds/access/revocations.ts';

@@ -1,7 +1,9 @@
 /**
  * Warns when a change to a CustomResourceDefinition would cause stored objects to lose data. Kubernetes
- * accepts such changes, so Gantry does too. The objects keep their fields in the store until their next
- * write, so reverting the change restores them. A dry run shows the warning beforehand.
+ * accepts such changes, so Gantry does too. A dry run shows the warning beforehand.
+ *
+ * An object loses its fields only when it is next written. Until then, reverting the CustomResourceDefinition
+ * restores them.
  */
 
 import { isBuiltIn } from '../../kinds/custom/built-in.ts';
@@ -71,9 +73,9 @@ function prunedFields(
 }
 
 /**
- * Returns a function that lists the fields of a stored object that the CustomResourceDefinition's schema
- * would prune. If the CRD has no conversion webhook, objects are checked against the schema of its storage
- * version.
+ * Returns a function that takes a stored object and lists its unknown fields. These are the fields that
+ * pruning would remove under this CustomResourceDefinition (CRD). If the CRD has no conversion webhook, every
+ * object is checked against the schema of the CRD's storage version.
  */
 function pruning(definition: CustomResourceDefinition): (object: CachedObject) => string[] {
   const kind = storedKind(definition);

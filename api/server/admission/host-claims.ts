@@ -1,7 +1,7 @@
 /**
- * Records in an annotation when an Ingress or a Gateway API route first listed ("claimed") each host name.
- * The namespace that claimed a host first keeps it, even if another namespace later adds that host to an
- * older object.
+ * Records when an Ingress or a Gateway API route first listed ("claimed") each host name. The times are
+ * stored in an annotation. A host belongs to the namespace that claimed it first. Another namespace cannot
+ * take the host by adding it to an older Ingress or route.
  *
  * Invariant: the annotation is derived only from the stored objects and the clock. Any value that a client
  * writes is discarded.
@@ -83,8 +83,8 @@ function routeTimes({ backend: { clock } }: Call, object: AnyObject, old: AnyObj
 type Times = Map<string, number>;
 
 /**
- * Compares the host claims before and after a write. Returns the recorded times of the remaining claims, and
- * the newly added claims.
+ * Compares the hosts that an Ingress or route lists before and after a write. `added` has the new hosts.
+ * `times` covers the hosts that stay, and holds the recorded time at which each was first listed.
  */
 function compare(claims: string[], before: string[], old?: AnyObject): { times: Times; added: string[] } {
   const [wanted, had] = [new Set(claims), new Set(before)];

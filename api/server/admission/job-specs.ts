@@ -62,8 +62,8 @@ const templatedKinds = [
 ].map(kindId);
 
 /**
- * Returns the pod template of a Kubernetes workload, such as a Deployment, from which a controller creates a
- * Gantry job. `kind` is a value returned by `kindId`.
+ * Returns the pod template of a Kubernetes workload, such as a Deployment. A controller later creates a
+ * Gantry job from this template. `kind` is a value returned by `kindId`.
  */
 export function workloadSpecsOf(kind: string, { spec }: AnyObject): TaskSpecLocation[] {
   const placeIn = (holder: unknown, path: string): TaskSpecLocation[] => [

@@ -62,8 +62,8 @@ function withoutNodePorts({
 }
 
 /**
- * Gives each port without a `nodePort` the node port that it had before the update, unless another port of
- * the Service now uses that number.
+ * Preserves node ports across an update of a Service. If a Service port omits `nodePort`, it gets its
+ * previous node port back. The exception is a number that another port of the same Service now uses.
  */
 function withPortsBefore(ports: readonly ServicePort[], before: readonly ServicePort[]): ServicePort[] {
   const keyOf = ({ protocol }: ServicePort, nodePort?: number): string => `${nodePort}/${protocol}`;

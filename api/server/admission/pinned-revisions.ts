@@ -1,8 +1,9 @@
 /**
  * A task can be pinned to a historical revision of a ConfigMap or Secret (api/kinds/tasks/config-pins.ts).
- * A user who sets such a pin manually could read a Secret's old value through the task, so the user must have
- * permission to read that object. The job controller is exempt: it only pins current revisions, or rolls back
- * to earlier pins.
+ * Through such a task, a user could read a Secret's old value. A user who sets a pin therefore needs
+ * permission to read the ConfigMap or Secret.
+ *
+ * The job controller is exempt, because it only pins current revisions or rolls back to earlier pins.
  */
 import { followedAnnotation } from '../../kinds/jobs/job-labels.ts';
 import { templatesOf } from '../../kinds/jobs/job-update.ts';
@@ -45,8 +46,9 @@ function pinned(kind: string, object: AnyObject): Set<string> {
   const templates = jobSpecsOf(kind, object).flatMap(({ spec }) => templatesOf(spec));
   const annotated = kind === kindId(names.Task) ? [object] : templates.map(({ template }) => template);
   const pins = annotated.flatMap(({ metadata }) => [...parseConfigPins(metadata)]);
-  // A job has an annotation that lists the ConfigMap and Secret revisions it used most recently. Treat those
-  // revisions as pinned, because the job keeps using them if the ConfigMap or Secret is deleted.
+  // A job's annotation lists the ConfigMap and Secret revisions that the job used most recently. If one of
+  // those objects is deleted, the job keeps using the listed revision. These revisions therefore need the
+  // same permission check as revisions that a user pins explicitly.
   if (kind === kindId(names.Job)) pins.push(...parseConfigPins(object.metadata, followedAnnotation));
   return new Set(pins.map(([name, { revision }]) => `${name}@${revision}`));
 }

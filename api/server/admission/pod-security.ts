@@ -60,8 +60,8 @@ export function admitSecurity(call: Call, object: AnyObject, old?: AnyObject): v
 }
 
 /**
- * Returns the task spec that the security check examines. Returns nothing for a placeholder task of a
- * Reservation, because such a task only holds capacity and is never started.
+ * Returns the task spec to check against the namespace's security policy. Returns an empty list if the task
+ * only holds node capacity for a Reservation, because such a task is never started.
  */
 function taskPlaces(task: AnyObject, isStored: boolean): TaskSpecLocation[] {
   const spec = task.spec as TaskSpec;
@@ -75,8 +75,8 @@ function taskPlaces(task: AnyObject, isStored: boolean): TaskSpecLocation[] {
     activeDeadlineSeconds: _deadline,
     ...rest
   } = spec;
-  // `hostNetwork` defaults to false only at creation. On a stored task, unset means that it uses the host
-  // network.
+  // Admission defaults `hostNetwork` to false only when a task is created. If an existing task leaves the
+  // field unset, the task uses the host network.
   return [{ spec: { ...rest, hostNetwork: spec.hostNetwork ?? true }, path: 'spec' }];
 }
 

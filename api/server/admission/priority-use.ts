@@ -23,8 +23,8 @@ interface ClassUse {
   /** The field path of the spec that contains `priorityClassName`. */
   path: string;
   /**
-   * The spec that would run at this priority, without its replica count. Used to detect whether an update
-   * changes it.
+   * The spec that contains `priorityClassName`, without its replica count. Admission compares the old and new
+   * values to detect whether an update changes the spec.
    */
   content: unknown;
 }

@@ -1,12 +1,14 @@
 /**
- * Admission checks for the use of Queues. A namespace's `gantry.dev/queue` label names its default queue,
- * which any user who may create jobs in the namespace may use. Using any other queue requires the `use` verb
- * on that queue.
+ * Admission checks for the use of Queues. The `gantry.dev/queue` label of a namespace names its default
+ * queue. Permission to create jobs in the namespace is enough to use that queue. Any other queue requires the
+ * `use` verb on that queue.
  *
  * Only the controllers may change the resources that are charged to a queue. Users cannot add tasks to a
- * queue directly, or resize tasks beyond what the queue has admitted. The tasks of a Mesos framework are
- * assigned to a queue by the component that launches them. Any other task without a job waits until its
- * namespace's queue admits it (api/kinds/jobs/queued-task.ts).
+ * queue directly, or resize tasks beyond what the queue has admitted.
+ *
+ * A task without a job gets its queue in one of two ways. If it belongs to a Mesos framework, the component
+ * that launches it assigns the queue. Otherwise it waits until its namespace's queue admits it
+ * (api/kinds/jobs/queued-task.ts).
  */
 import { forbidden } from '../../kinds/causes.ts';
 import { frameworkLabel, jobNameLabel, queueLabel } from '../../kinds/jobs/job-labels.ts';
@@ -115,8 +117,9 @@ function isOfFramework(object: AnyObject): boolean {
 }
 
 /**
- * Returns whether the user may update the status of Queues. The component that launches Mesos framework tasks
- * has this permission, because it updates the queue's usage in the same transaction.
+ * Returns whether the user may update the status of Queues. The component that launches tasks for Mesos
+ * frameworks has this permission. It needs the permission to create a task and update the queue's usage in
+ * one transaction.
  */
 function mayUpdateQueueStatus({ user, backend }: Call): boolean {
   const { group, plural: resource } = names.Queue;

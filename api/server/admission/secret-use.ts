@@ -1,9 +1,9 @@
 /**
- * Controllers and proxies use their own permissions to read the Secrets that objects reference. To prevent
- * privilege escalation through them, a user who adds such a reference, or changes where the Secret is sent,
- * needs `get` permission on the Secret.
+ * Some objects reference a Secret, which a controller or proxy then reads with its own permissions. A user
+ * could exploit this to obtain a Secret that they may not read. A user therefore needs `get` permission on
+ * the Secret to add such a reference, or to change where the Secret is sent.
  *
- * Secrets that a task mounts are not checked: as in Kubernetes, permission to run tasks in a namespace
+ * Secrets that a task mounts are not checked. As in Kubernetes, permission to run tasks in a namespace
  * implies access to its Secrets.
  */
 import type { NotifyRule } from '../../kinds/alerts/notify.ts';
@@ -32,8 +32,8 @@ interface SecretUse {
 }
 
 /**
- * Throws ApiError Forbidden if the write adds or redirects a reference to a Secret that the user may not
- * read.
+ * Checks the Secret references that a write adds, and those whose destination URL it changes. Throws ApiError
+ * Forbidden if the user may not read one of these Secrets.
  */
 export function admitSecretUse({ user, served, backend }: Call, object: AnyObject, old?: AnyObject): void {
   const kind = kindId(served.kind);

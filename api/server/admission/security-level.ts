@@ -55,8 +55,9 @@ export function securityViolations(level: SecurityLevel, spec: Spec, path: strin
 }
 
 /**
- * Returns the fields of a task spec that use the host network. A fixed `hostPort` counts too, because it
- * redirects that node port to the task even if another process listens on it.
+ * Returns a violation for each field of a task spec that uses the host network. A fixed `hostPort` is a
+ * violation too. It redirects that port of the node to the task, even if another process is listening on the
+ * port.
  */
 export function hostNetworkViolations(spec: Spec, path: string): Cause[] {
   const ports = containersOf(spec, path).flatMap(([{ ports = [] }, field]) =>

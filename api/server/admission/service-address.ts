@@ -1,8 +1,10 @@
 /**
- * Allocates the cluster IPs and node ports (node-ports.ts) of Services. On creation, a Service gets one
- * address from the service range for each of its IP families. Addresses are preserved across updates, and
- * user-specified addresses are validated. Each address is reserved by a unique store key (writes/claims.ts),
- * so two Services never share one.
+ * Allocates the cluster IPs and node ports (node-ports.ts) of Services. A new Service gets one address from
+ * the Service IP range for each of its IP families. Addresses are preserved across updates, and
+ * user-specified addresses are validated.
+ *
+ * Each allocated address is recorded under its own key in the store (writes/claims.ts), so two Services can
+ * never get the same address.
  */
 
 import {
@@ -26,7 +28,8 @@ import { admitExternalAddresses } from './external-ips.ts';
 import { needsNodePortAllocation, withNodePorts } from './node-ports.ts';
 
 /**
- * Returns whether the object is a Service that leaves a cluster IP or a node port for the server to allocate.
+ * Returns whether the object is a Service for which the API server must still allocate a cluster IP or a node
+ * port.
  */
 export function needsAllocation(kind: AnyKind, draft: AnyObject): boolean {
   if (kindId(kind) !== kindId(names.Service)) return false;

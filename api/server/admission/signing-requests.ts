@@ -31,10 +31,12 @@ export function admitSigningRequest(call: Call, object: AnyObject): void {
 }
 
 /**
- * Returns the host names and addresses that a node may have in its certificate: its node name and the source
- * address of its request. Hosts that appear in the API server's own certificate are excluded, so that the
- * node cannot impersonate the API server. The source address can be such a host if the request came through a
- * proxy.
+ * Returns the host names and addresses that a node may have in its certificate. These are the node's name and
+ * the source address of its request.
+ *
+ * Any host in the API server's own certificate is excluded, so that the node cannot impersonate the API
+ * server. For example, a request that comes through a proxy can have one of the API server's addresses as its
+ * source.
  */
 function hostsOf({ user, request, backend }: Call): string[] {
   const node = nodeNameOf(user);
@@ -46,8 +48,9 @@ function hostsOf({ user, request, backend }: Call): string[] {
 
 /**
  * Rejects a client certificate request for a superuser group, like the Kubernetes
- * CertificateSubjectRestriction plugin. It searches the DER bytes instead of parsing them: every string type
- * allowed in a certificate encodes the group name either as ASCII or as two bytes per character.
+ * CertificateSubjectRestriction plugin. The function searches the raw DER bytes for the group name instead of
+ * parsing the request. This is reliable because a certificate can encode the name in only two ways: as ASCII,
+ * or with two bytes per character.
  */
 function rejectSuperuserGroups({ signerName, request }: Record<string, unknown>): void {
   if (signerName !== kubernetesSigners.client) return;

@@ -1,9 +1,10 @@
 /**
- * The client for servers that extend the API: admission webhooks, conversion webhooks and aggregated API
- * servers. A server behind a Service is reached through the agent of a node that runs one of its tasks.
+ * The HTTP client for servers that extend the API: admission webhooks, conversion webhooks and aggregated API
+ * servers. If such a server runs behind a Service, the client connects to one of the Service's tasks through
+ * that task's node agent.
  *
- * To prevent server-side request forgery, only cluster-scoped objects can specify such a server, redirects
- * are not followed, and a Service resolves only to tasks.
+ * Three rules prevent server-side request forgery. Only cluster-scoped objects can specify such a server.
+ * Redirects are not followed. A Service resolves only to tasks.
  */
 import type { IncomingMessage } from 'node:http';
 import { Agent, request as httpsRequest, type RequestOptions } from 'node:https';

@@ -1,6 +1,6 @@
 /**
  * Fetches node and task resource usage from node agents (GET /stats/summary). Results are cached for a few
- * seconds, so that many clients cause only one request to each agent.
+ * seconds. However many clients ask during that time, each agent receives only one request.
  */
 
 import type { Clock } from '../../../lib/clock.ts';

@@ -54,9 +54,9 @@ export function taskUrlOn(node: Node, { metadata }: Task, { route, container }: 
 }
 
 /**
- * Returns the URL of a task's endpoint on the agent of its node. The agent's address comes from the Node's
- * status, which only that agent can write. If the task is not bound to a node, throws an error that names the
- * requested resource (`what`, such as "logs").
+ * Returns the node agent URL that serves an endpoint of a task, such as its logs. The agent's address comes
+ * from the Node's status, which only that agent can write. Throws if the task is not bound to a node. `what`
+ * names the endpoint in that error message, for example "logs".
  */
 export function agentUrl(
   { cache }: Pick<TaskAccess, 'cache'>,

@@ -16,9 +16,9 @@ export function resourceListOf(document: unknown): ResourceList {
 }
 
 /**
- * Converts an aggregated server's discovery entries to resources, grouping subresources such as `pods/status`
- * under their parent. Metrics adapters list only subresources (`pods/http_requests`); their parent is then
- * added with no verbs.
+ * Converts the discovery entries of an aggregated API server to resources. Subresources such as `pods/status`
+ * are grouped under their parent resource. Metrics adapters list subresources, such as `pods/http_requests`,
+ * without the parent. In that case the parent is added with no verbs.
  */
 export function aggregatedResources(
   group: string,

@@ -1,7 +1,9 @@
 /**
- * Reconciles APIServices: creates one for each locally served API version, and checks the availability of
- * aggregated API servers. The resources of an aggregated server are added to discovery and stay listed while
- * the server is unavailable; requests for them then return an error.
+ * Reconciles APIServices. Creates an APIService for each API version that this server serves itself, and
+ * checks the availability of aggregated API servers.
+ *
+ * The resources of an aggregated server are added to discovery. They stay listed even if that server becomes
+ * unavailable, but requests for them then fail.
  */
 
 import { Loop } from '../../../lib/loop.ts';
@@ -26,8 +28,8 @@ const intervalMs = 30_000;
 const automanaged = 'kube-aggregator.kubernetes.io/automanaged';
 
 /**
- * The value of the `automanaged` label on APIServices for custom resources. These are deleted when their API
- * version is no longer served.
+ * The value of the `automanaged` label that marks an APIService as created for custom resources. Such an
+ * APIService is deleted when its API version is no longer served.
  */
 const ofCustomKinds = 'true';
 

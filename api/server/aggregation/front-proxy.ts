@@ -1,8 +1,10 @@
 /**
- * The front-proxy identity with which the API server proxies requests to aggregated API servers. It is a
- * client certificate from a dedicated CA; aggregated servers trust the user headers only on connections that
- * present it. All API servers share the certificate through a Secret, and publish its CA in the ConfigMap
- * kube-system/extension-apiserver-authentication.
+ * The front-proxy client certificate, which the API server presents when it proxies requests to aggregated
+ * API servers. Those servers trust the headers that identify the user only if the connection presents this
+ * certificate.
+ *
+ * The certificate has a dedicated CA, which is published in the ConfigMap
+ * kube-system/extension-apiserver-authentication. All API servers share the certificate through a Secret.
  */
 import { names, systemNamespace } from '../../kinds/names.ts';
 import type { AnyObject } from '../../meta/object-meta.ts';

@@ -1,10 +1,11 @@
 /**
- * The core of server-side apply: computes the new object and its field owners from the live object and the
- * applied configuration. Pure functions.
+ * The core of server-side apply. Computes the new object and its field owners from the live object and the
+ * applied configuration. Pure functions. The steps are:
  *
- * The steps are: merge the configuration; remove fields that the manager applied earlier and that no manager
- * owns now; find the changed fields; then report a conflict with their previous owners, or transfer
- * ownership.
+ * 1. Merge the configuration into the live object.
+ * 2. Remove the fields that this field manager applied earlier, if no manager owns them now.
+ * 3. Find the fields that changed.
+ * 4. If other managers own changed fields, either report a conflict or transfer the ownership.
  */
 import type { AnyObject } from '../../meta/object-meta.ts';
 import { sameJson } from '../objects/object-bytes.ts';
@@ -48,8 +49,8 @@ export interface Applied {
 }
 
 /**
- * The field manager that is assigned all existing fields when an object without managedFields is applied for
- * the first time.
+ * The name of a synthetic field manager. An object may have no managedFields when it receives its first
+ * server-side apply. This manager then becomes the owner of all existing fields.
  */
 const beforeFirstApply = 'before-first-apply';
 
@@ -113,8 +114,9 @@ function requireNoConflict(
 }
 
 /**
- * Returns the field owners for the final object. Fields that no longer exist are dropped from every owner,
- * and the applying manager's timestamp is updated only if the apply changed something.
+ * Returns the field managers and their fields for the object that is about to be stored. Fields that no
+ * longer exist are removed from every manager. The manager that made the apply gets a new timestamp only if
+ * the apply changed something.
  */
 export function finalizeOwners(
   schema: JsonSchema,

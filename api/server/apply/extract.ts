@@ -15,8 +15,8 @@ type Children = ReadonlyMap<string, Child> | undefined;
 
 /**
  * Returns the set of fields that an applied configuration specifies. For a nested object or list, the set
- * normally has only the fields inside it. The object or list itself is included if it is empty, or if it is a
- * list item or a map value.
+ * normally contains the inner fields but not the enclosing field. The enclosing field is included in two
+ * cases: when it is empty, and when it is itself a list item or a map value.
  */
 export function fieldsOf(schema: JsonSchema, configuration: unknown): FieldSet {
   return fieldsAmong(childrenOf(schema, configuration));
@@ -71,8 +71,8 @@ function withoutNode(spec: unknown): unknown {
 }
 
 /**
- * Returns the field set of a new value. `isOwned` is whether the value itself is included, in addition to the
- * fields inside it.
+ * Returns the set of all fields inside a newly created value. If `isOwned` is true, the set also includes the
+ * field that holds the value.
  */
 function newNode(schema: JsonSchema, value: unknown, isOwned = true): FieldSet {
   const children = childrenOf(schema, value);

@@ -32,8 +32,9 @@ export function applyManager(call: Call): Manager {
 }
 
 /**
- * Returns the author to record in the object's history, or undefined for a status write, which history does
- * not record. Throws ApiError Invalid for an invalid field manager.
+ * Returns the author of a write, which is saved in the object's change history. Returns undefined for a
+ * status write, because the history omits status writes. Throws ApiError Invalid if the field manager is
+ * invalid.
  */
 export function authorOf(call: Call): Author | undefined {
   const { user, verb, path, backend } = call;

@@ -1,10 +1,15 @@
 /**
- * A set of an object's fields, stored as a trie in the FieldsV1 format of managedFields. `f:<name>` is an
- * object member, `k:{"name":"x"}` the list item with that key, `v:<json>` an item of a set, and `i:<n>` a
- * list item by index. `.` marks the field itself as included when fields inside it are included too.
+ * A set of an object's fields, stored as a trie in the FieldsV1 format of managedFields. The keys of the trie
+ * are:
  *
- * Invariants: an empty node below the root represents a field, so every node represents at least one field.
- * Field sets are immutable.
+ * - `f:<name>`: a member of an object.
+ * - `k:{"name":"x"}`: the list item with that key.
+ * - `v:<json>`: an item of a set.
+ * - `i:<n>`: the list item at that index.
+ * - `.`: marks that the enclosing field is in the set too, in addition to the fields inside it.
+ *
+ * Invariants: field sets are immutable. Below the root, a node without children stands for a field, so every
+ * node contributes at least one field.
  */
 
 export interface FieldSet {

@@ -1,7 +1,7 @@
 /**
- * Supports migration from client-side to server-side apply. Fields in the last-applied-configuration
- * annotation are treated as owned by kubectl: if they are unchanged since then, a server-side apply by
- * kubectl does not conflict on them.
+ * Supports migration from client-side to server-side apply. The fields in the last-applied-configuration
+ * annotation are treated as owned by kubectl, provided that they still have the values in the annotation. A
+ * server-side apply by kubectl can then change those fields without a conflict.
  */
 
 import { isJsonObject } from '../../../lib/json.ts';

@@ -69,8 +69,8 @@ export interface Removal {
 }
 
 /**
- * Returns `value` without the fields that are in `before` but not in `owned`. Objects and lists that become
- * empty as a result are removed too.
+ * Returns `value` without the fields that the field manager owned before this apply (`before`), except those
+ * that some manager still owns (`owned`). Objects and lists that become empty as a result are removed too.
  */
 export function withoutFields(schema: JsonSchema, value: unknown, removal: Removal): unknown {
   if (Array.isArray(value)) return remainingItems(branchFor(schema, value), value, removal);

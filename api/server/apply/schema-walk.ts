@@ -28,8 +28,8 @@ export interface Child {
   schema: JsonSchema;
   value: unknown;
   /**
-   * Whether the field is a list item or a map entry, as opposed to a property declared in the schema. A field
-   * manager that adds such an item owns both the item and the fields inside it.
+   * True for a list item or a map entry, and false for a property that the schema declares. A field manager
+   * that adds a list item or map entry owns the item or entry itself, as well as the fields inside it.
    */
   item: boolean;
 }

@@ -1,7 +1,7 @@
 /**
- * Selects the part of an object that field managers can own through a given endpoint. Server-populated
- * metadata is always excluded. If the kind has a status subresource, the status can be owned only through
- * that subresource.
+ * Selects the fields of an object that a field manager can own. The selection depends on whether the request
+ * writes the main resource or a subresource. If the kind has a status subresource, only writes to that
+ * subresource can own status fields. Metadata that the server populates is never owned.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import type { AnyObject, ObjectMeta } from '../../meta/object-meta.ts';

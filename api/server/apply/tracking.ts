@@ -1,7 +1,9 @@
 /**
- * Updates managedFields on non-apply writes. The manager of a create, update or patch becomes the sole owner
- * of the fields that it changed, and removed fields lose their owners. Objects created by Gantry's own
- * components are not tracked and incur no cost (docs/design/0004-server-side-apply.md).
+ * Updates managedFields for writes other than server-side apply: creates, updates and patches. The request's
+ * field manager becomes the sole owner of the fields that it changed. Removed fields lose their owners.
+ *
+ * Objects that Gantry's own components create get no managedFields, so they avoid the cost of tracking
+ * (docs/design/0004-server-side-apply.md).
  */
 import type { AnyObject, ManagedFieldsEntry } from '../../meta/object-meta.ts';
 import { timestamp } from '../../meta/object-meta.ts';

@@ -1,15 +1,14 @@
 /**
- * Computes the writes of a restore from the backup and the current store contents. Has no side effects. There
- * are two cases (docs/design/0027):
+ * Computes the writes that restore a backup, by comparing the backup with the current store contents. Has no
+ * side effects. There are two cases (docs/design/0027):
  *
- * - Restoring to the same cluster resets the desired state. Objects that controllers derived from it,
- *   including running tasks, are left as they are, and the controllers reconcile them as after any other
- *   change.
- * - Restoring to a different cluster (a new, empty one after a loss) restores everything, including tasks, so
- *   nodes that still run those tasks keep them running.
+ * - A restore to the same cluster resets the desired state. It does not touch objects that controllers
+ *   created, such as running tasks. The controllers then reconcile those objects as after any other change.
+ * - A restore to a different cluster writes everything, including tasks. This is for a new, empty cluster
+ *   that replaces a lost one. Nodes that still run the restored tasks keep them running.
  *
- * Invariants: objects that hold data are never deleted; a running task is terminated rather than dropped from
- * the store; and planning again after a restore yields no further writes.
+ * Invariants: objects that hold data are never deleted. A running task is terminated rather than dropped from
+ * the store. Planning the same restore again afterwards yields no further writes.
  */
 
 import { names } from '../../kinds/names.ts';
@@ -117,8 +116,9 @@ class SameClusterRestore {
   }
 
   /**
-   * Returns the PersistentVolumeClaim without references to owners that the restore deletes, so that the
-   * garbage collector does not delete the claim too. Returns undefined if it has no such owners.
+   * Protects a PersistentVolumeClaim whose owner is deleted by the restore. Returns the claim without its
+   * references to such owners, so that the garbage collector does not delete the claim too. Returns undefined
+   * if no reference needs to be removed.
    */
   #withoutRemovedOwners({ object }: Item): AnyObject | undefined {
     const { ownerReferences: before = [], ...metadata } = object.metadata;
@@ -181,8 +181,8 @@ class SameClusterRestore {
   }
 
   /**
-   * Returns the writes that make the IP address and port allocation records match the objects that exist
-   * after the restore.
+   * The store has one key for each allocated IP address or port, which names the object that holds it.
+   * Returns the writes that make these keys match the objects that exist after the restore.
    */
   #claimSteps(): Step[] {
     const wanted = new Map<string, Entry>();
@@ -197,17 +197,17 @@ class SameClusterRestore {
 }
 
 /**
- * Returns whether the backed-up object was terminating and has since been replaced by a new object with the
- * same name. Such an object must not be restored: restoring a terminating namespace, for example, would
- * delete the PersistentVolumeClaims of the new namespace.
+ * Returns whether the object in the backup was terminating, and a new object now has its name. The old object
+ * must not be restored in that case. For example, restoring a terminating namespace would delete the
+ * PersistentVolumeClaims of the new namespace.
  */
 function isFormer({ object: { metadata } }: Item, item: Item): boolean {
   return metadata.deletionTimestamp !== undefined && metadata.uid !== item.object.metadata.uid;
 }
 
 /**
- * Returns `item` with its desired state reset to the backup and its current status retained, or undefined if
- * nothing differs.
+ * Returns the current object (`item`) with the desired state from its backup (`old`). The object keeps its
+ * current status. Returns undefined if this would change nothing.
  */
 function withRestoredSpec(old: Item, item: Item): AnyObject | undefined {
   const { status: _before, metadata, ...desired } = old.object;
@@ -269,9 +269,9 @@ function joinedAgain(old: Item, { object }: Item): AnyObject {
 }
 
 /**
- * Returns the object to write during a restore. An unfinished task with `runPolicy: AtMostOnce` is marked for
- * deletion, because a replacement may have started after the backup was taken and the work must not run
- * twice.
+ * Returns the object to write during a restore. If it is an unfinished task with `runPolicy: AtMostOnce`, it
+ * is marked for deletion. Such a task's work must not run twice, and another task may have taken over that
+ * work since the backup was taken.
  */
 function orEnded(item: Item, end: MarkForDeletion): AnyObject {
   const mustEnd =

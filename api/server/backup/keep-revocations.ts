@@ -1,8 +1,10 @@
 /**
- * Adjusts a backup so that restoring it does not undo certificate revocations: the result contains the
- * revocations of both the cluster and the backup. Rotation progress is never taken from the backup, because
- * it describes files on the machines, which a restore does not change. machine-records.ts preserves join
- * tokens and removed nodes. Pure functions.
+ * Adjusts a backup so that restoring it does not undo certificate revocations. The result contains the
+ * revocations of both the cluster and the backup. Pure functions.
+ *
+ * The progress of a credential rotation is never taken from the backup. It describes files on the machines,
+ * and a restore does not change those files. Join tokens and the records of removed nodes are preserved
+ * separately, in machine-records.ts.
  */
 import type { RecordData } from '../../kinds/access/credentials-record.ts';
 import { Revocations } from '../../kinds/access/revocations.ts';

@@ -1,7 +1,7 @@
 /**
- * Identifies objects that describe the cluster's current machines rather than its desired state. A restore
- * does not change them, because the copies in a backup refer to the certificate authorities, etcd members and
- * join tokens of machines that may no longer exist.
+ * Identifies objects that describe the cluster's current machines rather than its desired state. Such objects
+ * refer to certificate authorities, etcd members and join tokens. A restore leaves them unchanged, because
+ * their copies in a backup may describe machines that no longer exist.
  */
 import { bootstrapSecretName } from '../../kinds/access/bootstrap-secret.ts';
 import { clusterInfo, publicNamespace } from '../../kinds/access/cluster-info.ts';

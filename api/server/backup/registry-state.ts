@@ -31,9 +31,9 @@ const transientKinds = new Set([
 export function isTransient({ key, leaseId = 0 }: { key: string; leaseId?: number }): boolean {
   const parsed = parseStoreKey(key);
   if (parsed.type === 'object') return leaseId !== 0 || transientKinds.has(parsed.kindId);
-  // Among the keys that are not API objects, back up only the per-node resource allocations and the
-  // reservations of IP addresses and ports, because they must match the objects. All other keys are temporary
-  // state with which API servers coordinate.
+  // This key is not an API object. Only two types of such keys are backed up, because they must stay
+  // consistent with the objects: the resources allocated on each node, and the allocated IP addresses and
+  // ports. The remaining keys hold temporary state that API servers use to coordinate.
   return !isAllocationKey(key) && !isClaimKey(key);
 }
 

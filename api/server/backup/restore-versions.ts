@@ -1,7 +1,8 @@
 /**
- * Restores object history (writes/versions.ts) from a backup. This is needed only for a new cluster, because
- * the original cluster still has its history. Versions are written in chronological order, so that the newest
- * are retained if an object has too many.
+ * Restores the previous versions of objects (writes/versions.ts) from a backup. This is needed only when
+ * restoring into a new cluster, because the original cluster still has this history. Versions are written
+ * oldest first. If an object exceeds the limit on stored versions, its newest versions are then the ones that
+ * are retained.
  */
 import type { BackupEntry } from '../../meta/backup-file.ts';
 import type { Store } from '../../store/store.ts';

@@ -1,13 +1,16 @@
 /**
  * Restores a backup into the store of a running cluster:
  *
- * 1. The `restoring` key is created. Every API server responds with 503 and freezes its cache.
- * 2. The differences are written, repeatedly, until none remain.
- * 3. The key is deleted. Every API server reloads the store and ends its watches with 410 Gone.
+ * 1. This server creates the `restoring` key in the store. While the key exists, every API server responds
+ * with 503 and freezes its cache.
+ * 2. This server writes the differences between the backup and the store, and repeats until none remain.
+ * 3. This server deletes the key. Every API server reloads the store and ends its watches with 410 Gone.
  *
  * Invariants: clients see the state either before or after the restore, never a partial state. Resource
- * versions only increase, so earlier watches and preconditions become invalid. If this process dies, the key
- * expires with its lease, and the restore can be repeated because the cluster ID is written last.
+ * versions only increase, so watches and preconditions from before the restore become invalid.
+ *
+ * If this process dies, the `restoring` key expires with its lease. The restore can then be repeated, because
+ * the ID that identifies the cluster is written last.
  */
 
 import { sleep } from '../../../lib/clock.ts';

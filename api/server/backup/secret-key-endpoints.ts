@@ -20,8 +20,8 @@ interface KeysRequest {
 }
 
 /**
- * Returns whether the request is another API server fetching the encryption keys, which needs no further
- * authorization.
+ * Returns whether the request comes from another API server and fetches the Secret encryption keys. Such a
+ * request needs no further authorization.
  */
 export function isKeyExchange({ request, path, user }: KeysRequest): boolean {
   return path === secretKeysContentPath && request.method === 'GET' && user.name === componentNames.apiServer;

@@ -1,11 +1,11 @@
 /**
- * Handles the PersistentVolumeClaims of tasks that are being bound. An unbound claim gets a local volume on
- * the node of its first task, in the same transaction that binds that task. Later tasks that use the claim
- * can be bound only to that node. Two tasks that share a new claim therefore never end up on different nodes,
- * even with several schedulers.
+ * Handles the PersistentVolumeClaims of tasks that are being bound to nodes. When the first task that uses an
+ * unbound claim is bound, the same transaction creates a local volume for the claim on that node. Later tasks
+ * that use the claim can be bound only to that node. Two tasks that share a new claim therefore never end up
+ * on different nodes, even with several schedulers.
  *
  * - `ClaimSnapshots` holds the last known state of claims and their volumes, from the cache or the store.
- * - `ClaimPlan` holds the changes to them in one transaction attempt.
+ * - `ClaimPlan` holds the changes that one attempt of the transaction makes to those claims and volumes.
  */
 import { names } from '../../kinds/names.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';

@@ -2,10 +2,10 @@
  * Binds tasks to nodes in one store transaction, on behalf of a scheduler. One transaction covers one node,
  * or several nodes if the binds must be atomic.
  *
- * The transaction succeeds only if the tasks, the nodes and the nodes' allocation records (which list the
- * tasks bound to each node) are unchanged. It writes both the tasks and the allocation records. As a result,
- * the tasks bound to a node never exceed its capacity, with any number of schedulers and API servers.
- * Conflicts are detected per node, so no cluster-wide lock is needed (Omega, EuroSys'13 section 3.4).
+ * Each node has an allocation record in the store, which lists the tasks bound to it. The transaction writes
+ * the tasks and these records together. It succeeds only if no task, node or record has changed since it was
+ * read. A node's capacity is therefore never exceeded, even with many schedulers and API servers. Conflicts
+ * are detected per node, so no cluster-wide lock is needed (Omega, EuroSys'13 section 3.4).
  */
 
 import { names } from '../../kinds/names.ts';
@@ -67,8 +67,8 @@ export interface BindRules {
   /** Whether the binds are all-or-nothing. */
   atomic: boolean;
   /**
-   * If set, binds to a node whose allocation changed after this revision are rejected, even if the tasks
-   * would fit.
+   * An optional store revision. If the resources allocated on a node have changed since this revision, every
+   * bind to that node is rejected, even if the task would fit.
    */
   revision: number | undefined;
 }
@@ -108,8 +108,8 @@ export class BindTransaction {
   readonly #tasks = new Map<string, CachedObject | undefined>();
   readonly #claims: ClaimSnapshots;
   /**
-   * Whether the nodes, tasks and claims were read from the store rather than the cache. Only then is a
-   * rejection final.
+   * Whether the nodes, tasks and PersistentVolumeClaims were read from the store rather than the cache. The
+   * cache may be stale, so a bind is rejected for good only when this is true.
    */
   #fresh = false;
 
@@ -128,8 +128,9 @@ export class BindTransaction {
   }
 
   /**
-   * Runs the transaction and records each bind's result in `outcomes`. Rejects if the store fails; binds
-   * without an outcome may or may not have been committed, depending on the error.
+   * Runs the transaction and records the result of each bind in `outcomes`. Throws if a store call fails.
+   * Some binds may then have no recorded result. Depending on the error, those binds may or may not have been
+   * committed.
    */
   async run(outcomes: Map<BindRequest, BindOutcome>): Promise<void> {
     for (let attempt = 0; attempt < maxAttempts && this.#open.length > 0; attempt++)
@@ -297,8 +298,8 @@ function keyOf({ namespace, name }: BindRequest): string {
 }
 
 /**
- * Returns the error for a valid bind that fails only because other binds of its all-or-nothing plan were
- * rejected.
+ * Returns the error for a bind that is valid on its own. The bind still fails, because it is part of an
+ * all-or-nothing batch in which other binds were rejected.
  */
 function abortedWithPlan({ name }: BindRequest, refused: ReadonlyMap<BindRequest, ApiError>): ApiError {
   const [first] = refused.values();

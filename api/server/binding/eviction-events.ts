@@ -1,6 +1,6 @@
 /**
- * Records an Event for each evicted task. The API server that performs the eviction writes it, because a
- * scheduler would need one extra request per victim.
+ * Records an Event for each evicted task. The API server writes the Event itself when it performs the
+ * eviction. If the scheduler wrote the Events, it would need one extra request per evicted task.
  *
  * Invariant: an eviction takes effect even if its Event cannot be written.
  */

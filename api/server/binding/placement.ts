@@ -1,7 +1,7 @@
 /**
- * Handles tasks that are created with `spec.nodeName` already set, which requires permission to bind tasks.
- * The task and its allocation on the node are stored in one transaction. Some tasks cannot use this path and
- * must be bound after creation (kinds/reservations/late-binding.ts).
+ * Handles tasks that are created with `spec.nodeName` already set. The user needs permission to bind tasks.
+ * One transaction stores the task and allocates its resources on the node. Some tasks cannot be created this
+ * way, and must be bound after creation (kinds/reservations/late-binding.ts).
  */
 import { names } from '../../kinds/names.ts';
 import { whyBoundLater } from '../../kinds/reservations/late-binding.ts';
@@ -16,9 +16,9 @@ import { sumOf, taskAllocation, whyNotFitting } from '../writes/allocation.ts';
 import { nodeSupplyOf } from './bind-transaction.ts';
 
 /**
- * Returns the node allocation step for a task that is created with `spec.nodeName`, and sets its Scheduled
- * condition. Returns undefined for any other object. Throws ApiError Conflict if the task must be bound after
- * creation.
+ * Prepares the creation of a task that already has `spec.nodeName` set. Sets the task's Scheduled condition,
+ * and returns what the write needs to allocate the task's resources on that node. Returns undefined for any
+ * other object. Throws ApiError Conflict if this task can only be bound after creation.
  */
 export function placementOf(
   { served, backend }: Pick<Call, 'served' | 'backend'>,

@@ -1,8 +1,10 @@
 /**
- * Performs the evictions that a scheduler requests for preemption. One atomic write marks the victims for
- * deletion, with their grace period and the reason in their status, and nominates the preempting tasks for
- * their nodes. Disruption budgets are respected unless an eviction explicitly overrides them. The victims'
- * resources are not released here: they become free only after the node agents have stopped the victims.
+ * Performs the evictions that a scheduler requests for preemption. One atomic write does two things. It marks
+ * the victims for deletion with their grace period, and records the reason in their status. It also sets
+ * `status.nominatedNodeName` on the preempting tasks.
+ *
+ * Disruption budgets are respected unless an eviction explicitly overrides them. The victims' resources are
+ * not released here. They become free only after the node agents have stopped the victims.
  */
 import { names } from '../../kinds/names.ts';
 import type { Task } from '../../kinds/tasks/task.ts';
@@ -45,12 +47,13 @@ type TaskReader = (key: string) => CachedObject | undefined;
 const maxAttempts = 16;
 
 /**
- * Evicts the victims and nominates the preempting tasks. Throws ApiError NotFound or Conflict if a task
- * cannot be nominated, and TooManyRequests if an eviction would violate a disruption budget.
+ * Evicts the victims of a preemption, and sets `status.nominatedNodeName` on the preempting tasks. Throws
+ * ApiError NotFound or Conflict if a task cannot be nominated, and TooManyRequests if an eviction would
+ * violate a disruption budget.
  *
- * A victim that is already deleted, finished or terminating counts as evicted. A victim that is still being
- * bound to its node causes a Conflict, because it would otherwise start running and never free its resources
- * for the preempting task.
+ * A victim that is already deleted, finished or terminating counts as evicted. If a victim is still being
+ * bound to its node, the call fails with Conflict. Otherwise that victim would start running and never free
+ * its resources for the preempting task.
  */
 export async function evictAndNominate(backend: BindBackend, requests: Requests): Promise<void> {
   const disruptions = requests.evictions.map((eviction) => ({
@@ -64,8 +67,9 @@ export async function evictAndNominate(backend: BindBackend, requests: Requests)
     commitWithRetries(guard, backend, requests),
   );
   const victims = written.filter(({ metadata }) => metadata.deletionTimestamp !== undefined);
-  // Report the eviction Events as coming from the scheduler of the first updated task. Preempting tasks are
-  // listed before victims, so this is the preempting task's scheduler if there is such a task.
+  // Use the scheduler of the first task in `written` as the source of the eviction Events. Preempting tasks
+  // come first in that list, so this is normally the scheduler that requested the preemption. Without a
+  // preempting task, it is the first victim's scheduler.
   const component = written[0]?.spec.schedulerName ?? '';
   await reportEvictions(backend, victims, { component, type: 'Warning' });
 }
@@ -92,8 +96,9 @@ async function commitWithRetries(guard: Guard, backend: BindBackend, requests: R
 }
 
 /**
- * Computes the writes from cached state. Returns undefined on an error or a missing task, because the cache
- * may be stale and the caller must retry from the store.
+ * Computes the task updates for a preemption from the watch cache. Returns undefined if a task is missing or
+ * the computation throws. The cache may be stale in those cases, so the caller must retry with tasks read
+ * from the store.
  */
 function writesFromCache(requests: Requests, read: TaskReader, nowMs: number): Write[] | undefined {
   try {

@@ -1,13 +1,14 @@
 /**
  * Commits scheduler plans. A plan is a batch of bind and eviction decisions that a scheduler made from its
- * own copy of the cluster state. The API server validates the plan against the current state, so any number
- * of schedulers may submit plans concurrently (shared-state scheduling; Omega, EuroSys'13).
+ * own copy of the cluster state. The API server validates the plan against the current state. Any number of
+ * schedulers may therefore submit plans concurrently (shared-state scheduling; Omega, EuroSys'13).
  *
- * - Without evictions, the tasks are bound in one transaction per node, or in a single transaction in
- *   AllOrNothing mode.
- * - With evictions, one atomic write marks the victims for deletion and nominates the preempting task (in
- *   AllOrNothing mode, all tasks) for its node. The capacity is free only after the node agents confirm that
- *   the victims have stopped. A later plan without evictions then binds the task.
+ * - A plan without evictions binds its tasks in one transaction per node. In AllOrNothing mode, a single
+ *   transaction covers all nodes.
+ * - A plan with evictions does not bind the preempting task yet. One atomic write marks the victims for
+ *   deletion and nominates the preempting task for its node. In AllOrNothing mode, every task of the plan is
+ *   nominated. The capacity is free only after the node agents confirm that the victims have stopped. A later
+ *   plan without evictions then binds the task.
  */
 import { names } from '../../kinds/names.ts';
 import { asApiError } from '../../meta/api-error.ts';
@@ -25,9 +26,9 @@ export interface Plan {
   /** Whether one rejected bind fails the whole plan (AllOrNothing) or only that bind (Incremental). */
   mode: 'AllOrNothing' | 'Incremental';
   /**
-   * If set, binds to any node whose allocation changed after this revision are rejected. This coarse conflict
-   * detection is for decisions that depend on more than free capacity. If unset, only binds that no longer
-   * fit are rejected.
+   * An optional store revision. If the resources allocated on a node have changed since this revision, every
+   * bind to that node is rejected. A scheduler sets it when its decision depends on more than the node's free
+   * capacity. If unset, a bind is rejected only when the task no longer fits.
    */
   revision: number | undefined;
   binds: readonly PlannedBind[];

@@ -1,10 +1,11 @@
 /**
- * Serves core/v1 Endpoints. Endpoints that users created are served from the store. For every other Service,
- * an Endpoints object is computed from its EndpointSlices. After the first request for Endpoints, the
- * computed objects are maintained in the watch cache like stored objects.
+ * Serves core/v1 Endpoints. If a user created the Endpoints object of a Service, it is served from the store.
+ * For every other Service, the object is computed from the Service's EndpointSlices. Computing starts with
+ * the first request for Endpoints. From then on, the watch cache holds the computed objects as if they were
+ * stored.
  *
- * Invariant: a computed Endpoints object depends only on its Service and that Service's EndpointSlices, and
- * changes in the same order as they do.
+ * Invariant: a computed Endpoints object depends only on its Service and that Service's EndpointSlices. Its
+ * updates appear in the same order as their updates.
  */
 import { anyKind } from '../../kinds/define-kind.ts';
 import { names } from '../../kinds/names.ts';

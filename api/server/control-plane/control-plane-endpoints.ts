@@ -74,8 +74,8 @@ function recordedServers({ cache }: Backend): { name: string; address: string }[
 }
 
 /**
- * Reports the health of each API server: those registered in the store, and recorded members that have not
- * registered.
+ * Reports the health of each API server. The report covers the servers that have registered their address in
+ * the store. It also covers servers that are on the cluster's member list but are not currently registered.
  */
 async function reportApiServers(backend: Backend): Promise<ApiServerReport[]> {
   const recorded = recordedServers(backend);

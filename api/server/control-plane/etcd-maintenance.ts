@@ -1,10 +1,11 @@
 /**
- * Defragments etcd, and recovers it from a NOSPACE alarm. Compaction frees pages inside the database file,
- * but only defragmentation shrinks the file, which is what the quota limits.
+ * Defragments etcd, and recovers it from a NOSPACE alarm. etcd's quota limits the size of the database file.
+ * Compaction frees pages inside that file, but only defragmentation shrinks it.
  *
- * Invariant: a member does not respond while it is being defragmented, so members are defragmented one at a
- * time, and only while all are healthy. API servers coordinate through a lock in the store. The lock is not
- * used during an alarm: etcd then rejects all writes, so there is no availability left to protect.
+ * Invariant: etcd members are defragmented one at a time, and only while all are healthy. The reason is that
+ * a member does not respond during its defragmentation. API servers coordinate through a lock in the store.
+ * They skip the lock during a NOSPACE alarm, because etcd then rejects all writes and is effectively
+ * unavailable anyway.
  */
 
 import type { Clock } from '../../../lib/clock.ts';
@@ -121,9 +122,9 @@ export class EtcdMaintenance {
   }
 
   /**
-   * Compacts and defragments etcd, then clears the NOSPACE alarm. The alarm is cleared unconditionally
-   * because etcd does not report its quota; if the data still exceeds it, etcd raises the alarm again on the
-   * next write.
+   * Compacts and defragments etcd, then clears the NOSPACE alarm. etcd does not report its quota, so this
+   * method cannot check whether enough space was freed. If the data still exceeds the quota, etcd raises the
+   * alarm again on the next write.
    */
   async #recover(memberIds: readonly string[]): Promise<void> {
     const { etcd, store, logger } = this.#options;

@@ -12,8 +12,8 @@ import { takesStrategicPatch } from '../schema/merge-keys.ts';
 import { definitions, openApiV2Dialect } from './openapi.ts';
 
 /**
- * The Content-Type of the protobuf response. It differs from the type in the client's Accept header, which
- * contains an `@` that Go cannot parse in a response.
+ * The Content-Type of the protobuf response. It differs from the media type that clients send in the Accept
+ * header. That type contains an `@`, which Go clients cannot parse in a Content-Type header.
  */
 export const openApiV2ContentType = 'application/com.github.proto-openapi.spec.v2.v1.0+protobuf';
 

@@ -61,15 +61,16 @@ export function pathsOf(kinds: readonly AnyKind[]): Record<string, object> {
 }
 
 /**
- * The differences between OpenAPI v2 and v3: the prefix of references, and how to express a value with
- * several possible types, which v2 does not support.
+ * The parts of a schema that differ between OpenAPI v2 and v3. `refPrefix` is the prefix of `$ref` values.
+ * `oneOf` builds the schema of a value with several possible types, which v2 cannot express directly.
  */
 export interface Dialect {
   refPrefix: string;
   oneOf: (...types: string[]) => JsonSchema;
   /**
-   * Whether clients of this OpenAPI version reject fields that a schema does not list. If so, the schema of a
-   * kind that preserves unknown fields is published without `properties`, so that clients accept any field.
+   * Whether clients of this OpenAPI version reject fields that a schema does not list. This matters for kinds
+   * that preserve unknown fields. If true, their schemas are published without `properties`, so that clients
+   * accept any field.
    */
   isClosed?: boolean;
 }

@@ -1,9 +1,9 @@
 /**
- * A Store wrapper for encryption at rest. Secrets and their history are encrypted on write and decrypted on
- * read; all other values pass through unchanged.
+ * A Store wrapper for encryption at rest. Secrets and their previous versions are encrypted on write and
+ * decrypted on read. All other values pass through unchanged.
  *
- * Invariant: a value whose key is lost is left intact in the store, and does not block access to other
- * objects (unreadable.ts).
+ * Invariant: if an encryption key is lost, the values that it encrypted stay intact in the store. They do not
+ * block access to other objects (unreadable.ts).
  */
 
 import type { Logger } from '../../../lib/logger.ts';
@@ -54,8 +54,9 @@ export class EncryptedStore implements Store {
    */
   isSealing = false;
   /**
-   * The store keys of Secrets that could not be decrypted and were returned as placeholders. Watch caches
-   * hold the placeholder until the Secret is rewritten.
+   * The store keys of Secrets that could not be decrypted. For each of them, reads returned a placeholder
+   * Secret with only its name and the error. Watch caches keep that placeholder until the Secret is written
+   * again.
    */
   readonly closed = new Set<string>();
   onClosed: () => void = () => {};

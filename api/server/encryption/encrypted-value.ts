@@ -1,7 +1,7 @@
 /**
  * The format of encrypted store values: the header `gantry:aes-256-gcm:<key ID>:`, then the nonce, ciphertext
- * and tag. The store key is used as additional authenticated data, so a value cannot be decrypted under a
- * different store key.
+ * and tag. The value's path in the store is used as AES-GCM additional authenticated data. A value that is
+ * copied to another path therefore cannot be decrypted.
  */
 import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:crypto';
 import {

@@ -1,7 +1,10 @@
 /**
- * The text format of the Secret encryption keys, one per line: `<id> <creation time> <base64>`. It is used
- * for the key file next to the API server's other keys, for transfers between servers, and for exports that
- * accompany backups.
+ * The text format for the keys that encrypt Secrets. Each line holds one key: `<id> <creation time>
+ * <base64>`. The format is used in three places:
+ *
+ * - The key file, which is stored next to the API server's other keys.
+ * - Transfers of keys between API servers.
+ * - Key exports that accompany backups.
  */
 import { randomUUID } from 'node:crypto';
 import { open, readFile, rename, rm } from 'node:fs/promises';

@@ -1,7 +1,7 @@
 /**
- * Manages the encryption keys for Secrets: finds or generates the first key, re-encrypts Secrets that are in
- * plaintext or use an older key, and drops keys that are no longer needed. Every API server runs this loop;
- * the work is idempotent.
+ * Manages the keys that encrypt Secrets at rest. A background loop finds or generates the first key. It
+ * re-encrypts Secrets that are in plaintext or use an older key, and drops keys that are no longer needed.
+ * Every API server runs the loop, which is safe because the work is idempotent.
  */
 
 import type { Clock } from '../../../lib/clock.ts';
@@ -51,8 +51,8 @@ export interface RegisteredServer {
 }
 
 /**
- * The number of Secrets and history entries that each key encrypts, by key ID. The ID `''` counts plaintext
- * values.
+ * Maps the ID of each encryption key to the number of values that it encrypts. Current Secrets and their
+ * previous versions are counted separately. Plaintext values are counted under the ID `''`.
  */
 export type KeyUse = Map<string, { secrets: number; versions: number }>;
 
@@ -179,8 +179,9 @@ export class SecretKeys {
   }
 
   /**
-   * Returns whether encryption may be enabled. It may not while an API server that cannot read encrypted
-   * Secrets is running, or could return through a rollback.
+   * Returns whether encryption of Secrets may be enabled. API servers of older releases cannot read encrypted
+   * Secrets. Encryption must therefore wait while such a server is running, or while an upgrade could still
+   * be rolled back to such a release.
    */
   async #mayBegin(): Promise<boolean> {
     const { store, clock } = this.#parts;
@@ -201,8 +202,8 @@ export class SecretKeys {
   }
 
   /**
-   * Returns whether there is no earlier release to roll back to: the store is new, or an API server already
-   * has an encryption key.
+   * Returns true if the cluster cannot be rolled back to a release without Secret encryption. This is the
+   * case if the store is new, or if any API server already has an encryption key.
    */
   async #hasNoEarlierRelease(): Promise<boolean> {
     const { store, keys } = this.#parts;

@@ -1,6 +1,6 @@
 /**
- * Placeholders for Secrets that cannot be decrypted. A placeholder contains only the Secret's name and the
- * reason. Clients cannot create such an object.
+ * When a stored Secret cannot be decrypted, a placeholder object takes its place. The placeholder contains
+ * only the Secret's name and the reason for the failure. Clients cannot create such an object.
  */
 import { createHash } from 'node:crypto';
 import { deflateRawSync } from 'node:zlib';

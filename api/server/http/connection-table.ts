@@ -1,10 +1,10 @@
 /**
- * Limits the number of open connections of a listener without blocking new clients. When the limit is
- * reached, the new connection is accepted, and the source address with the most connections loses its oldest
- * one.
+ * Limits the number of open connections of a listener without blocking new clients. At the limit, a new
+ * connection is still accepted. To compensate, the table finds the source address with the most connections
+ * and closes that address's oldest connection.
  *
- * Invariant: the connections of nodes, system components and administrators are protected and are never
- * closed for this reason.
+ * Invariant: connections from nodes, system components and administrators are never closed to enforce the
+ * limit.
  */
 import type { Socket } from 'node:net';
 
@@ -34,7 +34,10 @@ export class ConnectionTable {
     if (this.#total > this.#limit) this.#evict();
   }
 
-  /** Exempts a connection from eviction. `socket` may be the TLS socket that wraps the registered one. */
+  /**
+   * Protects a connection from being closed when the connection limit is reached. `socket` may be the TCP
+   * socket that was passed to `add`, or the TLS socket that wraps it.
+   */
   protect({ remoteAddress = '', remotePort = 0 }: Socket): void {
     this.#forget(remoteAddress, remotePort);
   }

@@ -1,7 +1,11 @@
 /**
- * Decodes a request body as JSON and rejects unsafe input. All checks happen here, once: size, encoding,
- * depth and number of values (before parsing, which could block the event loop), `__proto__`, duplicate keys
- * (the last would silently win), and numbers and characters that cannot be stored without loss.
+ * Decodes a request body as JSON and rejects unsafe input. All checks happen here, once:
+ *
+ * - The size, encoding, nesting depth and number of values. These are checked before parsing, because parsing
+ *   could block the event loop.
+ * - Fields named `__proto__`.
+ * - Duplicate keys, where the last value would silently win.
+ * - Numbers and characters that cannot be stored without loss.
  *
  * Invariant: the result is unchanged by JSON.parse(JSON.stringify(value)).
  */
@@ -35,7 +39,8 @@ export function decodeJson(body: Buffer): unknown {
   const text = decodeUtf8(body);
   const value = parse(text);
   if (typeof value !== 'object' || value === null) throw malformed('it must be a JSON object');
-  // Detect duplicate keys: `scan` counts one colon per field, whereas JSON.parse merges duplicates.
+  // Detect duplicate keys by comparing two field counts. `scan` counted every field in the raw text, but
+  // JSON.parse keeps only one field per key. The counts therefore differ if a key is repeated.
   if (new Inspection(text).members(value) !== members)
     throw malformed(`it has a duplicate field ${duplicateKey(text)}`);
   return value;
@@ -92,7 +97,10 @@ function parse(text: string): unknown {
   }
 }
 
-/** Matches an escaped surrogate, which is the only way for an unpaired surrogate to pass UTF-8 validation. */
+/**
+ * Matches a JSON escape for a UTF-16 surrogate, such as `\ud800`. Valid UTF-8 cannot contain surrogates
+ * directly, so a body without such an escape has no unpaired surrogates.
+ */
 const surrogateEscape = /\\u[dD][89a-fA-F]/;
 
 /**

@@ -314,8 +314,8 @@ class SocketRequest implements ApiRequest {
     if (this.#connection.destroyed || socket.destroyed) abort();
     else {
       this.#connection.once('close', abort);
-      // A pipelined response that is still queued emits no event when the socket closes, so listen on the
-      // socket too.
+      // With HTTP pipelining, this response may still be queued behind an earlier one. A queued response
+      // emits no `close` event when the client disconnects, so listen on the socket too.
       if (this.#connection.socket === null) socket.once('close', abort);
     }
     this.#signal = controller.signal;

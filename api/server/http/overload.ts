@@ -1,13 +1,12 @@
 /**
- * Limits the number of in-flight requests, so that overload results in status 429 instead of a crash. Each
- * class of request has its own limit, called a lane. Each in-flight request occupies one slot of its lane.
- * access/request-limits.ts chooses a request's lane and its owner, which is the client that the request
- * counts against.
+ * Limits the number of in-flight requests, so that overload results in status 429 instead of a crash.
+ * Requests are divided into classes (`Lane`), such as reads and writes, and each class has its own limit.
+ * access/request-limits.ts chooses the class of a request, and the client that it counts against.
  *
- * Invariant: an owner gets another slot only while it holds fewer slots than the lane has free (dynamic
- * thresholds: Choudhury and Hahne, 1998). A single owner can therefore take half of a lane. With n busy
- * owners, each gets 1/(n + 1) of the lane, and the same share stays free for a new owner. As an exception, an
- * owner's first two slots may come from a reserve beyond the lane's capacity.
+ * Invariant: a client's request is admitted only if the client has fewer requests in flight than the class
+ * has capacity left (dynamic thresholds: Choudhury and Hahne, 1998). A single client can therefore use half
+ * of the limit. With n busy clients, each gets 1/(n + 1) of the limit, and the same share stays free for a
+ * new client. As an exception, a client's first two requests may use a reserve above the limit.
  */
 import { ApiError } from '../../meta/api-error.ts';
 import type { Metrics } from '../metrics.ts';
@@ -35,8 +34,9 @@ function laneCapacities({ reads, writes, longRunning, streams }: Capacities) {
     read: reads,
     write: writes,
     'long-running': longRunning,
-    // Tenants may use two thirds of the listener's limit on open streams. Clients with few open streams may
-    // exceed that, up to a total of five sixths. The rest stays available to administrators.
+    // The listener has an overall limit on open streams. Ordinary users together may use two thirds of it. A
+    // user with few open streams may still open one, until five sixths are in use. The rest stays available
+    // to administrators.
     stream: Math.ceil((streams * 2) / 3),
     dashboard: 2000,
     'admin-read': 400,
@@ -51,8 +51,8 @@ function laneCapacities({ reads, writes, longRunning, streams }: Capacities) {
 export type Lane = keyof ReturnType<typeof laneCapacities>;
 
 /**
- * The request classes whose requests spend most of their time waiting, such as watches. As in Kubernetes, the
- * metric for in-flight requests excludes them.
+ * The classes of requests that spend most of their time waiting, such as watches. As in Kubernetes, these
+ * requests are not counted in the metric for in-flight requests.
  */
 const waitingLanes: readonly string[] = ['long-running', 'stream', 'dashboard'] satisfies Lane[];
 

@@ -1,7 +1,7 @@
 /**
- * Parses request paths. Paths are not normalized, and percent-escapes are allowed only for characters that
- * are valid in a name (many clients send `system%3Aviewer`). An escaped slash, dot segment or double slash
- * can therefore never address a different object than the path appears to.
+ * Parses request paths. Paths are not normalized. Percent-escapes are allowed only for characters that are
+ * valid in an object name, because many clients send names such as `system%3Aviewer`. A client therefore
+ * cannot use an escaped slash, a `..` segment or a double slash to disguise which object it addresses.
  */
 
 import { Memo } from '../../../lib/memo.ts';
@@ -37,7 +37,10 @@ const namespaceSubresources = new Set(['status', 'finalize']);
 /** Caches parsed paths. Paths repeat often: all creates of one kind in a namespace use the same path. */
 const known = new Memo<string, Readonly<RequestPath>>(500);
 
-/** Splits a proxy path at `/proxy`. The remainder belongs to the proxy target and is not validated. */
+/**
+ * Matches a path to the `proxy` subresource and splits it after `/proxy`. The second part is the path on the
+ * proxy target, and is not validated.
+ */
 const proxyPath =
   /^(\/(?:api|apis\/[^/]+)\/[^/]+\/(?:namespaces\/[^/]+\/(?:pods|services|tasks)|nodes)\/[^/]+\/proxy)((?:\/.*)?)$/;
 

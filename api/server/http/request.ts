@@ -52,8 +52,8 @@ export interface ApiResponse {
    */
   messages?: MessageBoundary;
   /**
-   * For a 101 Switching Protocols response, the backend stream (such as a node agent's) to which the client's
-   * connection is relayed.
+   * The upstream stream, such as an exec session on a node agent. It is set in a 101 Switching Protocols
+   * response, and the client's connection is then relayed to it.
    */
   stream?: AgentSide;
   /** A callback that the HTTP layer must call when the upgraded stream has closed. */

@@ -1,9 +1,9 @@
 /**
- * Handles HTTP upgrade requests. They pass through the normal request pipeline. The socket is then either
- * relayed to a node agent or receives a plain HTTP error.
+ * Handles HTTP upgrade requests. They pass through the normal request pipeline. If the request is accepted,
+ * its socket is relayed to a node agent. Otherwise the client receives a plain HTTP error.
  *
- * Invariant: the socket of a rejected request is closed, so that later bytes on it are never treated as
- * another request (CVE-2018-1002105).
+ * Invariant: the socket of a rejected request is closed. Any further bytes on that socket are therefore never
+ * treated as another request (CVE-2018-1002105).
  */
 import type { IncomingMessage } from 'node:http';
 import { type Duplex, Readable } from 'node:stream';
@@ -52,8 +52,8 @@ const protocolHeader = 'sec-websocket-protocol';
 const retryAfterSeconds = 1;
 const openTimeoutMs = 30_000;
 /**
- * The SPDY stream limit for exec and attach: error, stdin, stdout, stderr and resize, plus one to detect an
- * excess stream.
+ * The maximum number of SPDY streams in one exec or attach session. A session needs up to five: error, stdin,
+ * stdout, stderr and resize. One more is allowed, so that an unexpected stream can be detected.
  */
 const maxCommandStreams = 6;
 const maxPortStreams = 256;
@@ -65,9 +65,9 @@ export class UpgradeHandler {
   readonly #webSockets: WebSocketServer;
   readonly #open = new Set<Duplex>();
   /**
-   * The number of upgrade requests being served, which is what the stream limit applies to. Unlike `#open`,
-   * it excludes the sockets of rejected requests, so that a client cannot reach the limit by keeping such
-   * sockets open.
+   * The number of upgrade requests that are being served. The limit on open streams applies to this number.
+   * Rejected requests are not counted, although their sockets may still be in `#open`. Otherwise a client
+   * could exhaust the limit by keeping those sockets open.
    */
   #serving = 0;
 
@@ -120,8 +120,8 @@ export class UpgradeHandler {
   }
 
   /**
-   * Sends a response that is not a bidirectional stream: as WebSocket messages if the client and the response
-   * support that, otherwise as plain HTTP.
+   * Sends a one-way response, such as a watch, to a client that requested an upgrade. Uses WebSocket messages
+   * if the client asked for a WebSocket and the body can be split into messages. Otherwise uses plain HTTP.
    */
   async #answer(upgrade: Upgrade, response: ApiResponse): Promise<void> {
     const { headers } = upgrade.request;
@@ -192,8 +192,8 @@ export class UpgradeHandler {
    * invalid.
    */
   #upgrade({ raw, socket, head }: Upgrade, protocol: string | undefined): Promise<WebSocket | undefined> {
-    // The ws library rejects subprotocol names that contain a slash, as kubectl's does. Hide the header from
-    // ws and add the response header manually.
+    // kubectl offers a subprotocol name that contains a slash, and the ws library rejects such names. Remove
+    // the Sec-WebSocket-Protocol request header before ws sees it, and add the response header manually.
     delete raw.headers[protocolHeader];
     const answer = (lines: string[]): void => {
       if (protocol !== undefined) lines.push(`Sec-WebSocket-Protocol: ${protocol}`);
@@ -247,9 +247,11 @@ function tooMany(open: number): ApiError {
 }
 
 /**
- * Returns false for a cross-origin request from a browser, which would present its client certificate on
- * behalf of any web page. Other clients are exempt because some, such as Go's, send an arbitrary Origin. A
- * page cannot remove the headers that identify a browser.
+ * Returns false for a cross-origin request from a browser. Such a request is dangerous because a browser
+ * presents its client certificate on behalf of any web page.
+ *
+ * Clients other than browsers are not checked, because some of them, such as Go clients, send an arbitrary
+ * Origin. A web page cannot use this exemption, because it cannot remove the headers that identify a browser.
  */
 function isSameOrigin({ headers }: ApiRequest): boolean {
   const { origin, host } = headers;

@@ -112,8 +112,9 @@ function ofTask(
 }
 
 /**
- * Returns the reason why the task was removed, if its status records one. The reason is the message of the
- * `leavingCondition` condition, which a task gets when a replacement is started before the task is removed.
+ * Returns the reason why the task was removed, if its status records one. Sometimes a new task is started
+ * first, to replace a task that is about to be removed. The old task then gets the `leavingCondition`
+ * condition, whose message is the reason.
  */
 function removalReason({ status }: Task): string[] {
   const { message } = conditionOf(status.conditions, leavingCondition) ?? {};

@@ -1,8 +1,12 @@
 /**
- * Serves `GET /journal?from=…&to=…` (milliseconds since the epoch) as JSON Lines, one JournalEntry per line.
- * `namespace`, `kind`, `name` and `job` filter the entries, `about=Job/web` selects one object and its tasks,
- * and `notable=true` omits routine entries. A user who can list events in a namespace can read its entries,
- * but not those of an earlier namespace with the same name.
+ * Serves `GET /journal?from=…&to=…`, which returns the cluster's recorded changes and events. The times are
+ * in milliseconds since the epoch. The response has one JSON-encoded JournalEntry per line.
+ *
+ * `namespace`, `kind`, `name` and `job` filter the entries. `about=Job/web` selects one object and its tasks.
+ * `notable=true` omits routine entries.
+ *
+ * Permission to list events in a namespace grants access to that namespace's entries. If the namespace was
+ * deleted and recreated, this excludes the entries from before it was recreated.
  */
 import { isAbout, isNotable, type JournalEntry } from '../../kinds/history/journal-entry.ts';
 import { names } from '../../kinds/names.ts';

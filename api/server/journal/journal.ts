@@ -1,7 +1,7 @@
 /**
- * The cluster journal: a record of changes and events that is retained for weeks, in compressed bundles
- * outside the registry prefix. Each API server records the writes that it handles. If a server crashes, up to
- * a few seconds of unflushed entries are lost.
+ * The cluster journal is a record of changes and events that is retained for weeks. Entries are stored in
+ * compressed batches, separately from the API objects under `/registry/`. Each API server records the writes
+ * that it handles. If a server crashes, up to a few seconds of unflushed entries are lost.
  */
 import { randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -40,8 +40,8 @@ const entriesAtOnce = 1_000;
 const boundEveryMs = 3_600_000;
 const defaultMaxBytes = 64 << 20;
 /**
- * The fraction of the size limit to which the journal is trimmed. Trimming decodes the whole journal, so it
- * frees extra space to avoid running again soon.
+ * An oversized journal is trimmed to this fraction of its size limit. Trimming is expensive, because it
+ * decodes the whole journal. Going below the limit delays the next trim.
  */
 const trimmedFraction = 0.9;
 
@@ -136,9 +136,9 @@ export const keyTime = (epochMs: number): string =>
   String(Math.max(0, Math.trunc(epochMs))).padStart(15, '0');
 
 /**
- * The longest expected time between the first and last journal entry of one stored batch. Reads start this
- * much earlier, to find batches that overlap the requested period. Batches span more time while the store is
- * unavailable.
+ * Journal entries are stored in batches, keyed by the time of their first entry. This is the longest time
+ * that one batch is expected to span. A read starts this long before the requested period, so that it finds
+ * batches that began earlier. Batches span more time while the store is unavailable.
  */
 const longestBundleMs = 600_000;
 

@@ -1,7 +1,8 @@
 /**
- * A block holds several consecutive samples for many objects in one store value. It is compressed text: the
- * first line has the timestamps, and each further line has one object, so that a reader parses only the
- * objects it needs. Has no side effects.
+ * Encodes and decodes blocks of the metrics history. A block is one store value that holds consecutive
+ * samples for many objects. It is compressed text. The first line has the timestamps, and each further line
+ * has the values of one object. A reader can therefore parse only the objects that it needs. The functions
+ * have no side effects.
  */
 import { promisify } from 'node:util';
 import { deflateRaw, inflateRaw } from 'node:zlib';

@@ -1,8 +1,9 @@
 /**
- * Records one day of metrics history in the store: one sample per minute for the last hours, and ten-minute
- * aggregates for the whole day. Every API server runs this loop; the first one in each minute takes the
- * sample and the others skip it. Samples are appended to the stored blocks, so a restart loses at most one
- * minute.
+ * Records one day of metrics history in the store. The most recent hours have one sample per minute, and the
+ * whole day has ten-minute aggregates.
+ *
+ * Every API server runs this loop. In each minute, the first server to run takes the sample and the others
+ * skip it. Each sample is written to the store when it is taken, so a restart loses at most one minute.
  */
 
 import { Loop } from '../../../lib/loop.ts';
@@ -95,8 +96,8 @@ export class MeasurementRecorder {
   }
 
   /**
-   * Aggregates completed one-minute blocks into ten-minute samples, including blocks that another server did
-   * not aggregate.
+   * Aggregates the stored one-minute samples of completed periods into ten-minute samples. This also catches
+   * up on earlier periods that no API server has aggregated yet.
    */
   async #keepSteps(nowMs: number): Promise<void> {
     const { store } = this.#parts;

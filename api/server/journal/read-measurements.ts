@@ -70,7 +70,8 @@ export async function readMeasured(
   const untilMs = Math.min(toMs, (minutes.times[0] ?? Number.POSITIVE_INFINITY) - 1);
   const steps = await readLevel(store, coarse, thing, { fromMs: stepsFromMs, toMs: untilMs, isWanted });
   const { times, things } = joined([steps, minutes]);
-  // Drop objects that have samples only before `notBeforeMs`, so that their names are not returned.
+  // The samples before `notBeforeMs` were excluded. Drop any object that has no values left, so that the
+  // result does not reveal its name.
   if (notBeforeMs > 0)
     for (const [key, columns] of things)
       if (Object.values(columns).every((column) => column.every((value) => value === null)))

@@ -23,8 +23,8 @@ import { type Measured, rounded, type Sample } from './measured-block.ts';
 export const clusterKey = 'cluster';
 const nodesAtOnce = 32;
 /**
- * The maximum number of tasks with their own series. Further tasks count only toward totals such as their
- * job's.
+ * The maximum number of tasks whose metrics are recorded individually. Tasks beyond this limit are still
+ * included in totals, such as the total for their job.
  */
 const maxTaskSeries = 20_000;
 
@@ -33,8 +33,8 @@ interface TaskFacts {
   uid: string;
   node: string | undefined;
   /**
-   * The objects, other than the cluster, whose metric totals include this task. Each entry is an object type
-   * (such as `job`) and the object's key.
+   * The metric totals that this task counts toward, in addition to the cluster total. Each entry is an object
+   * type, such as `job`, and that object's key.
    */
   groups: [MeasurementScope, string][];
   state: 'pending' | 'running' | 'succeeded' | 'failed' | 'unknown';

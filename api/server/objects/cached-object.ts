@@ -21,14 +21,14 @@ interface SelectableMeta {
 type Reader<T> = (object: AnyObject) => T;
 
 /**
- * Precomputed selector labels and fields of objects that are about to be stored, keyed by their serialized
- * bytes.
+ * For each object that is about to be stored, the labels and fields that selectors can match on. The map key
+ * is the object's serialized bytes.
  */
 const described = new WeakMap<Buffer, readonly SelectableMeta[]>();
 
 /**
- * Records the selector labels and fields of `object` before its serialized `value` is stored, so that the
- * cache does not have to parse it again.
+ * Remembers the labels and fields of `object` that selectors can match on. Call it before storing `value`,
+ * the serialized object. The watch cache then does not have to parse `value` to get them.
  */
 export function describeValue(value: Buffer, object: AnyObject, kinds: readonly AnyKind[]): void {
   const metas = kinds.filter(({ view }) => !view).map((kind) => readMeta(kind, object));
@@ -42,15 +42,16 @@ export class CachedObject {
   /** The serialized JSON, including the resourceVersion. */
   readonly bytes: Buffer;
   /**
-   * A cache of the labels and fields that selectors match on, newest entry first. There is one entry for each
-   * kind as which the object was requested. The fields can differ between API versions, between Pod and Task
-   * (which are the same object), and after a CRD update.
+   * A cache of the labels and fields that selectors match on, newest entry first. The same stored object can
+   * be served as several kinds, such as Task and Pod, or in several API versions. The fields can differ
+   * between these, and can change when a CRD is updated. Each kind that was requested therefore has its own
+   * entry.
    */
   #metas: readonly SelectableMeta[] = [];
   #facts: Map<Reader<unknown>, unknown> | undefined;
   /**
-   * For a custom resource, the kind and version in which the stored JSON can be served as is, without
-   * conversion, pruning or defaulting.
+   * Applies to custom resources only. The kind and API version that the stored JSON is known to conform to. A
+   * request for that version gets the JSON as is, without conversion, pruning or defaulting.
    */
   #fits: AnyKind | undefined;
 
@@ -94,7 +95,7 @@ export class CachedObject {
     return JSON.parse(this.bytes.toString()) as T;
   }
 
-  /** The kinds for which selector labels and fields are cached. */
+  /** The kinds for which this object has already extracted the labels and fields that selectors match on. */
   get kinds(): AnyKind[] {
     return this.#metas.map(({ kind }) => kind);
   }

@@ -1,8 +1,9 @@
 /** Divides a budget of bytes among namespaces, for trimming the history and the journal. */
 
 /**
- * Returns the largest per-item cap at which `sizes` fit in `budget` (max-min fairness), so that only the
- * largest items are trimmed. Returns Infinity if everything already fits.
+ * Computes a common size limit by max-min fairness. If every size above the limit is cut down to it, the sum
+ * of `sizes` fits in `budget`. Returns the highest such limit, so that only the largest sizes are cut.
+ * Returns Infinity if the sum already fits.
  */
 export function fairShare(sizes: Iterable<number>, budget: number): number {
   const ascending = [...sizes].sort((left, right) => left - right);

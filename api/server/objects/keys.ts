@@ -22,8 +22,8 @@ const disruptionPrefix = '/registry/disruptions/';
 export const apiServerPrefix = '/registry/apiservers/';
 export const restoringKey = '/registry/restoring';
 /**
- * The key of a marker that is written when an API server first enforces per-namespace storage limits on this
- * store.
+ * A store key that marks a one-time step as done. An API server writes it when per-namespace storage limits
+ * are enforced for the first time in this cluster.
  */
 export const storageLimitsKey = '/registry/storagelimits';
 export const tokenKeyPrefix = '/registry/tokenkeys/';
@@ -79,8 +79,8 @@ export function claimKey(claim: string): string {
 }
 
 /**
- * Returns the key that records the last disruption under a budget. An example of `budget` is
- * `jobs/default/web`.
+ * Returns the store key that records the most recent eviction under a disruption budget. `budget` identifies
+ * the budget, for example `jobs/default/web`.
  */
 export function disruptionKey(budget: string): string {
   return disruptionPrefix + budget;
@@ -99,9 +99,9 @@ export function tokenKeyKey(address: string): string {
 }
 
 /**
- * Returns whether several writes that are combined into one transaction may all write this key. Two kinds of
- * key qualify: the record of the resources allocated on a node, and the key that guards a namespace's
- * ResourceQuotas.
+ * Several requests can be combined into one store transaction. Returns whether more than one of them may
+ * write this key. That is allowed for two types of key: the record of the resources allocated on a node, and
+ * the key that guards a namespace's ResourceQuotas.
  */
 export function isSharedKey(key: string): boolean {
   return isAllocationKey(key) || key.startsWith(quotaPrefix);

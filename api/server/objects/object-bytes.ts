@@ -12,7 +12,8 @@ const metadataOpening = '"metadata":{';
 const versionOpening = '"resourceVersion":"';
 
 /**
- * Serializes an object in its storage kind and version. `before` returns the stored object that it replaces.
+ * Serializes an object for the store, in the kind and API version in which it is stored. For an update,
+ * `before` is a function that returns the currently stored object.
  */
 export function encodeObject(
   { group, storageVersion, view }: Pick<AnyKind, 'group' | 'storageVersion' | 'view'>,
@@ -36,8 +37,8 @@ export function withRevision(stored: Buffer, revision: Revision): Buffer {
 }
 
 /**
- * Returns the bytes with a different resourceVersion. A deleted object's last state uses this to carry the
- * revision of the deletion.
+ * Returns the serialized object with a different resourceVersion. When an object is deleted, this sets the
+ * resourceVersion of its final state to the revision of the deletion.
  */
 export function replaceRevision(wire: Buffer, from: Revision, to: Revision): Buffer {
   const at = wire.indexOf(metadataOpening) + metadataOpening.length + versionOpening.length;

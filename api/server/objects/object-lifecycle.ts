@@ -52,8 +52,8 @@ export function startObject(kind: AnyKind, draft: AnyObject): void {
 }
 
 /**
- * Sets the uid, generation and creationTimestamp of a new object. Runs after defaulting, which recognizes new
- * objects by their missing uid.
+ * Sets the uid, generation and creationTimestamp of a new object. It must run after defaulting, because the
+ * defaulting code treats an object as new only if it has no uid.
  */
 export function stampObject(draft: AnyObject, { nowMs, random }: { nowMs: number; random: Random }): void {
   draft.metadata.uid = newUid(random);

@@ -71,8 +71,8 @@ function strictDecodingError({ kind, version }: AnyKind, unknown: readonly Unkno
 }
 
 /**
- * Applies defaults without rejecting an invalid object, which may still be mutated before validation.
- * Kind-specific defaults are applied only if the schema is satisfied.
+ * Applies defaults to an object, and does not throw if the object is invalid. A later mutation may still make
+ * the object valid. The kind's own defaulting code runs only if the object matches the schema.
  */
 export function fillDefaults({ kind, schema }: ServedKind, object: AnyObject, old?: AnyObject): void {
   schema.applyDefaults(object);

@@ -1,9 +1,9 @@
 /**
- * Converts custom objects at the boundary of the store, as Kubernetes does. A request runs in the version that it
- * names: each object that it reads is converted from the version that the object was stored in, and each object
- * that it writes is converted to the current storage version.
+ * Converts custom resources between API versions when they are read from or written to the store, as
+ * Kubernetes does. A request is processed in the API version of its URL. Objects that it reads are converted
+ * from their stored version. Objects that it writes are converted to the current storage version.
  *
- * Invariant: the apiVersion of an object whose kind has a conversion webhook changes only through that webhook.
+ * Invariant: if a kind has a conversion webhook, only that webhook changes the apiVersion of its objects.
  */
 import type { AnyKind, ConversionWebhook } from '../../kinds/define-kind.ts';
 import { apiVersionOf } from '../../kinds/names.ts';

@@ -12,8 +12,8 @@ import { maxDepth } from '../http/decode-body.ts';
 /** The maximum number of operations in a patch, as in Kubernetes. */
 const maxOperations = 10_000;
 /**
- * The maximum total size that `copy` operations may add. Each value other than a string counts as
- * `memberBytes`.
+ * The maximum number of bytes that all `copy` operations of one patch may add. A value that is not a string
+ * counts as `memberBytes` bytes.
  */
 const maxCopiedBytes = 1024 * 1024;
 const memberBytes = 16;
@@ -228,8 +228,8 @@ class Patching {
 }
 
 /**
- * Deep-copies a value from the patch. The patch may be applied again on a retry, so later operations must not
- * modify it.
+ * Deep-copies a value from the patch before it is inserted into the object. Otherwise later operations could
+ * modify the patch itself, which may be applied again on a retry.
  */
 function ownCopy(value: unknown): unknown {
   return isContainer(value) ? JSON.parse(JSON.stringify(value)) : value;

@@ -120,8 +120,9 @@ class Merge {
 }
 
 /**
- * Interleaves two lists, preserving the order within each. The next item of `left` is taken first only if it
- * preceded the next item of `right` in the list before the patch.
+ * Interleaves two lists, preserving the order within each. Each step compares the next item of `left` with
+ * the next item of `right`. The left item goes first if it came before the right item in the unpatched list.
+ * Otherwise the right item goes first.
  */
 function interleaved(
   left: unknown[],
@@ -197,8 +198,8 @@ function withDirective(items: readonly unknown[], wanted: string): unknown[] {
 }
 
 /**
- * Returns a function that gives each list item a unique ID: its merge key plus the number of earlier items
- * with that key.
+ * Returns a function that gives each list item a unique ID, even if several items have the same merge key.
+ * The ID has the form `<key>#<n>`, where n is the number of earlier items with that key.
  */
 function itemNamer(key: string): (item: unknown) => string {
   const seen = new Map<string | undefined, number>();

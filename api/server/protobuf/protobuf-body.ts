@@ -81,7 +81,10 @@ const rootKinds: Readonly<Record<string, readonly string[]>> = {
  */
 const deleteOptions = 'DeleteOptions';
 
-/** The protobuf message names of kinds whose message is not named after the kind. */
+/**
+ * Maps an apiVersion and kind to the name of its protobuf message. Only kinds whose message has a different
+ * name than the kind are listed.
+ */
 const messageNames: Readonly<Record<string, string>> = {
   'events.k8s.io/v1 Event': 'NewerEvent',
   'autoscaling/v1 HorizontalPodAutoscaler': 'OlderAutoscaler',

@@ -1,6 +1,7 @@
 /**
- * The Kubernetes protobuf messages that requests can contain, with field numbers from the generated.proto
- * files of Kubernetes 1.33. api/kinds/messages has the messages of other kinds and explains the notation.
+ * Definitions of Kubernetes protobuf messages that can appear in requests. The field numbers come from the
+ * generated.proto files of Kubernetes 1.33. The messages of the remaining kinds are in api/kinds/messages,
+ * which also explains the notation.
  */
 export const protobufMessages = `
 Pod: 1 metadata ObjectMeta, 2 spec PodSpec, 3 status PodStatus

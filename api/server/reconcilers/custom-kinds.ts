@@ -1,10 +1,10 @@
 /**
- * Reconciles CustomResourceDefinitions: watches them in the watch cache, serves the kinds of established
- * CRDs, updates CRD statuses, and deletes the objects of terminating CRDs.
+ * Reconciles CustomResourceDefinitions (CRDs) from the watch cache. Serves the kinds of established CRDs,
+ * updates CRD statuses, and deletes the custom resources of terminating CRDs.
  *
- * Invariant: a kind is served exactly while the cache holds its CRD with Established=True, so all API servers
- * converge on the same kinds. A client that sees the CRD as established on this server can use its kinds
- * immediately.
+ * Invariant: a custom kind is served if and only if its cached CRD has Established=True. All API servers
+ * therefore converge on the same kinds. Once this server reports a CRD as established, a client can use the
+ * CRD's kinds on this server immediately.
  */
 
 import { Loop } from '../../../lib/loop.ts';
@@ -128,8 +128,8 @@ export class CustomKinds {
   }
 
   /**
-   * Updates a CRD only if it is unchanged since it was read. Otherwise its watch event triggers another
-   * reconcile.
+   * Updates a CRD, unless another client has modified it since it was read. Skipping the update is safe,
+   * because that modification triggers another reconcile.
    */
   async #change(
     { metadata }: CustomResourceDefinition,

@@ -1,7 +1,7 @@
 /**
- * Computes the accepted names and status of each CustomResourceDefinition. A name can be used only once per
- * API group: built-in kinds come first, then established CRDs, then other CRDs in creation order. Pure
- * functions, so all API servers reach the same result.
+ * Computes the accepted names and status of each CustomResourceDefinition (CRD). A resource or kind name can
+ * be used only once per API group. In a conflict, built-in kinds have priority, then established CRDs, then
+ * other CRDs in creation order. The functions are pure, so all API servers reach the same result.
  */
 
 import { isBuiltIn } from '../../kinds/custom/built-in.ts';
@@ -108,8 +108,9 @@ function statusOf(definition: CustomResourceDefinition, taken: TakenNames, nowMs
 }
 
 /**
- * Accepts each requested name that is not in use. For a conflicting name, an established CRD keeps its
- * previously accepted name.
+ * Computes a CRD's `status.acceptedNames`. Each name in the CRD's spec is accepted unless another kind
+ * already uses it. If a name is taken and the CRD is established, the CRD keeps the name that was accepted
+ * earlier.
  */
 function acceptNames(
   { spec: { group, names }, status }: CustomResourceDefinition,

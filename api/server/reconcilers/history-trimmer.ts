@@ -1,6 +1,7 @@
 /**
- * Trims the history of objects (writes/versions.ts) to a number of versions for each object and a total size. When the
- * total is too large, the namespaces that use the most lose their oldest versions.
+ * Trims the stored previous versions of objects (writes/versions.ts). Two limits apply: the number of
+ * versions per object, and the total size. If the total is too large, the oldest versions are deleted from
+ * the namespaces that use the most space.
  */
 import { Loop } from '../../../lib/loop.ts';
 import type { KeyValue, Revision } from '../../store/store.ts';
@@ -84,8 +85,8 @@ export async function removeOldVersions(
 }
 
 /**
- * Returns the oldest revision to retain so that the versions fit in `mostBytes`, or undefined if all of them
- * fit.
+ * Returns the oldest store revision to retain. Deleting the object versions before that revision brings their
+ * total size within `mostBytes`. Returns undefined if all versions already fit.
  */
 function oldestWithin(kept: RetainedVersion[], mostBytes: number): Revision | undefined {
   let bytes = 0;

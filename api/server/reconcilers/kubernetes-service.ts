@@ -1,10 +1,10 @@
 /**
  * Maintains the `kubernetes` Service, its EndpointSlice and the public cluster-info ConfigMap. Each API
- * server registers its address in the store under a lease, and writes all registered addresses to the
- * EndpointSlice.
+ * server registers its address in a store key that is attached to a lease. Each server then writes all
+ * registered addresses to the EndpointSlice.
  *
- * Invariant: the contents depend only on the registrations, so all API servers write the same values. A
- * crashed server is removed when its lease expires.
+ * Invariant: the contents of these objects depend only on the registered addresses, so all API servers write
+ * the same values. The address of a crashed server is removed when its lease expires.
  */
 
 import {
@@ -184,8 +184,9 @@ function addressTypeOf({ endpoints: [first] }: DesiredEndpoints): EndpointSlice[
 }
 
 /**
- * Returns the endpoints and port of the EndpointSlice. All endpoints share one port, so this uses the port of
- * the most recently registered server and omits servers with other ports.
+ * Returns the endpoints and port for the EndpointSlice of the `kubernetes` Service. All endpoints of a slice
+ * must use the same port. The port of the most recently registered API server is used, and servers that
+ * listen on other ports are omitted.
  */
 function endpointsOf(registered: readonly KeyValue[]): DesiredEndpoints {
   const newestFirst = [...registered].sort((left, right) => right.modRevision - left.modRevision);

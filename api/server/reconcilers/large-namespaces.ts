@@ -1,7 +1,8 @@
 /**
- * Prevents per-namespace storage limits from blocking writes to large namespaces after an upgrade. When the
- * limits are first enforced, each namespace that already uses more than half of the default limit gets its
- * own limit, set to twice its current size.
+ * An upgrade can introduce per-namespace storage limits to a cluster that already has large namespaces. This
+ * file keeps the new limits from blocking writes to those namespaces. It runs when the limits are first
+ * enforced. If a namespace already uses more than half of the default limit, its limit is raised to twice its
+ * current size.
  */
 import { storageLimitAnnotation } from '../../kinds/access/namespace.ts';
 import { names } from '../../kinds/names.ts';
@@ -12,8 +13,9 @@ import type { Backend } from '../call.ts';
 import { storageLimitsKey } from '../objects/keys.ts';
 
 /**
- * Raises the limits once per cluster. The completion marker is written last, so if the server crashes midway,
- * the next one finishes the work.
+ * Raises the storage limits of large namespaces, once per cluster. A store key records that this has been
+ * done. The key is written last, so if the API server crashes midway, the next one to start finishes the
+ * work.
  */
 export async function raiseLimitsOfLargeNamespaces(backend: Backend): Promise<void> {
   const { store, cache, kinds, objects, storage, logger } = backend;

@@ -1,13 +1,14 @@
 /**
- * Shares service account token keys between API servers. Each server signs tokens with its own key, publishes
- * the public key and the latest possible token expiry in the store, and accepts the keys of all other
- * servers. Private keys never leave their machines.
+ * Shares service account token keys between API servers. Each server signs tokens with its own private key,
+ * which never leaves its machine. The server publishes an entry in the store with its public key and the
+ * latest time at which its tokens can expire. Every server accepts tokens that are signed with any published
+ * key.
  *
- * During a rotation (api/kinds/access/rotations.ts), each server generates a new key and publishes it along
- * with its previous keys.
+ * During a key rotation (api/kinds/access/rotations.ts), each server generates a new key and publishes it
+ * along with its previous keys.
  *
- * Invariant: each server has one entry. If it restarts with different keys, all tokens signed with the old
- * keys become invalid.
+ * Invariant: each server has only one entry in the store. If a server restarts with different keys, all
+ * tokens signed with its old keys become invalid.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { Loop } from '../../../lib/loop.ts';
@@ -182,7 +183,10 @@ function dataOf({ data }: AnyObject): RecordData | undefined {
   return data as RecordData | undefined;
 }
 
-/** Returns whether these keys already satisfy the rotation. */
+/**
+ * Returns whether this server's token signing keys are up to date with the key rotation. The current key must
+ * have been generated for this rotation. Previous keys may remain only while the rotation still accepts them.
+ */
 function isCurrent({ rotation: own, former }: TokenKeys, { id, oldestAccepted }: TokenKeyRotation): boolean {
   return own === id && (!former || oldestAccepted < id);
 }

@@ -14,8 +14,8 @@ export type EventType = 'ADDED' | 'MODIFIED' | 'DELETED';
 
 export interface EventFormat {
   /**
-   * Watchers with the same ID share serialized events. If undefined, the format has per-watcher state and
-   * cannot be shared.
+   * Identifies this output format. Watchers whose formats have the same ID reuse the same serialized events.
+   * Undefined if the output depends on the state of one watcher and cannot be reused.
    */
   shareId: string | undefined;
   frame(type: EventType, object: CachedObject): Buffer;

@@ -39,9 +39,9 @@ export function prefersYaml(accept: string | undefined): boolean {
 }
 
 /**
- * Throws ApiError NotAcceptable if the client accepts only representations that are unavailable, because a
- * client that asks only for a Table cannot read anything else. `isPlain` means that the resource has no Table
- * or metadata representation.
+ * Throws ApiError NotAcceptable if the server can produce none of the representations in the Accept header.
+ * There is no fallback to plain JSON here, because a client that asks only for a Table cannot read anything
+ * else. `isPlain` means that the resource has no Table or metadata-only representation.
  */
 export function requireServable(accept: string | undefined, isPlain: boolean): void {
   if (!accept?.includes('as=')) return;

@@ -1,7 +1,7 @@
 /**
- * Handles fields of built-in kinds for which empty and unset mean the same. Typed clients such as Go's omit
- * empty fields when they write an object back. These fields are restored, so that the write does not count as
- * a change.
+ * In some fields of built-in kinds, an empty value means the same as no value. Typed clients, such as Go
+ * clients, omit those empty fields when they update an object. This file copies the omitted fields back from
+ * the stored object, so that the omission does not count as a change.
  */
 
 import { isJsonObject } from '../../../lib/json.ts';

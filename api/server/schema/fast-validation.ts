@@ -1,9 +1,10 @@
 /**
- * A fast path for schema validation that accepts most valid objects by checking only the fields they contain.
- * An ajv validator checks every field in the schema and takes tenths of a second to compile; with this fast
- * path, most schemas never need one.
+ * A fast path for schema validation. It checks only the fields that an object contains, and accepts most
+ * valid objects. The full validator, from the ajv library, checks every field in the schema and takes tenths
+ * of a second to compile. With the fast path, most schemas never need to be compiled.
  *
- * Invariant: anything this check accepts is also valid for ajv. Anything else must be validated by ajv.
+ * Invariant: any value that the fast path accepts is also valid for ajv. Any other value must be validated by
+ * ajv.
  */
 import { RE2JS } from '@bufbuild/re2';
 import { isJsonObject } from '../../../lib/json.ts';

@@ -88,9 +88,9 @@ function mapParts(schema: JsonSchema, change: Change): JsonSchema {
 }
 
 /**
- * Like `mapSchema`, but moves object schemas that occur several times (such as a container or probe) to
- * `$defs`, which halves the compilation work. `anyOf` branches stay inline, so that an error's schema path
- * shows that it comes from a branch.
+ * Like `mapSchema`, but also deduplicates the schema. An object schema that occurs several times, such as a
+ * container or probe, is moved to `$defs`. This halves the work of compiling a validator. The branches of an
+ * `anyOf` stay inline, so that the schema path of a validation error still shows the `anyOf`.
  */
 export function mapSharedSchema(schema: JsonSchema, change: Change): JsonSchema {
   const shared = sharedObjects(schema);

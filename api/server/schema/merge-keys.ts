@@ -1,16 +1,18 @@
 /**
- * Determines which lists a strategic merge patch merges item by item, and by which key, from the schema's
- * `x-kubernetes-patch-strategy` and `x-kubernetes-patch-merge-key`. kubectl reads the same extensions from
- * OpenAPI, so it detects an unchanged manifest even if the server added defaults to list items. All other
- * lists, including a Node's taints, are replaced as a whole.
+ * Determines which lists a strategic merge patch merges item by item, and by which key. All other lists,
+ * including a Node's taints, are replaced as a whole.
+ *
+ * The rules come from the schema extensions `x-kubernetes-patch-strategy` and `x-kubernetes-patch-merge-key`.
+ * kubectl reads the same extensions from OpenAPI. It can therefore recognize an unchanged manifest even if
+ * the server added defaults to list items.
  */
 import type { AnyKind } from '../../kinds/define-kind.ts';
 import { type KindNames, names } from '../../kinds/names.ts';
 import type { JsonSchema } from './json-schema.ts';
 
 /**
- * A marker used instead of a merge key for an object that is replaced as a whole, such as the selector of a
- * PodDisruptionBudget.
+ * Marks an object field that a strategic merge patch replaces as a whole instead of merging. An example is
+ * the selector of a PodDisruptionBudget. In `MergeKeys`, this value takes the place of a merge key.
  */
 export const replaced = '$replace';
 

@@ -17,8 +17,11 @@ import {
 } from './json-schema.ts';
 
 /**
- * How empty values are interpreted. `typed` follows Kubernetes' Go types: an optional string that is '' is
- * unset, and null in a list is an empty item. `exact` keeps values as written.
+ * How empty values are interpreted during defaulting:
+ *
+ * - `typed` follows Kubernetes' Go types. An optional string with the value '' counts as unset, and a null in
+ *   a list becomes an empty item.
+ * - `exact` keeps values as written.
  */
 export type EmptyValueMode = 'typed' | 'exact';
 
@@ -66,8 +69,8 @@ interface Member {
   /** The field's schema, if its value may need defaulting or normalization. */
   inner: JsonSchema | undefined;
   /**
-   * The empty value ('' or 0) that counts as "unset" for this field, if any. Without this rule, the empty
-   * value would fail validation.
+   * The empty value ('' or 0) that means "unset" for this field, if there is one. The value is treated as if
+   * the field were omitted, because it would otherwise fail validation.
    */
   absentAs: '' | 0 | undefined;
   initial: unknown;

@@ -35,7 +35,10 @@ export interface CompiledSchema {
   prune(object: AnyObject): void;
 }
 
-/** Prepares a JSON Schema for use. TypeBox's own markers are not enumerable, so they are ignored. */
+/**
+ * Prepares a JSON Schema for defaulting and validation. The schema may come from the TypeBox library. The
+ * extra properties that TypeBox adds are ignored, because they are not enumerable.
+ */
 export function compileSchema(schema: object, reading?: EmptyValueMode): CompiledSchema {
   const json = schema as JsonSchema;
   const firstError = lazyValidator(json, false);

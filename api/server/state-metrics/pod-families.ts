@@ -41,8 +41,8 @@ function* resourceSamples({ spec }: Task, part: 'requests' | 'limits'): Generato
 }
 
 /**
- * Returns the owner that the task has when it is read as a Pod. If a Gantry job runs the task for a
- * Kubernetes workload, that workload is the owner.
+ * Returns the owner of the task as the Pod API reports it. A Kubernetes workload, such as a Deployment, runs
+ * its tasks through a Gantry job. For such a task, the result is the Kubernetes workload rather than the job.
  */
 function ownerOf(task: Task): OwnerReference | undefined {
   return controllerOf({ ...task, metadata: { ...task.metadata, ...shownOwners(task.metadata) } });

@@ -1,6 +1,7 @@
 /**
- * Multiplexes connections to several ports of a task onto one stream, because Kubernetes WebSocket clients
- * request all ports at once. The first port uses channels 0 and 1, the second uses 2 and 3, and so on.
+ * Multiplexes the connections to several ports of a task onto one stream. This is needed because Kubernetes
+ * WebSocket clients request all forwarded ports in a single request. The first port uses channels 0 and 1,
+ * the second uses 2 and 3, and so on.
  */
 import { channel } from '../../meta/streams/stream-channels.ts';
 import { closeCode, type MessageListener, type MessageStream } from './message-stream.ts';
@@ -22,8 +23,8 @@ export class JoinedPorts implements MessageStream {
   }
 
   /**
-   * Adds a listener. It is told that the stream has closed when all ports have closed, or as soon as one port
-   * fails.
+   * Adds a listener. Its `closed` callback runs when the connections to all ports have closed, or as soon as
+   * one connection fails.
    */
   listen(listener: MessageListener): void {
     let open = this.#ports.length;

@@ -1,12 +1,13 @@
 /**
  * The WebSocket subprotocols that clients use for exec, attach and port-forward. Node agents support the
- * first two, and the API server translates the others message by message. Pure functions.
+ * first two in the list below. For the others, the API server translates each message. Pure functions.
  *
- * - v5.channel.k8s.io: binary; the channel number, then the data. Channel 255 closes a channel.
- * - v4.channel.k8s.io: the same, without closing channels.
- * - v4.base64.channel.k8s.io: text; the channel digit, then the data in Base64.
- * - channel.k8s.io, base64.channel.k8s.io or no subprotocol: the exit status is plain text, and is omitted on
- *   success.
+ * - v5.channel.k8s.io: binary messages, each with a channel number followed by the data. A message on channel
+ *   255 closes another channel.
+ * - v4.channel.k8s.io: the same as v5, but channels cannot be closed.
+ * - v4.base64.channel.k8s.io: text messages, each with a channel digit followed by the data in Base64.
+ * - channel.k8s.io, base64.channel.k8s.io or no subprotocol: the exit status is sent as plain text, and is
+ *   omitted on success.
  */
 import {
   channel,
@@ -32,7 +33,10 @@ const base64Form: MessageForm = { isBinary: false, encode: toBase64, decode: fro
 
 interface ClientProtocol {
   form: MessageForm;
-  /** The subprotocol to use with the node agent. */
+  /**
+   * The WebSocket subprotocol for the API server's connection to the node agent. It may differ from the
+   * client's subprotocol.
+   */
   agent: string;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Dispatches a stream's messages to its listeners. Messages that arrive before the stream is resumed are
- * buffered, up to a limit.
+ * Dispatches a stream's messages to its listeners. A stream starts paused. Any messages that arrive before it
+ * is first resumed are buffered, up to a limit.
  */
 import type { MessageListener } from './message-stream.ts';
 

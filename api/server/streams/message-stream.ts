@@ -1,5 +1,6 @@
 /**
- * The interface for one side of a relay: a bidirectional stream of `v5.channel.k8s.io` messages. It is
+ * The API server relays exec, attach and port-forward traffic between a client and a node agent. This file
+ * defines the interface for either connection: a bidirectional stream of `v5.channel.k8s.io` messages. It is
  * implemented for WebSockets (web-socket-stream.ts), SPDY exec and attach (spdy-channels.ts), and SPDY
  * port-forward (spdy-port-connection.ts).
  */

@@ -47,8 +47,8 @@ export async function relay(
   // reading.
   client.listen({ message() {}, closed: (code) => void (code === closeCode.broken && agent.terminate()) });
   forward(client, agent, { clock, onMessage, patienceMs: closeTimeoutMs });
-  // For output to the client, use the long idle timeout instead of the short close timeout, because a command
-  // may exit long before the client has read all of its output.
+  // A command may exit long before the client has read all of its output. After the agent's stream closes,
+  // give the client the long idle timeout to finish reading, instead of the short close timeout.
   forward(agent, client, { clock, onMessage, patienceMs: idleMs });
   await Promise.all(closed);
   idle.cancel();

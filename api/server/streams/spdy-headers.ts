@@ -18,8 +18,9 @@ const zlibMethod = 8;
 const zlibFlagDictionary = 0x20;
 
 /**
- * Reads the header blocks of one connection in order. Each block is flushed to a byte boundary, so it can be
- * inflated separately, using the previous output as the dictionary.
+ * Decompresses the SPDY header blocks of one connection, which must be read in order. The sender flushes its
+ * compressor after each block. Each block can therefore be inflated with a separate zlib call, which uses the
+ * output of the earlier blocks as its dictionary.
  */
 export class HeaderReader {
   #history: Buffer | undefined;

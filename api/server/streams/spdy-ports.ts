@@ -1,7 +1,7 @@
 /**
- * Serves kubectl port-forward over one SPDY connection. For each forwarded connection, the client opens two
- * streams with the same `requestid`: first `streamtype` error, then data. Each pair gets its own stream to
- * the node agent.
+ * Serves kubectl port-forward over one SPDY connection. For each forwarded connection, the client opens a
+ * pair of SPDY streams: first an error stream, then a data stream. The `streamtype` header tells them apart,
+ * and both have the same `requestid` header. The API server opens one stream to the node agent for each pair.
  *
  * Invariant: a failure is reported on the pair's error stream and does not affect other pairs.
  */

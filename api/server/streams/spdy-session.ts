@@ -182,8 +182,9 @@ export class SpdySession implements SpdyConnection {
   }
 
   /**
-   * Handles a DATA frame. The connection window is replenished immediately, because backpressure is applied
-   * by pausing reads.
+   * Handles a DATA frame. Immediately sends a window update for the received bytes, so the connection's flow
+   * control window never limits the client. The server slows a client down by pausing reads from the socket
+   * instead.
    */
   #data({ streamId, data, fin }: Extract<SpdyFrame, { type: 'data' }>): void {
     if (data.length > 0) this.write(encodeWindowUpdate(0, data.length));

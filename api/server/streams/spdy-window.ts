@@ -1,6 +1,7 @@
 /**
- * The SPDY/3.1 send window of a stream or connection. It is enforced only after the client has sent a flow
- * control frame. kubectl's library never does, and would otherwise stall forever.
+ * The SPDY/3.1 send window of a stream or connection: the number of bytes that the server may still send. The
+ * window is enforced only after the client has sent a flow control frame. kubectl's SPDY library never sends
+ * such frames, so enforcing the window would stall its streams forever.
  */
 
 /** The initial window size of a stream (SPDY/3.1, section 2.6.8). */

@@ -23,8 +23,8 @@ export interface UpgradeRequest {
 type OpenPort = (port: number) => Promise<WebSocket>;
 
 /**
- * The upstream side of an upgraded connection: either one agent stream, or a function that opens a stream per
- * forwarded connection.
+ * The destination to which a client's upgraded connection is relayed. Usually this is one stream to a node
+ * agent. For SPDY port-forward, it is a function that opens a new agent stream for each forwarded connection.
  */
 export type AgentSide =
   | { over: 'websocket'; agent: MessageStream; form: MessageForm }

@@ -31,8 +31,8 @@ export class Expiry {
   }
 
   /**
-   * Returns a lease that expires at least `ttlSeconds` from now. It may last longer by up to a minute or a
-   * thousandth of the TTL, whichever is greater.
+   * Returns a store lease that lasts at least `ttlSeconds` from now. Leases are shared between objects, so it
+   * may last longer. The extra time is at most one minute or a thousandth of the TTL, whichever is greater.
    */
   async lease(ttlSeconds: number): Promise<number> {
     const nowMs = this.#clock.monotonicMs();
@@ -51,8 +51,9 @@ export class Expiry {
   }
 
   /**
-   * Wraps `store` to handle lost leases, for example after a restore. The write fails with ServiceUnavailable
-   * and the cached leases are discarded.
+   * Wraps `store` to handle a write that uses a store lease that no longer exists, for example after a
+   * restore. Such a write fails with ServiceUnavailable. The cached leases are discarded, so that a retry
+   * gets a new lease.
    */
   over(store: WriteStore): WriteStore {
     return {

@@ -1,12 +1,16 @@
 /**
- * Drops the history records from a transaction that would otherwise exceed the store's limits, so that the
- * write itself can succeed.
+ * A transaction that changes an object may also save the object's previous version in the history. If the
+ * transaction would exceed the store's limits, the history writes are dropped, so that the change itself can
+ * succeed.
  */
 import { maxValueBytes, type Transaction } from '../../store/store.ts';
 import { maxOperations } from '../../store/transaction-check.ts';
 import { isVersionKey } from '../objects/keys.ts';
 
-/** The number of bytes reserved for keys and compares. */
+/**
+ * The part of the store's transaction size limit that is reserved for keys and preconditions (compares), in
+ * bytes.
+ */
 const marginBytes = 64 * 1024;
 
 export function fitTransaction(transaction: Transaction): Transaction {

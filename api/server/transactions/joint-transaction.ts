@@ -1,10 +1,11 @@
 /**
- * Combines the writes of several concurrent writers into one store transaction. Each writer uses it like a
- * normal store. The writes are held until every writer has submitted or finished, and are then committed
- * together.
+ * Combines the writes of several concurrent writers into one store transaction. Each writer uses this class
+ * like a normal store. Its write is held until every other writer has either submitted a write or finished
+ * without one. All writes are then committed together.
  *
- * Invariant: either all writes are stored or none are. A writer whose own compares fail gets that result and
- * retries while the others wait. If one writer fails, all fail.
+ * Invariant: either all writes are stored or none are. If a writer's preconditions (compares) do not hold,
+ * that writer receives the conflict and retries while the others wait. If one writer fails with an error, all
+ * of them fail.
  */
 import { ApiError } from '../../meta/api-error.ts';
 import type { Compare, Operation, Transaction, TransactionResult } from '../../store/store.ts';
@@ -85,9 +86,10 @@ export class JointTransaction implements WriteStore {
 }
 
 /**
- * Removes all but the last write to each store key that several requests in the transaction write. No data is
- * lost. The last write to a node's allocation record includes all earlier changes (allocation-records.ts),
- * and the other such keys have no content.
+ * Several requests in one transaction may write the same shared store key (`isSharedKey`). This function
+ * keeps only the last write to each such key, which loses no data. One type of shared key lists the resources
+ * allocated on a node, and its last write includes all earlier changes (allocation-records.ts). The other
+ * shared keys have no content.
  */
 function withoutOverwritten(operations: readonly Operation[]): Operation[] {
   const last = new Map(operations.map((operation) => [operation.key, operation]));

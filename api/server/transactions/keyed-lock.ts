@@ -8,8 +8,8 @@ import { isStoreUnavailable, maxQueuedMs, notSentError } from './store-unavailab
 export class KeyedLock {
   readonly #clock: Clock;
   /**
-   * For each key, a promise that resolves when the last queued holder finishes. Its value is true if the
-   * store was unavailable for that holder.
+   * For each key, a promise that resolves when the last caller in the lock's queue has finished. It resolves
+   * to true if that caller failed because the store was unavailable.
    */
   readonly #last = new Map<string, Promise<boolean>>();
 
@@ -53,7 +53,7 @@ export class KeyedLock {
 export type Lock = Pick<KeyedLock, 'run' | 'runAll'>;
 
 /**
- * A no-op lock for writers whose writes are committed together in one transaction. Each of them waits until
- * all the others have submitted, so a real lock would deadlock.
+ * A lock that does nothing. It is used when several requests are committed in one transaction. Each request
+ * waits until all the others have submitted their writes, so a real lock would cause a deadlock.
  */
 export const noLock: Lock = { run: (_key, act) => act(), runAll: (_keys, act) => act() };

@@ -1,7 +1,8 @@
 /**
- * Fails queued requests quickly when the store is unresponsive (etcd is down or its disk is stalled). Each
- * store call takes seconds to time out, and a queued request would wait for all earlier calls in turn.
- * Instead, it is rejected as soon as the call ahead of it times out.
+ * Fails queued requests quickly when the store is unresponsive, for example when etcd is down or its disk is
+ * stalled. Each store call then takes seconds to time out. Without this mechanism, a queued request would
+ * wait for every earlier call to time out, one after another. With it, the request is rejected as soon as the
+ * call ahead of it times out.
  */
 import { ApiError, hasReason } from '../../meta/api-error.ts';
 

@@ -1,10 +1,14 @@
 /**
- * Group commit for stores such as etcd, where each transaction costs a round trip. While one batch is in
- * flight, new transactions queue up to form the next. Under light load nothing waits.
+ * Batches transactions (group commit) for stores such as etcd, where each transaction costs a network round
+ * trip. While one batch is in flight, new transactions queue up to form the next batch. Under light load,
+ * transactions are sent without delay.
  *
- * Invariant: each transaction still succeeds or fails independently. If a batch's compares fail, the members
- * whose own compares hold are retried. If the store rejects a batch, each member is retried alone. If the
- * outcome is unknown, it is unknown for every member.
+ * Invariant: each transaction still succeeds or fails independently.
+ *
+ * - If some preconditions (compares) of a batch fail, the transactions whose own preconditions hold are
+ *   retried.
+ * - If the store rejects a batch, each transaction is retried alone.
+ * - If the outcome of a batch is unknown, it is unknown for every transaction in the batch.
  */
 
 import type { Clock } from '../../../lib/clock.ts';
@@ -26,11 +30,15 @@ export type WriteStore = Pick<Store, 'get' | 'transact'>;
 /** Batch limits, chosen to stay below etcd's 128 operations and 1.5 MiB per transaction. */
 const maxOperations = 100;
 const maxBytes = 512 * 1024;
-/** After this many failed batches, a transaction is sent on its own. */
+/**
+ * The maximum number of times that a transaction is tried as part of a batch. If all of those batches fail,
+ * the transaction is sent on its own.
+ */
 const maxBatchAttempts = 3;
 /**
- * The errors that one transaction can cause for its whole batch, such as an expired lease or a put to a full
- * store. After such an error, nothing was written.
+ * The errors with which the store rejects a whole batch because of a single transaction in it. For example,
+ * the transaction uses an expired lease, or writes to a full store. These errors guarantee that nothing was
+ * written.
  */
 const rejectionReasons: Reason[] = ['BadRequest', 'NotFound', 'RequestEntityTooLarge', 'InsufficientStorage'];
 
@@ -112,8 +120,9 @@ export class TransactionBatcher {
 type Failed = Extract<TransactionResult, { succeeded: false }>;
 
 /**
- * Returns the failure result for one transaction of a failed batch. Returns undefined if all preconditions
- * (compares) of that transaction hold.
+ * Checks one transaction of a batch whose preconditions (compares) failed. If one of this transaction's own
+ * preconditions failed, returns the failure result for it. Returns undefined if all of its own preconditions
+ * hold.
  */
 export function ownFailure(
   { compares }: Transaction,

@@ -124,7 +124,10 @@ function createApplied(call: Call, configuration: AnyObject): Promise<ApiRespons
   );
 }
 
-/** Handles server-side apply on the scale subresource. The manager can own only the kind's replicas field. */
+/**
+ * Handles server-side apply on the scale subresource. The field manager takes ownership of only one field:
+ * the replica count of the scaled object.
+ */
 export async function applyScale(call: Call): Promise<ApiResponse> {
   const { kind, schema } = call.served;
   const { replicas, preconditions } = readScale(call, await readScaleBody(call));

@@ -1,7 +1,8 @@
 /**
- * Watches for kinds with a conversion webhook. The watch hub serializes events synchronously and cannot call
- * a webhook, so it emits them in their stored version. This file converts them and serializes them in the
- * client's format.
+ * Serves watches of custom resources that have a conversion webhook. The watch hub, which distributes events
+ * to watchers, serializes events synchronously and cannot wait for a webhook. It therefore emits objects in
+ * their stored API version. This file converts the objects to the requested version, and serializes them in
+ * the client's format.
  */
 import { ApiError } from '../../meta/api-error.ts';
 import { type AnyObject, keyOf } from '../../meta/object-meta.ts';

@@ -142,7 +142,10 @@ export async function removeNode(call: Call): Promise<ApiResponse> {
   return deleteObject(call);
 }
 
-/** Stores the removal record of a node, replacing any record of an earlier node with the same name. */
+/**
+ * Stores a ConfigMap that records when the node was removed. If an earlier node had the same name, its
+ * ConfigMap is replaced.
+ */
 async function recordRemoval({ backend }: Call, removal: ReturnType<typeof removalOf>): Promise<void> {
   const { kinds, objects, clock, random } = backend;
   const { group, version, plural } = names.ConfigMap;

@@ -142,8 +142,9 @@ async function markLeaving(
 }
 
 /**
- * Returns the task with a new status condition that marks it as waiting for a replacement. If the task was
- * already waiting, the new condition restarts the timeout of the wait.
+ * Returns a copy of the task with a new status condition. The condition says that the task keeps running
+ * until another task has been started to replace it. If the task already had this condition, setting it again
+ * restarts the timeout for that wait.
  */
 function marked(task: Task, message: string, nowMs: number): AnyObject {
   const others = (task.status.conditions ?? []).filter(({ type }) => type !== leavingCondition);

@@ -113,8 +113,9 @@ async function find(call: Call): Promise<CachedObject | undefined> {
 }
 
 /**
- * Throws ApiError Expired if the revision belongs to an earlier namespace with the same name. Call it before
- * every store read at a client-supplied revision.
+ * Throws ApiError Expired if the revision dates from a deleted namespace that had the same name as the
+ * requested one. Whenever a client specifies a revision, call this function before reading the store at that
+ * revision.
  */
 export async function rejectFormerRevision(call: Call, revision: number): Promise<void> {
   const error = await formerRevisionError(call.backend, readOf(call), revision);

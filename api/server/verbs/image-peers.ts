@@ -39,7 +39,10 @@ export async function imagePeers({ backend, path, query }: Call): Promise<ApiRes
 
 interface PeerFacts {
   digests: ReadonlySet<string>;
-  /** The minimal Node object to return. Unset if the node is not ready. */
+  /**
+   * The Node object to send in the response, reduced to the node's name, addresses and daemon endpoints.
+   * Unset if the node is not ready.
+   */
   peer?: object;
 }
 

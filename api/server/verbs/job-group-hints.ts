@@ -45,8 +45,8 @@ function warnOfGantryJobs({ backend, path: { resource, namespace }, request, use
 }
 
 /**
- * Returns whether a job belongs to a user. Returns false for the jobs that Gantry creates internally to run
- * its ingress proxies or a Kubernetes workload such as a Deployment.
+ * Returns whether a job belongs to a user. Returns false for Gantry's internal jobs. Gantry creates such jobs
+ * to run ingress proxies, and to run Kubernetes workloads such as Deployments.
  */
 function isUsersOwn(object: AnyObject): boolean {
   const owner = controllerOf(object);

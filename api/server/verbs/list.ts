@@ -130,7 +130,8 @@ const storePageKeys = 500;
 
 async function storePage(call: Call, request: PageRequest, revision: Revision): Promise<Page> {
   if (call.backend.cache.isComputed(call.served.kind)) {
-    // Computed kinds have no stored history, so serve their current state.
+    // Objects of this kind are computed rather than stored, so the store has no earlier revisions of them.
+    // Serve their current state.
     await call.backend.cache.waitFor(revision);
     return cachePage(call, request);
   }
@@ -142,7 +143,8 @@ async function storePage(call: Call, request: PageRequest, revision: Revision): 
   const objects: CachedObject[] = [];
   let after = request.after === '' ? '' : kindKeys + request.after;
   for (;;) {
-    // With a selector, the number of keys needed to fill the page is unknown, so read a full batch.
+    // A selector may reject any number of objects, so it is unknown how many keys will fill the page. In that
+    // case, read the maximum number of keys per store request.
     const wanted = all ? Math.min(limit - objects.length, storePageKeys) : storePageKeys;
     const page = await call.backend.store
       .list(prefix, { revision, limit: wanted, ...(after === '' ? {} : { after }) })

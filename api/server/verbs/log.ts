@@ -40,16 +40,16 @@ export async function taskLog(call: Call): Promise<ApiResponse> {
 interface LogRequest {
   task: Task;
   /**
-   * The node agent refuses to return the logs of tasks older than this time. Such tasks belonged to a deleted
-   * namespace that had the same name.
+   * A cutoff time: the node agent refuses to return the logs of older tasks. Older tasks belonged to a
+   * deleted namespace that had the same name as the current one.
    */
   notBefore?: string | undefined;
 }
 
 /**
- * Builds a placeholder for a deleted task from the `uid` and `node` parameters, which clients get from the
- * journal. The node may still have the log. Returns undefined if the parameters are unset or the task still
- * exists.
+ * Builds a minimal Task object for a deleted task, because the task's node may still have its log. The `uid`
+ * and `node` query parameters identify the task. Clients get these values from the journal (the API server's
+ * log of changes and task events). Returns undefined if either parameter is unset or the task still exists.
  */
 function deletedTask({ backend, query, path, served }: Call): Task | undefined {
   const uid = validParameter(query, 'uid', dnsLabelError);

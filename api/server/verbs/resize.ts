@@ -1,11 +1,13 @@
 /**
- * Handles PUT and PATCH tasks/{name}/resize, which changes the CPU and memory of a running task. The task is
- * written in one transaction with the record of its node's allocated resources, so allocations never exceed
- * the node's capacity. When a task shrinks, the released resources become free only after the node agent has
- * applied the change.
+ * Handles PUT and PATCH tasks/{name}/resize, which changes the CPU and memory of a running task. One
+ * transaction writes both the task and the record of the resources allocated on its node. Allocations
+ * therefore never exceed the node's capacity. When a task shrinks, the released resources become free only
+ * after the node agent has applied the change.
  *
- * A request without changes retries a resize that was deferred. A Reservation holds capacity through
- * placeholder tasks, which run no process. Resizing such a task succeeds or fails immediately.
+ * If an earlier resize was deferred, a request that changes nothing retries that resize.
+ *
+ * Some tasks run no process and only hold capacity for a Reservation. Resizing such a task succeeds or fails
+ * immediately.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { names } from '../../kinds/names.ts';
@@ -116,8 +118,8 @@ function decideResize(
 }
 
 /**
- * Resizes the placeholder task of a Reservation, without affecting the tasks that use its capacity. Throws
- * ApiError Conflict if the node lacks the capacity.
+ * Resizes a task that only holds capacity for a Reservation. The tasks that run on that capacity are not
+ * affected. Throws ApiError Conflict if the node lacks capacity for the new size.
  */
 function unitOfSize(unit: Task, { allocation, node }: AllocatedSpace, key: string): Allocation {
   const held = allocation.tasks[key];
@@ -139,8 +141,8 @@ function unitOfSize(unit: Task, { allocation, node }: AllocatedSpace, key: strin
 }
 
 /**
- * Allocates the larger of the task's current and new requests if the node has capacity, and records the
- * outcome in the task's resize conditions.
+ * Allocates node resources for a resize, if the node has enough capacity. The task gets its current requests
+ * or its new requests, whichever are larger. The outcome is recorded in the task's resize conditions.
  */
 function reserve(
   { backend }: Call,

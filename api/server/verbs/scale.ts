@@ -101,8 +101,9 @@ export async function noteDemand(call: Call): Promise<ApiResponse> {
 }
 
 /**
- * Returns whether `lastDemandTime` needs an update. Many nodes report demand constantly, so it is written
- * only a few times per `idleAfter` period, or after the clock has moved backward.
+ * Returns whether the job's `lastDemandTime` needs an update. Many nodes constantly report that clients are
+ * trying to reach the job. To limit writes, the field is updated only a few times per `idleAfter` period. It
+ * is also updated after the clock has moved backward.
  */
 function shouldRecordDemand({ spec: { scale }, status }: Job, nowMs: number): boolean {
   if (!scale || scale.min > 0) return false;

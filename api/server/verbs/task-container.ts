@@ -10,8 +10,9 @@ export async function taskOf(call: Call): Promise<Task> {
 }
 
 /**
- * Returns the task whose containers run the requested task. This is the requested task itself, unless it runs
- * inside a Mesos executor, in which case it is the executor's task. Throws ApiError NotFound.
+ * Returns the task that owns the containers in which the requested task runs. Usually this is the requested
+ * task itself. If the requested task runs inside a Mesos executor, returns the executor's task instead.
+ * Throws ApiError NotFound.
  */
 export async function runningTaskOf(call: Call): Promise<Task> {
   const task = await taskOf(call);

@@ -49,11 +49,12 @@ export async function updateObject(call: Call): Promise<ApiResponse> {
   const { fieldValidation } = writeParameters(call.query);
   call.warnings.push(...checkFields(call.served, body, fieldValidation));
   const { kind, schema } = call.served;
-  // Do not restore omitted empty fields of custom kinds, because only their controller knows what an unset
-  // field means.
+  // For built-in kinds, an empty field that the request omits is restored from the stored object. Skip this
+  // for custom resources, because only their controller knows what an unset field means.
   const isCustom = kind.storageVersion !== undefined;
   const { object } = await changeObject(call, (stored) => {
-    // Copy the body for each attempt, because the restored fields and defaults depend on the stored object.
+    // Give each attempt its own copy of the body. An attempt adds defaults and omitted empty fields to the
+    // body, and these depend on the stored object.
     const proposed = copyOf(body) as AnyObject;
     if (!isCustom) keepEmptyFields(schema.json, proposed, stored);
     return proposed;
@@ -142,8 +143,8 @@ function decideChange(
 }
 
 /**
- * Like `decideChange`, but with admission webhooks and policies. They see the full defaulted object, and
- * their mutations are validated afterward.
+ * Like `decideChange`, but also runs admission webhooks and admission policies. These receive the full object
+ * with its defaults filled in. Any changes that they make are validated afterward.
  */
 async function decideReviewed(
   call: Call,

@@ -45,8 +45,8 @@ export class KindCache {
   #ringBytes = 0;
   readonly #listeners = new Set<KindListener>();
   /**
-   * The values that `fact` has computed from all objects of this kind. They are discarded whenever an object
-   * changes.
+   * The cached results of the `fact` method, which computes a value from all objects of this kind. The
+   * results are discarded whenever an object changes.
    */
   #facts: Map<Reader<unknown>, unknown> | undefined;
   #changes = 0;
@@ -67,8 +67,9 @@ export class KindCache {
   }
 
   /**
-   * Returns the keys changed since the counter had the value `changes`. Returns undefined if the ring buffer
-   * lacks some of them or a full scan would be cheaper.
+   * Returns the keys of the objects that have changed since an earlier point. `changes` is the value of the
+   * change counter at that point. Returns undefined if the ring buffer no longer holds all of those changes,
+   * or if scanning all objects would be cheaper.
    */
   keysChangedAfter(changes: number): string[] | undefined {
     const count = this.#changes - changes;
@@ -109,9 +110,12 @@ export class KindCache {
   }
 
   /**
-   * Returns the events after `revision`, oldest first, or undefined if some have been dropped from the ring
-   * buffer. If `revision` itself has several events (a bulk bind), they are all sent again, because the
-   * client may have disconnected partway through them.
+   * Returns the events after `revision`, oldest first. Returns undefined if the ring buffer has already
+   * dropped some of them.
+   *
+   * One revision can have several events, for example when many tasks are bound to nodes in one write. If
+   * `revision` itself has several events, the result includes them too. The client may have disconnected
+   * before it received them all.
    */
   eventsAfter(revision: Revision): KindEvent[] | undefined {
     if (revision < this.oldestRevision) return undefined;

@@ -10,8 +10,8 @@ export interface Selection {
   labels: readonly Requirement[];
   fields: readonly FieldRequirement[];
   /**
-   * The field selector requirements that can be checked only after a conversion webhook has converted the
-   * object. `selects` skips them and `selectsConverted` checks them.
+   * The field selector requirements that must wait until a conversion webhook has converted the object. The
+   * function `selects` skips these requirements, and `selectsConverted` checks them later.
    */
   convertedFields: readonly FieldRequirement[];
   /** A string that identifies the selection. Watchers with the same string share event batches. */
@@ -57,8 +57,8 @@ export function selects({ kind, namespace, labels, fields }: Selection, object: 
 }
 
 /**
- * Checks the field requirements that need webhook conversion, for an object that has passed `selects` and
- * been converted.
+ * Returns whether a converted object meets the field selector requirements that `selects` skipped. Call it
+ * after the object has passed `selects` and a conversion webhook has converted it.
  */
 export function selectsConverted({ kind, convertedFields }: Selection, object: CachedObject): boolean {
   return matchesFields(convertedFields, (field) => object.field(kind, field));

@@ -8,8 +8,9 @@ import { type Selection, selects } from './selection.ts';
 
 interface Remembered {
   /**
-   * The kind for which the result was computed. The result is not valid for another API version, a derived
-   * kind (Pod from Task) or an updated CRD, because their selectable fields may differ.
+   * The kind for which the result was computed. The result is valid only for this exact kind, because the
+   * selectable fields may differ otherwise. For example, it cannot be reused for another API version, after a
+   * CRD update, or for Pods if it was computed for Tasks.
    */
   kind: Selection['kind'];
   /** The cache's change counter when `keys` was computed. */

@@ -87,8 +87,8 @@ export class WatchCache {
    */
   isRestoring = false;
   /**
-   * Objects that this server has written and the watch has not yet delivered, by store key. Reusing them
-   * avoids decoding them again.
+   * The objects that this server has written but whose watch events have not arrived yet, keyed by store key.
+   * When an event arrives, the cache reuses the object from this map instead of decoding it again.
    */
   readonly #written = new Map<string, CachedObject>();
   /**
@@ -160,8 +160,9 @@ export class WatchCache {
   }
 
   /**
-   * Records a write committed by this server and returns the resulting object. The object becomes visible in
-   * the cache only when its watch event arrives, which for an in-process store has already happened.
+   * Records a write that this server has committed, and returns the written object. The object becomes
+   * visible in the cache only when its watch event arrives. If the store runs in this process, that event has
+   * already arrived.
    */
   wrote(
     kind: Parameters<typeof storeKey>[0],
@@ -236,8 +237,8 @@ export class WatchCache {
   }
 
   /**
-   * Reads the store's current revision. Only one read is in flight at a time; callers that arrive meanwhile
-   * share the next one.
+   * Reads the store's current revision. Only one read is in flight at a time. Callers that arrive during a
+   * read wait for it to finish, and then share a single new read.
    */
   #currentRevision(): Promise<Revision> {
     this.#probeQueued ??= this.#probeAfter(this.#probeRunning);
@@ -334,8 +335,8 @@ export class WatchCache {
   }
 
   /**
-   * Handles the restore marker key. Events between its creation and deletion are ignored, and its deletion
-   * triggers a relist.
+   * Handles an event for the store key that exists while a backup is being restored. After this key is
+   * created, the cache ignores all other events. When the key is deleted, the cache lists the store again.
    */
   #follow({ type }: StoreEvent): void {
     this.isRestoring = true;

@@ -19,8 +19,9 @@ import { type Selection, selects } from './selection.ts';
 import { WatchQueue } from './watch-queue.ts';
 
 /**
- * Events closer together than this are batched; an isolated event is sent immediately. With many watchers or
- * a slow machine the interval grows, so that sending uses at most half of the time.
+ * The shortest interval for batching events. Events that arrive closer together than this are sent as one
+ * batch, while an isolated event is sent immediately. The interval grows if there are many watchers or the
+ * machine is slow. This way, the server spends at most half of its time sending events.
  */
 const shortestBatchMs = 5;
 const longestBatchMs = 60;
@@ -51,8 +52,9 @@ export class WatchHub implements KindListener {
   readonly #clock: Clock;
   readonly #groups = new Map<string, Group>();
   /**
-   * Indexes groups with a field equality selector (such as the tasks of one node) by field and value, so that
-   * an event visits only the groups it can match.
+   * An index of the watcher groups whose selector requires a field to equal a value, such as a watch for the
+   * tasks of one node. It is keyed by field and then by value. With this index, an event is checked only
+   * against the groups that it can match.
    */
   readonly #byField = new Map<string, Map<string, Set<Group>>>();
   readonly #unindexed = new Set<Group>();

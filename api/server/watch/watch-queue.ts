@@ -1,9 +1,9 @@
 /**
- * The queue of unsent events for one watcher. The hub pushes events, and the connection pulls them as fast as
- * the client reads.
+ * The queue of unsent events for one watcher. WatchHub adds events to the queue, and the connection takes
+ * them out as fast as the client reads.
  *
- * Invariant: a watcher with more than `maxQueuedBytes` unread when the next batch arrives is disconnected. It
- * can then resume from its last resourceVersion or relist.
+ * Invariant: if a new batch of events arrives while the queue holds more than `maxQueuedBytes`, the watcher
+ * is disconnected. The client can then resume from its last resourceVersion or relist.
  */
 
 const maxQueuedBytes = 1024 * 1024;

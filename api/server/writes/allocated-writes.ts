@@ -20,7 +20,10 @@ import type { AllocationRecords } from './allocation-records.ts';
  */
 export const maxAttempts = 16;
 
-/** The node on which a new task is created, and how the task changes that node's allocation. */
+/**
+ * Describes where a new task is placed: the name of its node, and a function that adds the task to that
+ * node's allocated resources.
+ */
 export interface Placement {
   node: string;
   /**

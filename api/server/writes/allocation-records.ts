@@ -45,8 +45,8 @@ export class AllocationRecords {
   }
 
   /**
-   * Returns the node's allocation record on which a retry should be based after a write conflict. `stored` is
-   * the record that was found in the store.
+   * Called after a write conflict on a node's allocation record. Returns the version of the record from which
+   * the retry should start. `stored` is the version that was found in the store.
    */
   after(_node: string, stored: AllocationRecord | undefined): AllocationRecord | PlannedRecord | undefined {
     return stored;

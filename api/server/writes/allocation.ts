@@ -35,7 +35,7 @@ export type AllocationRecord = Pick<KeyValue, 'value' | 'modRevision'>;
 /** An updated allocation record that has not been committed yet. */
 export interface PlannedRecord {
   allocation: Allocation;
-  /** The modRevision of the stored record that it replaces. */
+  /** The modRevision of the stored allocation record that this update will replace. */
   modRevision: number;
 }
 
@@ -53,11 +53,15 @@ export interface TaskAllocation {
   devices?: DeviceShares;
   /** The PersistentVolumeClaims that the task mounts, as `namespace/name`. */
   claims?: string[];
-  /** If the task is the placeholder task of a Reservation, the `namespace/name` of that Reservation. */
+  /**
+   * Set only if the task exists just to hold capacity for a Reservation. The value is the `namespace/name` of
+   * that Reservation.
+   */
   reservation?: string;
   /**
-   * If the task runs on reserved capacity, the `namespace/name` of the Reservation's placeholder task that
-   * holds this capacity.
+   * Set only if the task runs on a Reservation's capacity. A Reservation holds its capacity through
+   * placeholder tasks, which run nothing. The value is the `namespace/name` of the placeholder task whose
+   * capacity this task uses.
    */
   unit?: string;
 }
@@ -139,8 +143,8 @@ export function sumOf({ tasks, volumes = {} }: Allocation): ResourceAmounts {
   for (const task of Object.values(tasks)) {
     if (task.unit === undefined) addAmounts(sum, takenBy(task));
     else if (Object.hasOwn(tasks, task.unit)) insiders.push(task);
-    // This task ran on capacity held by a placeholder task of a Reservation. The placeholder has been
-    // deleted, so count this task's requests directly against the node.
+    // This task ran on a Reservation's capacity, but the task that held that capacity for the Reservation has
+    // been deleted. Count this task's requests directly against the node.
     else addAmounts(sum, task.requests);
   }
   if (insiders.length > 0) addTasksInUnits(sum, tasks, insiders);
@@ -205,8 +209,8 @@ export interface AllocationWrite {
 }
 
 /**
- * Returns the compare and operation that write an allocation record only if it is unchanged since `record`
- * was read.
+ * Builds a conditional write of a node's allocation record, consisting of a revision check and a store
+ * operation. The write succeeds only if the stored record has not changed since `record` was read.
  */
 export function allocationWrite(
   node: string,

@@ -18,7 +18,10 @@ export interface ClaimChange {
   taken: Claim[];
 }
 
-/** Returns the compares and operations that change the claims of `old` to those of `next`. */
+/**
+ * Compares the unique values, such as Service IPs, that an object claims before (`old`) and after (`next`) a
+ * write. Returns the store checks and operations that acquire the added values and release the removed ones.
+ */
 export function claimChange(
   kind: AnyKind,
   old: CachedObject | undefined,
@@ -42,8 +45,8 @@ export function claimChange(
 }
 
 /**
- * Throws ApiError Invalid if another object holds one of the claims. `current` holds the values that the
- * failed compares found.
+ * Throws ApiError Invalid if another object has already claimed one of the unique values that this write
+ * needs. `current` holds what the failed transaction found in the store for each of those values.
  */
 export function rejectTakenClaims(
   kind: AnyKind,

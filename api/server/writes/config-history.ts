@@ -19,8 +19,8 @@ export interface ConfigHistoryQuery {
 }
 
 /**
- * Returns the ConfigMap or Secret as it was at revision `asOf`. If that version is known to be lost, returns
- * a later version with its resourceVersion set to 0.
+ * Returns the ConfigMap or Secret as it was at revision `asOf`. The history may show that this version can no
+ * longer be read. In that case, returns a later version and sets its resourceVersion to 0.
  */
 export async function configAtRevision(
   { cache, store }: { cache: WatchCache; store: Store },
@@ -35,7 +35,8 @@ export async function configAtRevision(
   for (const kv of later.sort((left, right) => left.modRevision - right.modRevision)) {
     const { before, unreadable, time } = readVersion(kv);
     if (unreadable !== undefined) isLost = true;
-    // Skip records of a creation, which have no previous state, and records from before `since`.
+    // Skip a history entry that records the object's creation, because it has no previous state. Also skip
+    // entries from before `since`.
     if (!before || time < since) continue;
     const then = new CachedObject(
       key,

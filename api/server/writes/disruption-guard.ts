@@ -58,8 +58,9 @@ export class DisruptionGuard {
   }
 
   /**
-   * Runs `act` with a guard for all budgets that cover the disruptions. `act` must add the guard's result to
-   * the transaction that terminates the tasks.
+   * Calls `act` with a guard: a function that checks all disruption budgets that cover the affected tasks.
+   * The guard returns revision checks and store operations. `act` must add them to the transaction that
+   * terminates the tasks.
    */
   keep<T>(disruptions: readonly Disruption[], act: (guard: Guard) => Promise<T>): Promise<T> {
     const budgets = [

@@ -1,10 +1,11 @@
 /**
- * Allocates host ports for tasks that request any free port (as in Borg, ports are a resource). Ports are
- * chosen from the node's allocation record in the bind transaction, so two tasks on a node never get the same
- * port.
+ * Allocates host ports for tasks that request any free port. As in Borg, ports are a resource. The port is
+ * chosen in the transaction that binds the task, using the node's record of allocated resources. Two tasks on
+ * a node therefore never get the same port.
  *
- * The first choice is derived from the job, so that its tasks usually get the same port on every node and fit
- * in one EndpointSlice. It changes with each attempt, to avoid a port that was in use.
+ * A task's preferred port is derived from its job. The tasks of a job thus usually get the same port on every
+ * node, and fit in one EndpointSlice. The preferred port changes with each new attempt to run the task, in
+ * case the previous port was in use.
  */
 import { createHash } from 'node:crypto';
 import type { Task } from '../../kinds/tasks/task.ts';
@@ -17,8 +18,11 @@ import {
 import type { Allocation } from './allocation.ts';
 
 /**
- * Returns the task with each `hostPort: 0` replaced by a free port, or undefined if the node has none left.
- * `apart` is an extra input to the choice of port, so that nodes that share a machine choose different ports.
+ * Returns the task with each `hostPort: 0` replaced by a free port. Returns undefined if the node has no free
+ * port left.
+ *
+ * `apart` is an extra string for the hash that picks the preferred port. It makes several nodes on the same
+ * machine choose different ports.
  */
 export function withAllocatedPorts(task: Task, { tasks }: Allocation, apart?: string): Task | undefined {
   const { containers, initContainers = [] } = task.spec;

@@ -1,6 +1,7 @@
 /**
- * Builds the local PersistentVolume that is provisioned for a claim on the node of its first task, and
- * reports the disk space that volumes hold. Pure functions.
+ * Builds the local PersistentVolume for a PersistentVolumeClaim. The volume is provisioned on the node of the
+ * first task that uses the claim. This module also reports how much disk space volumes occupy. Pure
+ * functions.
  */
 import { apiVersionOf, names } from '../../kinds/names.ts';
 import type { PersistentVolume } from '../../kinds/storage/persistent-volume.ts';

@@ -46,8 +46,8 @@ interface Undecided {
 }
 
 /**
- * A task's node and that node's allocation. For an unbound task, the allocation is empty and the node is
- * undefined.
+ * The node that a task is bound to, together with the resources allocated on that node. If the task is not
+ * bound, `node` is undefined and `allocation` is empty.
  */
 export interface AllocatedSpace {
   allocation: Allocation;
@@ -65,7 +65,10 @@ export interface WriteOptions {
 }
 
 export interface ChangeOptions extends WriteOptions {
-  /** A quota or disruption check whose compares and operations join the same transaction. */
+  /**
+   * A check of ResourceQuotas or disruption budgets. It returns revision checks and store operations, which
+   * are added to this write's transaction.
+   */
   guard?: Guard;
   /** The author of the change. If set, the object's previous state is recorded in the history. */
   author?: Author | undefined;
@@ -223,8 +226,9 @@ export class ObjectStore {
   }
 
   /**
-   * Updates or removes one object, in the version of `kind`. `decide` must be pure, because it is called
-   * again if its input was stale. Throws ApiError NotFound, or any error from `decide`.
+   * Updates or removes one object, as determined by the `decide` callback. The object is converted to the API
+   * version that `kind` specifies. `decide` must be pure, because it is called again if the object that it
+   * received was stale. Throws ApiError NotFound, or any error from `decide`.
    */
   change(kind: AnyKind, key: string, decide: Decision, options: ChangeOptions): Promise<Changed> {
     if (kind.conversion) return this.changeAfter(kind, key, async (current) => decide(current), options);

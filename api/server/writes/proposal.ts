@@ -14,8 +14,8 @@ import { encodeObject, sameJson, withRevision } from '../objects/object-bytes.ts
 export type Change = { type: 'put'; object: AnyObject; old?: AnyObject } | { type: 'remove' };
 
 /**
- * A pure function that decides how to change an object, given in the version of the request's kind. Its
- * errors propagate to the caller.
+ * A pure function that decides how to change an object. It receives the object in the API version that the
+ * request uses. Any error that it throws propagates to the caller.
  */
 export type Decision = (current: CachedObject) => Change;
 

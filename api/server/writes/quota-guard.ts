@@ -64,7 +64,7 @@ function storedForm({ kind, object }: Addition): {
 
 export class QuotaGuard {
   readonly #parts: QuotaGuardParts;
-  /** The objects that other writers in the same transaction are creating, by store key. */
+  /** The objects that other requests in the same transaction are about to create, keyed by store key. */
   readonly #planned: Map<string, Addition> | undefined;
 
   constructor(parts: QuotaGuardParts, planned?: Map<string, Addition>) {
@@ -78,8 +78,9 @@ export class QuotaGuard {
   }
 
   /**
-   * Runs `act` with a quota guard if any quota applies. `act` must add the guard's result to the transaction
-   * that creates the object.
+   * Calls `act`. If any ResourceQuota applies to the new object, `act` receives a guard: a function that
+   * checks the quotas. The guard returns revision checks and store operations. `act` must add them to the
+   * transaction that creates the object.
    */
   keep<T>(addition: Addition, act: (guard?: Guard) => Promise<T>): Promise<T> {
     const namespaces = this.#limitedNamespaces(addition);

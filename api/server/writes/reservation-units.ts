@@ -25,9 +25,9 @@ interface Held {
 type Tasks = Readonly<Record<string, Held>>;
 
 /**
- * Adds to `sum` the node resources used by tasks that run on a Reservation's capacity. Each such task counts
- * toward the node's pod limit. If the tasks request more than the Reservation's placeholder task holds, the
- * excess counts against the node.
+ * Accounts for tasks that run on a Reservation's capacity, by adding to `sum` what they still take from the
+ * node itself. Each such task counts toward the node's pod limit. The tasks may also request more than the
+ * Reservation holds for them. That excess counts against the node too.
  */
 export function addTasksInUnits(sum: ResourceAmounts, tasks: Tasks, insiders: readonly Held[]): void {
   for (const { requests } of insiders) addAmounts(sum, requestsOutsideUnit(requests));
@@ -56,8 +56,9 @@ export function unitFor(task: Task, tasks: Tasks, requests: ResourceAmounts): st
 }
 
 /**
- * Returns the additional node resources that a task consumes when it runs on the capacity of a Reservation's
- * placeholder task.
+ * Returns what a task would take from the node itself if it ran on a Reservation's capacity. Resources that
+ * the Reservation already holds are not included. `key` identifies the task that holds this capacity for the
+ * Reservation.
  */
 export function takenWithUnit(tasks: Tasks, key: string, requests: ResourceAmounts): ResourceAmounts {
   const before = unitCapacityOf(tasks, key);

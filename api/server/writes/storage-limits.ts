@@ -45,7 +45,10 @@ export interface SizedWrite {
   current?: CachedObject;
 }
 
-/** The size limits for special cases, as multiples of the namespace's limit. */
+/**
+ * Some categories of writes have their own size limit. Each value here is multiplied by the namespace's
+ * normal size limit.
+ */
 const allowances = {
   /**
    * Events have their own size limit, so that the Events of a failing job cannot fill the namespace and block
@@ -55,8 +58,8 @@ const allowances = {
   /** Controllers may exceed the limit, so that they can replace failed tasks in a full namespace. */
   controllers: 1.25,
   /**
-   * Small updates have the highest size limit, so that users can still scale down a job after controllers
-   * have filled the namespace.
+   * Small updates have the highest size limit. Users can therefore still scale down a job after controllers
+   * have filled the namespace with objects.
    */
   smallUpdates: 1.5,
 };
@@ -78,8 +81,9 @@ export class StorageLimits {
   readonly #grants: Pick<Grants, 'of'>;
   readonly #clock: Clock;
   /**
-   * The state of each namespace's write rate limiter. It is the monotonic time at which the namespace's past
-   * writes would have finished if they had been made at the allowed rate.
+   * The state of the write rate limiter, as one monotonic time per namespace. Suppose that the namespace's
+   * past writes had been processed at exactly the allowed rate. The stored value is the time at which the
+   * last of them would finish.
    */
   readonly #busyUntilMs = new Map<string, number>();
   #sweptMs = 0;
@@ -177,7 +181,8 @@ export class StorageLimits {
 }
 
 /**
- * Returns the number of bytes that a write adds, ignoring the resourceVersion that only the cached form has.
+ * Returns the number of bytes by which a write grows the object. The cached object includes a resourceVersion
+ * field and the stored form does not, so that field is left out of the comparison.
  */
 function growthOf({ bytes, current }: SizedWrite): number {
   return current ? bytes - current.bytes.length + `"resourceVersion":"${current.revision}",`.length : bytes;

@@ -1,6 +1,7 @@
 /**
- * Finds the workload that owns a task, for disruption budgets. This is the task's job or, if
- * kube-controller-manager runs instead of Gantry's controllers, the Kubernetes workload that created its Pod.
+ * Finds the workload that owns a task, for use in disruption budget checks. Normally the owner is the task's
+ * job. A cluster may run kube-controller-manager instead of Gantry's controllers. The owner is then the
+ * Kubernetes workload that created the task as a Pod.
  */
 import { jobAsTaskController, type TaskController } from '../../kinds/disruptions/pod-budget-counts.ts';
 import { names } from '../../kinds/names.ts';

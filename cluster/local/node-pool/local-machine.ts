@@ -1,9 +1,11 @@
 /**
- * Provisions and deprovisions local cluster nodes for node pools. Each is a node agent like those of `gantry
- * up`, run by the same supervisor, with the resources from the pool's template.
+ * Provisions and deprovisions nodes for the node pools of a local cluster. Such a node is an ordinary node
+ * agent process, run by the same supervisor as the nodes that `gantry up` creates. Its capacity comes from
+ * the node pool's template.
  *
- * Invariant: a node is listed in cluster.json from before its first resource is created until its last is
- * removed. Both operations can therefore be retried, and `gantry down` leaves nothing behind.
+ * Invariant: a node is added to cluster.json before anything is created for it on the host. It is removed
+ * from that file only after everything is cleaned up. Both operations can therefore be retried, and `gantry
+ * down` leaves nothing behind.
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -32,8 +34,9 @@ interface Place {
 }
 
 /**
- * The range of node indexes, which determine node addresses, for nodes provisioned by node pools. `gantry up`
- * uses indexes up to 100, and the addresses above this range are for load balancers (`balancerAddresses`).
+ * The range of indexes for nodes that node pools provision. A node's index determines its IP addresses.
+ * Indexes up to 100 belong to the nodes that `gantry up` creates. Addresses above this range are reserved for
+ * load balancers (`balancerAddresses`).
  */
 const firstIndex = 101;
 const lastIndex = 189;
@@ -142,8 +145,9 @@ async function planMachine(
 }
 
 /**
- * Returns the agent's `capacity` value: the template's resources plus what the agent reserves, so that the
- * allocatable resources match the template.
+ * Returns the value of the node agent's `capacity` flag. The agent reserves part of the capacity, so the
+ * value is the node pool template's resources plus that reserved amount. The node's allocatable resources
+ * then match the template.
  */
 function capacityFor(wanted: MachineRequest['resources'], args: readonly string[]): string {
   const { reserves, thresholds } = parseFlags(args);

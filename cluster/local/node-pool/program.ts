@@ -1,6 +1,6 @@
 /**
- * Installs the provider program with which node pools of a local cluster create nodes on this host:
- * `provision: {command: [local-machine]}`.
+ * Installs `local-machine`, a program that creates nodes on this host. A node pool in a local cluster selects
+ * the program with `provision: {command: [local-machine]}`.
  */
 import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

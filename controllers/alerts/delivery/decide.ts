@@ -14,8 +14,9 @@ const firstRetryMs = 10_000;
 const maxRetryMs = 600_000;
 const giveUpMs = 24 * 3_600_000;
 /**
- * The maximum number of delivery attempts, which take about a day in total. This limit stops the retries even
- * if a wrong clock defeats the 24-hour timeout.
+ * The maximum number of delivery attempts. This many attempts take about a day. Retries normally stop after
+ * 24 hours, but that timeout may never expire if the clock is wrong. This limit stops the retries in that
+ * case too.
  */
 const maxAttempts = 150;
 

@@ -23,8 +23,8 @@ export interface AlertPayload {
   message: string;
   since: string;
   /**
-   * In a `Recovered` notification, the alert types that were resolved. A type is omitted if another alert of
-   * that type is still active.
+   * The alert types that were resolved. Set only in a `Recovered` notification. A type is omitted if another
+   * alert of that type is still active.
    */
   after?: string[];
   /** A suggested `gantry` command for investigating the alert. */

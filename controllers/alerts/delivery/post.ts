@@ -1,6 +1,7 @@
 /**
- * Posts JSON to a user-supplied URL. Redirects are not followed and the response body is never exposed,
- * because either would give the user access to endpoints that only the control plane can reach (SSRF).
+ * Posts JSON to a user-supplied URL. The URL could point to an endpoint that only the control plane can reach
+ * (SSRF). To keep the user from accessing such endpoints, this module never follows redirects and never
+ * exposes the response body.
  */
 import { request as plainRequest, validateHeaderName, validateHeaderValue } from 'node:http';
 import { request as secureRequest } from 'node:https';

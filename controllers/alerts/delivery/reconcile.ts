@@ -29,8 +29,8 @@ const kinds = [Job, CronJob, Probe] as readonly Resource<AlertingObject>[];
 
 export interface DeliveryOptions {
   /**
-   * Exceptions to the rule that notifications may not be sent to the addresses of the cluster's own machines.
-   * By default there are no exceptions.
+   * Addresses of the cluster's own machines to which notifications may be sent. By default, sending to any of
+   * the cluster's machines is forbidden.
    */
   allowed?: AddressGuardOptions['allowed'];
   send?: Send;
@@ -87,8 +87,9 @@ interface DeliveryDependencies {
   allowed: DeliveryOptions['allowed'];
   send: Send;
   /**
-   * The delivery attempts whose result is not yet written to the objects' statuses because the API server was
-   * unreachable, keyed by receiver. Remembering them avoids sending duplicates.
+   * The delivery attempts that are not yet recorded in the objects' statuses, keyed by receiver. An attempt
+   * stays here while the API server is unreachable. The controller then retries only the status write, and
+   * does not send the notifications twice.
    */
   unwritten: Map<string, Attempt>;
 }
@@ -114,8 +115,8 @@ async function deliver(
         .flatMap((object) => notificationsFor(object, receiver)),
     );
     const { pending, waitMs } = decideDelivery(all, clock.now());
-    // An object that is being deleted can have pending notifications for a receiver that it no longer lists.
-    // Skip such objects, so that they do not block the others.
+    // Skip notifications whose object no longer lists this receiver. That can happen while the object is
+    // being deleted. Such notifications must not block those of other objects.
     const told = pending.filter(({ object }) => receiverIn(object, receiver));
     const known = told[0] && receiverIn(told[0].object, receiver);
     if (!known) return undefined;
@@ -137,8 +138,8 @@ async function deliver(
   }
   await recordAttempt(unwritten.get(key)!, client);
   unwritten.delete(key);
-  // If this reconcile only wrote the result of an earlier delivery attempt, requeue to send any newer
-  // notifications.
+  // If `before` is set, this reconcile sent nothing and only recorded the result of an earlier delivery
+  // attempt. Requeue, so that any newer notifications are sent.
   return before && { requeueAfterMs: busyMs };
 }
 

@@ -80,8 +80,9 @@ function escapeForSlack(text: string): string {
 }
 
 /**
- * How long an alert stays active in Alertmanager. Gantry does not resend it, and it must expire eventually
- * because the object may be deleted before it recovers.
+ * How long an alert stays active in Alertmanager. Gantry sends each alert only once, and does not refresh it.
+ * The alert needs an expiry because its object may be deleted before it recovers, and then nothing would
+ * resolve the alert.
  */
 const alertMs = 24 * 3_600_000;
 

@@ -30,7 +30,8 @@ export interface Registration {
   email?: string | undefined;
   agreesToTerms: boolean;
   /**
-   * The external account binding (EAB): a key ID and a base64url-encoded key that identify the CA's customer.
+   * The credentials for external account binding (EAB), which links the ACME account to a customer account at
+   * the CA. The key is base64url-encoded.
    */
   binding?: { keyId: string; key: string } | undefined;
 }

@@ -76,8 +76,8 @@ export function filesFor(
     [paths.challenges, lines(challenges)],
     ...[...certificates].map(([secret, { pem }]): [string, string] => [paths.certificateOf(secret), pem]),
     [paths.ownCertificate, ownCertificate],
-    // Until the service CA is known, use the proxy's self-signed certificate as the CA, so that no backend is
-    // trusted.
+    // This file holds the CA that verifies the TLS certificates of backends. Until that CA is known, write
+    // the proxy's own self-signed certificate instead, so that no backend is trusted.
     [paths.serviceAuthority, serviceAuthority ?? ownCertificate],
     // The first entry is the default certificate, served when no other matches the SNI name.
     [paths.certificates, `${usual ? paths.certificateOf(usual) : paths.ownCertificate}\n${list.join('')}`],

@@ -1,10 +1,12 @@
 /**
- * Computes the socket commands that update a running HAProxy to the desired routes, or decides that a reload
- * is needed. Pure functions.
+ * Computes the control socket commands that bring a running HAProxy to the desired routes. If commands are
+ * not enough, decides that HAProxy must be reloaded. Pure functions.
  *
- * HAProxy cannot create backends at runtime, so a new backend takes over a preconfigured empty one (a spare)
- * and uses the spare's name until the next reload. A removed server gets no new requests but finishes its
- * in-flight ones, and is deleted later (see `leaving`).
+ * HAProxy cannot create backends at runtime, so its configuration includes some empty backends, called
+ * spares. A new backend takes over a spare, and uses the spare's name until the next reload.
+ *
+ * A removed server is drained first: it gets no new requests, but finishes those in flight. The server is
+ * deleted later (see `leaving`).
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Certificate, Routes, Server } from '../routes.ts';
@@ -21,9 +23,9 @@ import type { ProxyPaths } from './layout.ts';
 /** The state of the running HAProxy process. */
 export interface RunningState extends Routes {
   /**
-   * Maps each backend that was added since the last reload to the spare backend whose name it uses. Spare
-   * backends are empty backends in the HAProxy configuration, needed because HAProxy cannot create backends
-   * at runtime.
+   * The names under which HAProxy runs the backends that were added since the last reload. HAProxy cannot
+   * create backends at runtime, so each new backend takes over a spare: an empty backend that is already in
+   * the configuration. This map goes from the new backend's name to the spare's name.
    */
   aliases: ReadonlyMap<string, string>;
   spares: readonly string[];
@@ -76,8 +78,8 @@ export function decideChanges(
 type FileMap = readonly [file: string, map: ReadonlyMap<string, string>];
 
 /**
- * Returns the maps in dependency order, so that an entry exists before another refers to it. For example, a
- * host is added after its paths.
+ * Returns the HAProxy maps in the order in which they must be updated. An entry must exist before an entry in
+ * another map refers to it. For example, a host's paths are added before the host itself.
  */
 function mapsOf(routes: Routes, aliases: ReadonlyMap<string, string>, paths: ProxyPaths): FileMap[] {
   const nameOf = (target: string): string => aliases.get(target) ?? target;

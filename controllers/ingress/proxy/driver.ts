@@ -40,8 +40,9 @@ const reloadTimeoutMs = 30_000;
  */
 const reloadRetryMs = 5_000;
 /**
- * A marker that is added to the hosts map at runtime only. If it is missing, HAProxy has restarted since the
- * driver's last reload.
+ * A marker entry for detecting HAProxy restarts. After each reload, the driver adds the marker to HAProxy's
+ * in-memory map of hosts, but not to the map file. If the marker is missing later, HAProxy has restarted in
+ * the meantime.
  */
 const mark = '=told';
 
@@ -50,8 +51,9 @@ export class Driver {
   readonly #paths: ProxyPaths;
   readonly #written = new Map<string, string>();
   /**
-   * Distinguishes this process's configuration generation IDs from those of a previous process, whose
-   * configuration HAProxy may still be running.
+   * The time at which this driver started. It is part of the ID that the driver gives to each HAProxy
+   * configuration. HAProxy may still be running a configuration from a previous driver process, and the start
+   * time keeps the IDs distinct.
    */
   readonly #startedMs: number;
   #running: RunningState | undefined;

@@ -92,19 +92,23 @@ const selectSiteDirectives = (
   ${action} set-var(txn.site) str(${port}/),map_str(${hosts}) if !{ var(txn.site) -m found }`;
 
 /**
- * Returns the directives that route an HTTP request.
+ * Returns the HAProxy directives that route an HTTP request.
  *
- * The path is normalized first, and backends receive the normalized path. `%2F` is forwarded unchanged
- * because some applications need it, but is matched as a slash because others decode it. A path that could
- * still escape its prefix is rejected. The most specific host that has rules is selected. Within it, an exact
- * path beats a prefix, and a longer prefix beats a shorter one.
+ * The path is normalized first, and backends receive the normalized path. `%2F` is forwarded unchanged,
+ * because some applications need it. Other applications decode it, so it counts as a slash when rules are
+ * matched. A request is rejected if its normalized path could still escape the matched prefix.
  *
- * An ACME HTTP-01 challenge (RFC 8555, section 8.3) is handled before any prefix rule. An exact-path rule
- * still wins, because it belongs to another ACME client that responds to its own challenges.
+ * The proxy then selects the most specific host that has rules. Among that host's rules, an exact path beats
+ * a prefix, and a longer prefix beats a shorter one.
  *
- * Fast path: most requests need no normalization and match a rule without a plan, so processing ends early
- * with `allow`. Other requests are looked up again after normalization. A regular expression costs more than
- * the whole fast path, so each is guarded by a plain comparison.
+ * The proxy responds to ACME HTTP-01 challenges (RFC 8555, section 8.3) itself, even if a prefix rule
+ * matches. An exact-path rule takes precedence, because such a rule comes from another ACME client that
+ * responds to its own challenges.
+ *
+ * There is a fast path. Most requests need no normalization, and their rule simply forwards to one backend.
+ * For these requests, the `allow` action ends processing early. All other requests are normalized and looked
+ * up again. One regular expression costs more than the whole fast path, so a plain comparison first checks
+ * whether each expression is needed.
  */
 const routeRequestDirectives = (
   site: string,

@@ -14,9 +14,9 @@ export interface ProxyLayout {
 }
 
 /**
- * Returns the settings for a proxy that runs as a task, where both containers mount the directory. IPv6 is
- * enabled only if the node is registered with an IPv6 address, because an unregistered address may not be
- * protected by a firewall.
+ * Returns the settings for a proxy that runs as a task. The task's HAProxy and `gantry-ingress` containers
+ * both mount the same directory. IPv6 is enabled only if the node is registered with an IPv6 address, because
+ * an unregistered address may not be protected by a firewall.
  */
 export const taskProxyLayout = (environment: NodeJS.ProcessEnv): ProxyLayout => ({
   directory: '/run/ingress',
@@ -57,8 +57,9 @@ export const pathsIn = ({ directory }: Pick<ProxyLayout, 'directory'>) => ({
 export type ProxyPaths = ReturnType<typeof pathsIn>;
 
 /**
- * Returns a file name for a Secret that is recognizable in HAProxy's log. It is truncated and hashed, because
- * a Secret name can exceed the file name limit.
+ * Returns the file name for a Secret. It starts with the Secret's name, so that it is recognizable in
+ * HAProxy's log. A Secret name can exceed the file name limit, so the name is truncated and a hash is
+ * appended.
  */
 function fileNameOf(secret: string): string {
   const digest = createHash('sha256').update(secret).digest('hex').slice(0, 16);

@@ -12,9 +12,11 @@ import { binds, type ProxyLayout } from './layout.ts';
 export const rulesTable = 'rules';
 
 /**
- * Returns the metrics frontend. `/` is open to every source, because readiness probes come from the node's
- * address, which may be public. Every task can reach this port, so metrics that name routes, Services or
- * tasks require the token. Without the token, `/metrics` returns only process and frontend totals.
+ * Returns the HAProxy frontend for the metrics port. `/` is open to every source, because readiness probes
+ * come from the node's address, which may be public.
+ *
+ * Every task can reach this port. Metrics that name routes, Services or tasks therefore require a bearer
+ * token. Without the token, `/metrics` returns only process and frontend totals.
  */
 export const metricsSections = (place: ProxyLayout, tokenDigest?: string): string => `frontend metrics
 ${binds(place, place.listen.metrics)}

@@ -1,7 +1,9 @@
 /**
- * The Lua script that HAProxy runs for requests whose target is a plan (see ../plans.ts). The script is
- * fixed, and reads the plans from a map. Simple routes never run it. Each thread has its own Lua state, so
- * threads do not block each other.
+ * The Lua script that HAProxy runs to execute plans. A plan describes request handling beyond simple
+ * forwarding, such as header changes or redirects (see ../plans.ts). Simple routes never run the script.
+ *
+ * The script's text is fixed, and it reads the plans from an HAProxy map. Each thread has its own Lua state,
+ * so threads do not block each other.
  */
 
 /**

@@ -39,8 +39,8 @@ export function planText(plan: Plan, nameOf: (backend: string) => string = (name
 }
 
 /**
- * Formats a routing target for HAProxy's map files and for serialized plans: the backend name, then `|`, then
- * the name of the route rule that selects the backend.
+ * Formats a routing target as `backend|rule`, where `rule` is the name of the route rule that selects the
+ * backend. HAProxy's map files and the input of the proxy's Lua script both use this format.
  */
 export const targetText = (target: string, rule: string | undefined): string =>
   rule === undefined ? target : `${target}|${rule}`;

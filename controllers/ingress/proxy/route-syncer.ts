@@ -55,14 +55,14 @@ export interface RouteSyncerOptions {
 const gatherMs = 20;
 const tidyMs = 5_000;
 /**
- * How often the proxy reports traffic to jobs that can scale to zero. Must be well below the shortest
- * `idleAfter` that a job can have.
+ * How often the proxy reports that a job is receiving traffic. These reports are for jobs that can scale to
+ * zero when idle. The interval must be well below the shortest `idleAfter` that a job can have.
  */
 const demandMs = 3_000;
 /**
- * HAProxy cannot create backends at runtime, so a new Service uses an empty, preconfigured backend and
- * appears under that backend's name in logs and metrics. After this delay, HAProxy is reloaded so that the
- * Service gets a backend with its own name.
+ * How long a new Service may use a spare backend before HAProxy is reloaded. HAProxy cannot create backends
+ * at runtime, so a new Service first uses an empty, preconfigured spare. Logs and metrics show the spare's
+ * name until the reload gives the Service a backend with its own name.
  */
 const maxSpareBackendMs = 30_000;
 
@@ -130,8 +130,9 @@ export class RouteSyncer {
   }
 
   /**
-   * Returns the service CA certificate, fetching it if any backend uses verified TLS. It is fetched every
-   * time, because the CA is created only with its first certificate and may be rotated.
+   * Returns the certificate of the cluster's service CA. If any backend uses verified TLS, every call fetches
+   * the certificate again. This is necessary because the CA does not exist until it issues its first
+   * certificate, and it may be rotated later.
    */
   async #authorityFor({ backends }: Routes): Promise<string | undefined> {
     const isVerified = [...backends.values()].some((servers) =>

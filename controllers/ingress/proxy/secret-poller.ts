@@ -72,8 +72,8 @@ export class SecretPoller {
   async #read(key: string): Promise<boolean> {
     const [namespace = '', name = ''] = key.split('/');
     const old = this.#known.get(key);
-    // Treat Forbidden as temporary, like other errors. The proxy may read a Secret only once the API server
-    // has observed the Ingress that references it.
+    // Treat Forbidden as temporary, like other errors. The API server denies the proxy access to a Secret
+    // until it has observed an Ingress that references the Secret.
     const secret = await this.#client
       .get(Secret, { namespace, name })
       .catch((error: unknown) => (hasReason(error, 'NotFound') ? undefined : old));

@@ -53,8 +53,8 @@ function isOpenIn(job: Job, { completed, givenUp }: BatchProgress): IndexTest {
 }
 
 /**
- * Returns the indexes whose previous attempt is still terminating. With podReplacementPolicy Failed, the next
- * attempt must wait for it.
+ * Returns the task indexes that must wait before starting a new attempt, because their previous attempt is
+ * still terminating. Only jobs with podReplacementPolicy Failed wait.
  */
 function terminatingIndexes(job: Job, slots: ReadonlyMap<number, Slot>): ReadonlySet<number> {
   if (job.spec.podReplacementPolicy !== 'Failed') return new Set();
@@ -80,8 +80,8 @@ function leftovers(slots: ReadonlyMap<number, Slot>, isOpen: IndexTest): DeleteT
 }
 
 /**
- * Returns the unfinished indexes that have a live task, ordered so that the ones to keep in a scale-down come
- * first.
+ * Returns the task indexes that are unfinished and currently have a live task. The list is sorted for a
+ * scale-down: the indexes that should be kept come first.
  */
 function runningSlots(slots: ReadonlyMap<number, Slot>, isOpen: IndexTest): Slot[] {
   const started = ({ live }: Slot): number =>

@@ -1,7 +1,8 @@
 /**
- * Calls a machine provider webhook over HTTPS, or over HTTP on localhost. Redirects are not followed, and a
- * Secret's token is sent only to the host that the Secret names, so that permission to edit a pool does not
- * reveal the token.
+ * Calls a machine provider webhook over HTTPS, or over HTTP on localhost.
+ *
+ * The webhook's token comes from a Secret, which also names a host. The token is sent only to that host, and
+ * redirects are not followed. A user who can edit a node pool therefore cannot obtain the token.
  */
 import { request as plainRequest } from 'node:http';
 import { request as secureRequest } from 'node:https';

@@ -69,8 +69,8 @@ export function HistoryView({ of, namespace, name, target, children }: HistoryPr
 }
 
 /**
- * Returns the selected time range and the full time range, both starting no earlier than the first sample. If
- * `chosen` is a number, the selected range is the last `chosen` hours.
+ * Returns the selected time range and the full time range of the charts. Neither starts before the first
+ * sample. `chosen` is either a time range or a number of hours. A number selects that many hours, ending now.
  */
 function rangesOf(chosen: Range | number, times: readonly number[]): { range: Range; whole: Range } {
   const toMs = Math.max(systemClock.now(), times.at(-1) ?? 0);

@@ -65,8 +65,8 @@ function resourceChart(
     lines: [
       ...line('used', '--running', used),
       ...line('requested', '--succeeded', scaled(`${resource}Requests`)),
-      // Draw the total of the tasks' limits only if the chart has no capacity line. A chart with a capacity
-      // line omits that total, because nothing enforces it.
+      // Draw a line for the sum of the tasks' limits, but only if the chart has no capacity line. Charts that
+      // show capacity leave the sum out, because nothing enforces it.
       ...(room ? [] : line('limit', '--pending', scaled(`${resource}Limits`), true)),
       ...line('capacity', '--quiet', room, true),
     ],
@@ -108,8 +108,8 @@ function shortNumber(value: number): string {
 const mostMarks = 200;
 
 /**
- * Returns markers for changes made by users and for node warnings. The chart of a single job, task or node
- * also marks that object's warnings.
+ * Returns the markers to draw on a chart. Every chart marks the changes that users made and the warnings
+ * about nodes. A chart of a single job, task or node also marks the warnings about that object.
  */
 export function marksOf(happened: readonly TimelineEntry[], of: MeasurementScope): Mark[] {
   const isOfOne = of !== 'cluster' && of !== 'queue';
@@ -134,8 +134,9 @@ function isWrong({ isWarning, kind }: TimelineEntry, isOfOne: boolean): boolean 
 }
 
 /**
- * Returns the label of a chart marker, such as `image web:1.8 → web:1.9` or `n2 not ready`. The label starts
- * with the object's name, unless the object is of the kind that the chart shows.
+ * Returns the label of a chart marker, such as `image web:1.8 → web:1.9` or `n2 not ready`. The label
+ * normally starts with the name of the affected object. The name is omitted if the chart shows an object of
+ * the same kind, such as a job's marker on a job's chart.
  */
 function markText({ kind, name, what, details, user }: TimelineEntry, of: MeasurementScope): string {
   const [, field, change] =

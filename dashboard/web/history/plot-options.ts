@@ -1,6 +1,6 @@
 /**
- * The uPlot options of a chart: the page's colors, the lines, a band behind the first line, and markers with
- * labels where they fit.
+ * Builds the uPlot options for a chart. The options set the page's colors, the data lines, and a shaded band
+ * behind the first line. They also draw markers for timeline events, with a label wherever one fits.
  */
 import type uPlot from 'uplot';
 import { timeText } from '../time-text.ts';
@@ -67,8 +67,8 @@ function tickText(epochMs: number): string {
 }
 
 /**
- * Draws a vertical line for each marker, and its label unless that would overlap another. Warnings take
- * precedence.
+ * Draws a vertical line and a label for each timeline event on the chart. A label is omitted if it would
+ * overlap another label. The labels of warnings take precedence.
  */
 function drawMarks(self: uPlot, marks: readonly Mark[], colours: { quiet: string; warning: string }): void {
   const { ctx, bbox, scales } = self;

@@ -1,7 +1,9 @@
 /**
- * Stores the key that authenticates requests to the dashboard's server. With `gantry dashboard`, the key
- * arrives in the URL fragment (`#key=…`) and is then removed from it. At an API server's `/ui`, the key is
- * the token from a login. It is kept in local storage, so that reloaded pages and new tabs can use it.
+ * Stores the key (bearer token) that authenticates requests to the dashboard's server. The key is kept in
+ * local storage, so that reloaded pages and new tabs can use it.
+ *
+ * With `gantry dashboard`, the key arrives in the URL fragment (`#key=…`) and is then removed from the URL.
+ * When an API server serves the dashboard at `/ui`, the key is the token that the user gets by logging in.
  */
 const item = 'key';
 
@@ -14,8 +16,8 @@ export function currentKey(): string {
 }
 
 /**
- * Stores the key, or removes it if empty. Dispatches a storage event, which the browser itself sends only to
- * other tabs.
+ * Stores the key (bearer token), or removes the stored key if `key` is empty. Also dispatches a storage event
+ * in this tab, because the browser sends that event only to other tabs.
  */
 export function storeKey(key: string): void {
   if (key === '') localStorage.removeItem(item);

@@ -34,7 +34,8 @@ export async function finishLogin(): Promise<void> {
 }
 
 /**
- * Replaces a rejected key with a renewed one, or logs out if that fails. Concurrent calls share one renewal.
+ * Renews the login after the server has rejected the bearer token `refused`. If the renewal fails, logs the
+ * user out. Concurrent calls share one renewal.
  */
 export async function renewLogin(refused: string): Promise<void> {
   if (currentKey() !== refused) return;

@@ -11,8 +11,8 @@ export const fills = {
 export type Fill = keyof typeof fills;
 
 /**
- * Returns the used or requested fraction of the node's allocatable resources, or undefined if there is no
- * sample.
+ * Returns a node's utilization as a fraction of its allocatable resources. `fill` selects CPU or memory, and
+ * either usage or requests. Returns undefined if the node has no metrics sample.
  */
 export function partOf(series: MeasuredSeries | undefined, fill: Fill): number | undefined {
   const room = series?.values[fill.startsWith('cpu') ? 'cpuRoom' : 'memoryRoom']?.at(-1);

@@ -7,8 +7,8 @@ import { tryCommand } from '../../command.ts';
 
 export interface ArchivedImage {
   /**
-   * The image's location in skopeo syntax: transport, path and, if the archive has several images, a
-   * selector.
+   * The image's location in skopeo syntax, which consists of a transport and a path. If the archive contains
+   * several images, the location also has a suffix that selects one of them.
    */
   source: string;
   names: string[];
@@ -20,8 +20,8 @@ interface OciIndex {
 
 const refNameAnnotation = 'org.opencontainers.image.ref.name';
 /**
- * Archives exported by containerd store the full image name in this annotation, and only the tag in
- * `ref.name`.
+ * The annotation in which containerd stores the full image name when it exports an archive. In such archives,
+ * the standard `ref.name` annotation holds only the tag.
  */
 const imageNameAnnotation = 'io.containerd.image.name';
 

@@ -75,8 +75,9 @@ async function copyIn(
 }
 
 /**
- * Hard-links the layers already in the image store into the OCI layout that skopeo writes to, so that skopeo
- * does not copy them again. Manifests are not linked, because skopeo would overwrite the stored files.
+ * Hard-links layers from the image store into `layout`, the OCI layout directory that skopeo writes to.
+ * skopeo then does not copy those layers again. Manifests are not linked, because skopeo would overwrite the
+ * stored files.
  */
 async function linkLayers(directory: string, layout: string): Promise<void> {
   const [from, to] = [directory, layout].map((each) => join(each, 'blobs', 'sha256')) as [string, string];

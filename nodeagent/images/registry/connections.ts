@@ -1,7 +1,8 @@
 /**
- * HTTP(S) connections for image pulls: to registries, and to the token services and blob storage that they
- * refer to. TLS settings come from the registries file. A host without an entry inherits the settings of the
- * registry that referred to it.
+ * Manages the HTTP(S) connections for image pulls. A pull connects to a registry, which may direct it to
+ * other hosts, such as a token service or blob storage. TLS settings come from the node's registry
+ * configuration file. A host that is not listed there inherits the settings of the registry that directed the
+ * client to it.
  */
 import { readFile } from 'node:fs/promises';
 import {
@@ -25,7 +26,8 @@ export interface Exchange {
   body?: string;
   signal: AbortSignal;
   /**
-   * The URL of the registry that directed the client to this host, such as a token service or blob storage.
+   * The URL of the registry that directed the client to this host. Set when the request goes to another host,
+   * such as the registry's token service or blob storage.
    */
   namedBy?: string;
 }

@@ -1,6 +1,7 @@
 /**
- * Docker's configuration files (`{"auths": {"host/path": {"auth": "…"}}}`), from Secrets of type
- * kubernetes.io/dockerconfigjson and from the node's own file. Pure.
+ * Parses Docker config files, which have the form `{"auths": {"host/path": {"auth": "…"}}}`. The content
+ * comes either from a Secret of type kubernetes.io/dockerconfigjson or from a file on the node. Pure
+ * functions.
  */
 
 import { messageOf } from '../../../lib/errors.ts';
@@ -46,8 +47,8 @@ export function parseDockerConfig(text: string): DockerConfig {
 }
 
 /**
- * Returns the credentials in an image pull secret. Credential helpers that it names are never run. Throws if
- * the secret is invalid.
+ * Returns the credentials in an image pull secret. If the secret names credential helpers, they are never
+ * run. Throws if the secret is invalid.
  */
 export function loginsInSecret(text: string): Credential[] {
   const { logins, helpers } = parseDockerConfig(text);

@@ -20,8 +20,8 @@ export function matchesHost(pattern: string, host: string): boolean {
 }
 
 /**
- * Glob-matches one label. On a mismatch it backtracks only to the last `*`, since revisiting earlier ones
- * cannot help.
+ * Matches one DNS label against a glob pattern. On a mismatch, backtracks only to the most recent `*`.
+ * Backtracking to an earlier `*` could never produce a match.
  */
 function matches(pattern: string, text: string): boolean {
   let [at, star, resume] = [0, -1, 0];

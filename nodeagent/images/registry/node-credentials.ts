@@ -1,6 +1,7 @@
 /**
- * Reads the node's own registry credentials on every pull: from the Docker config file given by
- * --registry-auth, and from the credential helpers (docker-credential-<name>) that the file configures.
+ * Reads the node's own registry credentials on every pull. They come from the Docker config file that
+ * `--registry-auth` specifies. If that file configures credential helpers (docker-credential-<name>), they
+ * are queried too.
  */
 import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';

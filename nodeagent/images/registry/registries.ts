@@ -127,7 +127,9 @@ export function settingsFor({ hosts }: Registries, host: string): HostSettings |
   return hosts.get(hostKey(host)) ?? hosts.get('*');
 }
 
-/** Normalizes an address or URL to the key under which its host is looked up. */
+/**
+ * Converts an address or URL to a normalized host name, which is the key for looking up the host's settings.
+ */
 function hostKey(text: string): string {
   return text === '*' ? text : registryAt(text);
 }

@@ -37,7 +37,7 @@ const accept = [...manifestTypes, '*/*'].join(', ');
 
 export class RegistryClient {
   readonly #connections: Connections;
-  /** Authorization headers that worked, by host, repository and user. */
+  /** A cache of the Authorization headers that a server has accepted, keyed by host, repository and user. */
   readonly #headers = new Map<string, string>();
 
   constructor(connections: Connections) {
@@ -110,8 +110,8 @@ export class RegistryClient {
   }
 
   /**
-   * Sends a request and retries it after an authentication challenge. Any host may send a challenge, but only
-   * the registry's is answered with credentials.
+   * Sends a request, and retries it if the response is an authentication challenge. Any host may send a
+   * challenge. The client uses its credentials only if the challenge comes from the registry itself.
    */
   async #authorized(url: URL, { endpoint, login }: Repository, exchange: Exchange): Promise<IncomingMessage> {
     const isRegistry = url.host === new URL(endpoint.url).host;

@@ -49,8 +49,8 @@ async function tokenFor(
       'ServiceUnavailable',
       `registry ${hostOf(registry)} refers to a token service that does not use https`,
     );
-  // Prefer the challenge's scope: a registry that remaps paths requires a scope other than the repository
-  // name.
+  // If the authentication challenge specifies a scope, use it instead of deriving one from the repository
+  // name. A registry that remaps repository paths requires a different scope.
   const scopes = scope === undefined ? [`repository:${repository}:pull`] : scope.split(' ');
   const wanted = [
     ...(service === undefined ? [] : [['service', service]]),
@@ -68,8 +68,9 @@ async function tokenFor(
 }
 
 /**
- * Builds the token request: an OAuth2 POST for an identity token, and a GET with Basic auth for a password,
- * because not all token services support both.
+ * Builds the request to a registry's token service. An identity token is sent in an OAuth2 POST request. A
+ * password is sent in a GET request with Basic authentication. Both forms are needed, because some token
+ * services support only one.
  */
 function tokenRequest(
   url: URL,

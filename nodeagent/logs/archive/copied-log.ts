@@ -1,6 +1,6 @@
 /**
- * Names the files of an archived log and reads the log back from them. Any node can read it, even after the
- * node that wrote it is deleted.
+ * Defines the file names of logs in the log archive, and reads logs back from those files. Any node can read
+ * an archived log, even after the node that wrote it is deleted.
  */
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
@@ -56,8 +56,8 @@ export interface CopyQuery extends LogQuery {
   /** The number of bytes of formatted output to skip. */
   offsetBytes?: number | undefined;
   /**
-   * If the log started before this time, it is reported as not found. Has no effect on the plain-text logs of
-   * tasks that run as host processes, because those logs have no timestamps.
+   * A log that started before this time is reported as not found. This option has no effect on tasks that run
+   * as host processes, because their logs are plain text without timestamps.
    */
   notBeforeMs?: number | undefined;
 }

@@ -1,9 +1,10 @@
 /**
- * Reads the part of a container's log that has not been copied yet, in chunks of whole lines, across
- * rotations.
+ * Reads the part of a container's log that has not been shipped yet. The output comes in chunks of whole
+ * lines, and reading continues across log rotations.
  *
- * Invariant: a position identifies the same byte even after files are renamed. Files are recognized by their
- * first bytes, because rotation changes names and inodes are reused.
+ * Invariant: a saved read position still identifies the same byte after the log files are renamed. To achieve
+ * this, each file is recognized by its first bytes. Names change during rotation and inodes are reused, so
+ * neither can identify a file.
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import type { LogPaths } from '../log-files.ts';
@@ -89,7 +90,10 @@ async function areStill(files: readonly FileHandle[], names: readonly string[]):
   return true;
 }
 
-/** Returns the index of the newest file that starts with `head` and has at least `offset` bytes, or -1. */
+/**
+ * Finds the log file that a checkpoint refers to, and returns its index or -1. That file is the newest one
+ * that starts with the bytes in `head` and is at least `offset` bytes long.
+ */
 async function findFile(files: readonly FileHandle[], { head, offset }: LogCheckpoint): Promise<number> {
   for (let index = files.length - 1; index >= 0; index--) {
     const file = files[index];
@@ -119,7 +123,8 @@ async function* piecesOf(file: FileHandle, part: FilePart): AsyncGenerator<LogCh
     const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(wanted), 0, wanted, offset);
     const isRest = bytesRead < maxPieceBytes && !isGrowing;
     const lineEnd = buffer.subarray(0, bytesRead).lastIndexOf(newline) + 1;
-    // A line longer than the maximum chunk size is split, because the chunk contains no newline.
+    // A chunk normally ends at its last newline. If a full-size chunk contains no newline, the line is too
+    // long for one chunk and is split.
     const length = isRest || (lineEnd === 0 && bytesRead === maxPieceBytes) ? bytesRead : lineEnd;
     if (length === 0) return;
     offset += length;

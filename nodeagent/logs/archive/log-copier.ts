@@ -1,6 +1,7 @@
 /**
- * Ships the logs of a node's tasks, including deleted tasks, to one destination as they grow. A checkpoint
- * file next to each log lets a restarted agent resume without losing or duplicating lines.
+ * Continuously ships new log output of the node's tasks to one destination. The logs of deleted tasks are
+ * included. Progress is saved in a checkpoint file next to each log, so that a restarted agent resumes
+ * without losing or duplicating lines.
  */
 import { readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { promisify } from 'node:util';

@@ -28,8 +28,8 @@ export interface OtlpOptions {
 const timeoutMs = 30_000;
 const maxErrorLetters = 300;
 /**
- * Statuses with which the receiver permanently rejects a batch, so the batch is dropped. Other failures are
- * retried without losing lines.
+ * The HTTP status codes that mean the receiver has permanently rejected a batch of log lines. Such a batch is
+ * dropped. After any other failure the batch is retried, so no lines are lost.
  */
 const finalStatuses = [400, 413];
 
@@ -92,9 +92,9 @@ export class OtlpExport implements LogDestination {
       'k8s.container.restart_count': start,
     });
     const nowNs = BigInt(Math.round(clock.now())) * 1_000_000n;
-    // Compute a timestamp for log lines that have none: the current time, plus one nanosecond per byte of the
-    // chunk's offset in the file. The offset gives different timestamps to chunks that are sent at the same
-    // time.
+    // Compute a fallback timestamp for log lines that have none. It is the current time plus the chunk's byte
+    // offset in the file, counted as nanoseconds. Adding the offset gives different timestamps to chunks that
+    // are sent at the same time.
     const placeNs = nowNs + BigInt(next.offset - bytes.length);
     let lastNs = 0n;
     const logRecords = wholeLines(bytes, format).map(({ time, stream, text }) => {
@@ -119,8 +119,8 @@ export class OtlpExport implements LogDestination {
 }
 
 /**
- * Joins partial entries into whole lines, even when stdout and stderr are interleaved. A line gets its first
- * part's timestamp.
+ * Joins partial log entries into whole lines, even when entries from stdout and stderr are interleaved. Each
+ * line gets the timestamp of its first entry.
  */
 function wholeLines(bytes: Buffer, format: LogFormat): LogEntry[] {
   const reader = new LogLines(format);

@@ -1,6 +1,6 @@
 /**
- * Serves the healthCheckNodePort of Services with `externalTrafficPolicy: Local`, which reports to load
- * balancers whether this node has local endpoints. Responses use kube-proxy's format.
+ * Serves the healthCheckNodePort of each Service that has `externalTrafficPolicy: Local`. Load balancers
+ * query this port to learn whether the Service has endpoints on this node. Responses use kube-proxy's format.
  */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';

@@ -1,9 +1,11 @@
 /**
- * Announces on the local network the load balancer IPs that are assigned to this node
- * (controllers/load-balancer). The agent adds each IP to an interface with a lifetime of a few seconds, and
- * keeps renewing it. The kernel then responds to ARP and NDP requests for the IP, and the node's nftables
- * rules for Services forward the packets.
+ * Announces load balancer IPs on the local network. A controller (controllers/load-balancer) assigns each IP
+ * to a node. That node's agent adds the IP to an interface. The IP expires after a few seconds, so the agent
+ * keeps renewing it. The kernel responds to ARP and NDP requests for the IP, and the node's nftables rules
+ * for Services forward the packets.
+ *
  * Invariant: if the agent exits or freezes, the IP expires before it is assigned to another node.
+ *
  * A node that cannot reach the API server keeps announcing its IPs, because the other nodes may be
  * disconnected too. It gives up an IP if another machine responds for that IP.
  */
@@ -101,8 +103,8 @@ export class L2Announcer {
   }
 
   /**
-   * Stops renewing the addresses. They stay until their lifetime expires, so that a restarted agent can take
-   * over without a gap.
+   * Stops renewing the load balancer IPs. They stay on their interfaces until they expire, so that a
+   * restarted agent can take over without a gap.
    */
   stop(): Promise<void> {
     return this.#loop.stop();

@@ -14,8 +14,8 @@ export interface LinkNetwork {
 }
 
 /**
- * Returns the subnets on which ARP or NDP works: those of broadcast interfaces that are up, except the task
- * bridge.
+ * Returns the subnets on which ARP or NDP works. These are the subnets of all interfaces that are up and
+ * support broadcast. The bridge that connects the node's tasks is excluded.
  */
 export function linkNetworks(links: readonly KernelLink[]): LinkNetwork[] {
   return links.flatMap(({ ifname: device = '', flags = [], addr_info: addresses = [] }) => {

@@ -1,7 +1,9 @@
 /**
- * Computes the node's nftables table of network policies for one IP family. Each isolated task gets an
- * ingress or egress chain of rules. Tasks with identical rules share a chain, named by a hash of the rules,
- * and rules that select the same pods share an address set. Pure functions.
+ * Computes the node's nftables table of network policies for one IP family. Pure functions.
+ *
+ * Each task that a policy isolates gets an ingress or egress chain of rules. A chain is named by a hash of
+ * its rules, so tasks with identical rules share one chain. Rules that select the same pods share one address
+ * set.
  */
 import { createHash } from 'node:crypto';
 import { blockRanges, mergeRanges } from '../../../api/kinds/networking/policies/address-block.ts';
@@ -25,8 +27,8 @@ export interface AddressSet {
 }
 
 /**
- * The desired contents of the table. `sets` and `chains` are keyed by name. `ingress` and `egress` map a
- * task's address to its chain.
+ * The desired contents of the nftables table for network policies. `sets` and `chains` are keyed by name.
+ * `ingress` and `egress` map a task's address to the name of the chain that filters its traffic.
  */
 export interface PolicyTable {
   words: FamilySyntax;
@@ -46,8 +48,8 @@ export interface PolicyFacts {
   tasks: readonly LocalTask[];
   policiesIn: (namespace: string) => readonly NetworkPolicy[];
   /**
-   * Returns the addresses of the pods that a network policy rule selects (a peer group), as nftables set
-   * elements for both IP families.
+   * Returns the addresses of a peer group, which is the set of pods that a network policy rule selects. The
+   * addresses are formatted as nftables set elements and cover both IP families.
    */
   elementsOf: (group: PeerGroup) => ReadonlySet<string>;
 }

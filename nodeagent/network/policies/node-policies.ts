@@ -53,8 +53,8 @@ export class NodePolicies {
   readonly #data: PolicyData;
   readonly #loop: Loop;
   /**
-   * The IP addresses that will be assigned to starting tasks once the network policy rules for those
-   * addresses are installed.
+   * The pending IP addresses of tasks that are starting. The agent assigns these addresses to a task only
+   * after it has installed their network policy rules.
    */
   readonly #coming = new WeakMap<Addressed, Addresses>();
   #started: Promise<void> | undefined;
@@ -100,9 +100,10 @@ export class NodePolicies {
   }
 
   /**
-   * Installs the network policy rules for these addresses, and then assigns the addresses to the task. If the
-   * policies have not been loaded, throws ApiError ServiceUnavailable, unless the task already has these
-   * addresses and therefore already has its rules.
+   * Installs the network policy rules for these addresses, and then assigns the addresses to the task.
+   *
+   * Throws ApiError ServiceUnavailable if the policies do not load in time. A task that already has these
+   * addresses also has its rules, so it does not need to wait for the policies.
    */
   async protect(record: Addressed, addresses: Addresses): Promise<void> {
     await this.#startData();
@@ -122,9 +123,11 @@ export class NodePolicies {
   }
 
   /**
-   * Returns whether network policies allow `client` to connect to `target`, an address and port such as
-   * `10.64.0.5 . 8080`. Used for connections that the agent proxies: they appear to come from the node, so
-   * nftables cannot check them.
+   * Returns whether network policies allow `client` to connect to `target`. `target` is an address and port,
+   * such as `10.64.0.5 . 8080`.
+   *
+   * The agent calls this for the connections that it proxies. Those connections appear to come from the node,
+   * so nftables cannot check them.
    */
   isAllowed(client: string, target: string): boolean {
     if (!this.#data.isKnown) return false;
@@ -158,8 +161,8 @@ export class NodePolicies {
 
   async #resync(): Promise<void> {
     await this.#startData();
-    // Load the policies even if no task is starting, because connections that the agent proxies depend on
-    // them (see isAllowed).
+    // Load the policies even if no task is starting. The agent also needs them to check the connections that
+    // it proxies (see isAllowed).
     if (!this.#data.isKnown) void this.#data.whenKnown();
     for (const words of [...this.#tables.keys()]) if (!(await hasTable(words))) this.#tables.delete(words);
     await this.#apply();

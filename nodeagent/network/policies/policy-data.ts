@@ -96,8 +96,8 @@ export class PolicyData {
   }
 
   /**
-   * Returns the nftables set elements for the pods that a network policy rule selects (a peer group):
-   * `10.64.0.5`, or `10.64.0.5 . 8080` if the group has a port.
+   * Returns the nftables set elements for a peer group, which is the set of pods that a network policy rule
+   * selects. An element looks like `10.64.0.5`, or like `10.64.0.5 . 8080` if the group has a port.
    */
   elementsOf({ id, port }: PeerGroup): Set<string> {
     const all = this.#services.slicesOfPeers(id).flatMap(({ endpoints, ports }) => {

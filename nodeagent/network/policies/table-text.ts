@@ -1,12 +1,14 @@
 /**
- * Renders the network policy table of one IP family for `nft -f -`, which applies it in one transaction. Pure
- * functions. The table filters in the forward hook, so it sees the real client and task addresses, and does
- * not see traffic from the node to its own tasks.
+ * Renders the nftables table that enforces network policies for one IP family. The output is for `nft -f -`,
+ * which applies it in one transaction. Pure functions.
  *
- *   forward   accepts replies; sends other packets from or to an isolated task to its chain, by map lookup
- *   may_ID    returns for allowed packets and drops the rest
+ * The table filters in the forward hook, so it sees the real client and task addresses. It does not see
+ * traffic from the node to its own tasks. The chains are:
+ * - `forward` accepts replies. For any other packet from or to a task that a policy isolates, it looks up the
+ *   task's chain in a map.
+ * - `may_ID` is such a task's chain. It passes allowed packets with the `return` verdict and drops the rest.
  *
- * Policies also apply to established connections, so a new policy cuts off any that it forbids.
+ * Policies also apply to established connections, so a new policy cuts off any connection that it forbids.
  */
 import { familySyntax } from '../ip-family.ts';
 import type { AddressSet, PolicyTable } from './decide-table.ts';
@@ -34,8 +36,8 @@ export function wholeTable(table: PolicyTable): string {
     ]),
     `add chain ${inTable} forward { type filter hook forward priority filter; policy accept; }`,
     ...[
-      // Accept IPv6 neighbor discovery between tasks. It passes through this chain if bridge netfilter is
-      // enabled, and belongs to no connection.
+      // Accept IPv6 neighbor discovery between tasks. These packets pass through this chain if bridge
+      // netfilter is enabled, and they do not belong to any tracked connection.
       ...(words.family === 6 ? [`${findingNeighbours} accept`] : []),
       'ct direction reply accept',
       'ct state related accept',
@@ -89,8 +91,10 @@ export function tableChanges(before: PolicyTable, after: PolicyTable): string {
 }
 
 /**
- * Renders the bridge table. Traffic between tasks on one node would cross their bridge and bypass the policy
- * rules. This table rewrites its destination MAC to the bridge's, so that it is routed and filtered.
+ * Renders the nftables table for the bridge that connects the node's tasks. Without this table, traffic
+ * between two tasks on one node would cross the bridge and bypass the network policy rules. The table
+ * rewrites the destination MAC address of that traffic to the bridge's own address. The kernel then routes
+ * and filters the traffic.
  */
 export function bridgeTable({ mac, taskRanges }: { mac: string; taskRanges: readonly string[] }): string {
   const name = `bridge ${policyTableName}`;

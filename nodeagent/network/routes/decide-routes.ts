@@ -1,10 +1,10 @@
 /**
- * Decides how to route to tasks on other nodes: directly if the node is on a local subnet, and otherwise
- * through the VXLAN tunnel, because routers do not know task addresses. Pure: takes the kernel's state and
- * returns commands.
+ * Decides how to route to tasks on other nodes. A node on a local subnet is reached directly. Any other node
+ * is reached through the VXLAN tunnel, because routers do not know task addresses. Pure functions that take
+ * the kernel's state and return commands.
  *
- * Invariant: only routes with Gantry's protocol number are changed. Another program's route to a node's CIDR
- * is left in place.
+ * Invariant: Gantry marks its routes with its own protocol number, and changes only those routes. If another
+ * program has added a route to a node's CIDR, that route is left in place.
  */
 
 import { createHash } from 'node:crypto';

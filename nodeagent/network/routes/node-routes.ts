@@ -130,8 +130,8 @@ export class NodeRoutes {
   async #apply(own: string): Promise<void> {
     const { ranges, mode } = this.#options;
     const { family, option } = this.#words;
-    // Enable IPv6 forwarding here instead of leaving it to the CNI bridge plugin, which handles IPv4. If the
-    // plugin enabled it, the machine would ignore router advertisements and could lose its default route.
+    // Enable IPv6 forwarding here. For IPv4, the CNI bridge plugin enables forwarding. If the plugin did so
+    // for IPv6 too, the machine would ignore router advertisements and could lose its default route.
     if (family === 6) await allowForwarding(family);
     const known = ranges.others.filter(({ address }) => familySyntax(address).family === family);
     const routes = await readJson<KernelRoute>('ip', option, 'route', 'show');
@@ -168,8 +168,9 @@ export class NodeRoutes {
     const wanted = {
       mtu: ((await linkMtu(address)) ?? usualMtu) - tunnelHeaderBytes[family],
       mac: tunnelMac(address),
-      // Give the tunnel the same address as the task bridge. The address is in this node's task CIDR, so
-      // replies to the node's own traffic return through the tunnel.
+      // Give the tunnel the same address as the bridge that connects this node's tasks. That address is in
+      // the node's task CIDR. So when the node itself sends traffic through the tunnel, the replies return
+      // through the tunnel too.
       end: addressText(parseRange(own).base + 1n),
     };
     const [tunnel] = await readTunnel(family);

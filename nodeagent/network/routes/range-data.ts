@@ -52,8 +52,8 @@ export class RangeData {
 
   async start(): Promise<void> {
     this.#copied = await this.#readCopy();
-    // If the API server has no ConfigMap of node CIDRs when the informer first syncs, the on-disk copy is
-    // from another cluster, so discard the copy.
+    // After the informer's first sync, check that the API server has the ConfigMap of node CIDRs. If it does
+    // not, the CIDRs that were cached on disk are from another cluster, so discard them.
     void this.#record.whenSynced().then(() => {
       if (this.#record.cache.list().length === 0) this.#copied = [];
     });

@@ -16,8 +16,8 @@ import {
 } from './cri-messages.ts';
 
 /**
- * The labels by which an agent finds its own containers and sandboxes in an engine that may have other
- * clients.
+ * The labels that an agent sets on its containers and pod sandboxes. The container engine may have other
+ * clients, so the agent uses these labels to find its own.
  */
 export const labels = {
   /** The agent's root directory, which identifies the agent. */
@@ -25,8 +25,8 @@ export const labels = {
   /** The UID of the task. */
   task: 'gantry.dev/task',
   /**
-   * The container ID that the agent assigned, as opposed to the engine's ID. On a sandbox, this label holds
-   * the ID of the sandbox's first container.
+   * The ID that the agent assigned to the container. It differs from the ID that the container engine
+   * assigns. On a pod sandbox, this label holds the ID of the sandbox's first container.
    */
   cid: 'gantry.dev/cid',
   /** The path of the container's cgroup. */
@@ -64,8 +64,8 @@ export function sandboxConfig(spec: ContainerSpec, { agent }: Pick<EngineFacts, 
 }
 
 /**
- * Returns the CRI network mode. In pod mode the sandbox gets the task's network namespace
- * (`engine-network.ts`).
+ * Returns the CRI network namespace mode, `node` or `pod`. In `pod` mode, the pod sandbox uses the network
+ * namespace that the agent created for the task (`engine-network.ts`).
  */
 function networkMode({ networkNamespace }: ContainerSpec): NamespaceMode {
   return networkNamespace === undefined ? namespaceMode.node : namespaceMode.pod;

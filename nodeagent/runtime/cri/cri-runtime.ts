@@ -1,12 +1,14 @@
 /**
  * The `cri` driver runs containers through containerd's Container Runtime Interface. The agent manages its
- * own containerd unless an endpoint is configured.
+ * own containerd, unless the endpoint of an existing one is configured. Each container has a directory on
+ * disk:
  *
  *   <root>/c/<cid>/  seccomp.json, files (symlink to the writable layer)
  *
- * All other state is in the engine and is found by labels.
+ * containerd holds all other state, and the agent looks that state up by label.
+ *
  * Invariant: a container's directory is created first and deleted last, so `list` never misses a container. A
- * sandbox never outlives its containers and their directories.
+ * pod sandbox never outlives its containers and their directories.
  */
 import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -57,8 +59,9 @@ export interface CriRuntimeOptions {
   endpoint?: string;
   clock?: Clock;
   /**
-   * The background scan for host files that ordinary users cannot read, which must be hidden from containers.
-   * The scan stops when the runtime closes. If unset, only the files that node-files.ts finds are hidden.
+   * A background scan that finds the host files that ordinary users cannot read. These files must be hidden
+   * from containers. The scan stops when the runtime closes. If unset, the runtime hides only the files that
+   * node-files.ts finds.
    */
   privateFiles?: PrivateFileScan;
 }
@@ -224,8 +227,8 @@ export class CriRuntime implements Runtime {
   }
 
   /**
-   * Removes a container, with retries: removal fails if the container exits at the same time, until the
-   * engine notices the exit.
+   * Removes a container, and retries on failure. If the container exits during the removal, the request keeps
+   * failing until the container engine notices the exit.
    */
   async #removeContainer(containerId: string): Promise<void> {
     for (let left = removalTries; ; left--) {
@@ -254,8 +257,8 @@ export class CriRuntime implements Runtime {
     if (state === containerState.created) return { status: 'created' };
     if (state === containerState.running) return { status: 'running', pid: pidIn(info) };
     if (state !== containerState.exited) return { status: 'absent' };
-    // The engine reports OOMKilled if any process was killed. Only exit code 137 means that it was the main
-    // process.
+    // The container engine reports OOMKilled if the OOM killer killed any process in the container. The main
+    // process was the one killed only if the exit code is also 137.
     const oomKilled = reason === 'OOMKilled' && exitCode === 137;
     return { status: 'exited', exitCode, oomKilled, finishedAtMs: Math.floor(finishedAt / 1e6) };
   }

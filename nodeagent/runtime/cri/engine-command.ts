@@ -1,10 +1,10 @@
 /**
- * An exec or attach session with a CRI engine's streaming server. One connection is upgraded to SPDY/3.1 and
- * carries the error, stdin, stdout, stderr and resize streams (`v4.channel.k8s.io`). SPDY is used because it
- * can close stdin while output continues.
+ * An exec or attach session with the streaming server of a CRI container engine. The session upgrades one
+ * connection to SPDY/3.1. That connection carries the error, stdin, stdout, stderr and resize streams
+ * (`v4.channel.k8s.io`). SPDY is used because it can close stdin while output continues.
  *
- * Invariant: reading pauses while the consumer applies backpressure. When the connection closes, all streams
- * end.
+ * Invariant: the session stops reading from the connection while the reader of its output applies
+ * backpressure. When the connection closes, all streams end.
  */
 import { once } from 'node:events';
 import { request } from 'node:http';

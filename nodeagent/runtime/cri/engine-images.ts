@@ -1,7 +1,9 @@
 /**
- * Imports images from the node's image store into the container engine, once each, named by digest. The store
- * remains the source of truth for images and access: an image removed from it is removed from the engine too.
- * CRI can only pull images, so imports use `ctr`.
+ * Imports images from the node's image store into the container engine. Each image is imported once and named
+ * by its digest. Imports use `ctr`, because CRI can only pull images.
+ *
+ * The image store remains the source of truth for images and for access to them. When an image is removed
+ * from the store, it is removed from the engine too.
  */
 import { createHash } from 'node:crypto';
 import { mkdtemp, rm, symlink } from 'node:fs/promises';
@@ -65,8 +67,9 @@ export class EngineImages {
   }
 
   /**
-   * Builds and imports a minimal "skeleton" image if needed. The image has mount points for host directories,
-   * used by containers that specify no image, and a pause process for pod sandboxes.
+   * Builds and imports a minimal "skeleton" image, unless the container engine already has it. The image has
+   * two uses. For containers that specify no image, it provides the mount points for host directories. For
+   * pod sandboxes, it provides the pause process.
    */
   async ensureSkeleton(): Promise<string> {
     await this.#once(skeletonImage, async () => {
@@ -74,9 +77,8 @@ export class EngineImages {
       try {
         const [root, archive] = [join(scratch, 'rootfs'), join(scratch, 'archive')];
         makeSkeleton(root);
-        // Put busybox in the image's /usr, where a pod sandbox uses it to run the pause process. Other
-        // containers that use this image do not see busybox, because the host's /usr is mounted over that
-        // directory.
+        // Put busybox in the image's /usr. Pod sandboxes need busybox to run their pause process. Ordinary
+        // containers do not see it, because the host's /usr is mounted over the image's /usr.
         await runCommand('sh', ['-c', 'cp -L "$(command -v busybox)" "$0"', join(root, 'usr/busybox')]);
         await symlink('busybox', join(root, 'usr/sh'));
         await symlink('busybox', join(root, 'usr/sleep'));

@@ -1,8 +1,10 @@
 /**
- * Connects containers of a CRI engine to the network namespace that the agent has already set up for their
- * task (`nodeagent/network`). For every pod sandbox, the engine creates an empty network namespace and calls
- * a CNI plugin to configure it. This module generates a plugin that mounts the task's namespace over the
- * empty one, so that all runtime drivers share the same network setup. It writes these files:
+ * Connects the containers of a CRI engine to their task's network namespace. The agent has already set up
+ * that namespace (`nodeagent/network`), in the same way for all runtime drivers.
+ *
+ * For every pod sandbox, the engine creates an empty network namespace and calls a CNI plugin to configure
+ * it. This module generates that plugin. The plugin mounts the task's namespace over the empty one. The
+ * module writes these files:
  *
  *   <run>/containerd/cni/gantry.conflist, plugins/gantry, plugins/loopback
  */
@@ -18,8 +20,8 @@ export async function writeEngineNetwork(
   const configurations = join(home, 'cni');
   const plugins = join(configurations, 'plugins');
   await mkdir(plugins, { recursive: true, mode: 0o711 });
-  // Replace the loopback plugin too: the real one would bring down the task's loopback interface when a
-  // sandbox is removed before its task.
+  // Install the generated script as the `loopback` plugin too. A pod sandbox may be removed while its task
+  // still exists, and the standard plugin would then bring down the task's loopback interface.
   for (const name of ['gantry', 'loopback'])
     await writeFile(join(plugins, name), plugin(networkDirectory(runDirectory)), { mode: 0o755 });
   const network = { cniVersion: '1.0.0', name: 'gantry', plugins: [{ type: 'gantry' }] };

@@ -15,8 +15,9 @@ interface Settings {
 const answerTimeoutMs = 5000;
 
 /**
- * Throws ApiError ServiceUnavailable if the engine's configuration would prevent containers from starting. An
- * engine that does not respond passes, because it may still be starting.
+ * Checks the container engine's configuration, and throws ApiError ServiceUnavailable if it would prevent
+ * containers from starting. If the engine does not respond, the check succeeds, because the engine may still
+ * be starting.
  */
 export async function checkEngine(endpoint: string): Promise<void> {
   const client = new CriClient(endpoint);

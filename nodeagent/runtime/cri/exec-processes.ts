@@ -1,7 +1,7 @@
 /**
- * Finds the processes that were started into a container from outside: its main process and exec commands. A
- * CRI engine does not report an exec command's PID, and leaves the command running after the client
- * disconnects, so the agent must find it to kill it.
+ * Finds the top-level processes of a container: its main process and any exec commands. The agent needs this
+ * to kill an exec command. A CRI engine does not report the command's PID, and it leaves the command running
+ * after the client disconnects.
  */
 import { readFile } from 'node:fs/promises';
 import { type Clock, sleep } from '../../../lib/clock.ts';

@@ -24,8 +24,9 @@ export class TaskSandboxes {
   }
 
   /**
-   * Removes pod sandboxes that have no containers left. Only two kinds of sandbox are checked: the sandbox
-   * that was created for container `cid`, and any sandbox that held one of the deleted `containers`.
+   * Removes pod sandboxes that have no containers left. This checks the sandbox that was created for
+   * container `cid`. It also checks the sandboxes of `containers`, which are the containers that were just
+   * deleted. Other sandboxes are not checked.
    */
   async removeEmpty(cid: string, containers: readonly ListedContainer[]): Promise<void> {
     for (const { id, labels: its } of await this.#engine.sandboxes()) {

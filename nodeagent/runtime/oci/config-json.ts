@@ -37,8 +37,8 @@ export interface OciConfigInputs {
   host: HostFacts;
   rootPath: string;
   /**
-   * A non-recursive mount of the host's sysfs to bind into the container. If unset, the container mounts its
-   * own sysfs.
+   * The path of a mount of the host's sysfs, without submounts. This path is bind-mounted into the container.
+   * If unset, the container mounts its own sysfs.
    */
   sysfs?: string | undefined;
   /** Whether runc needs UID and GID mappings in the config even when joining an existing user namespace. */
@@ -201,8 +201,8 @@ export function maskedPathsOf(spec: ContainerSpec, { privatePaths = [] }: HostFa
 }
 
 /**
- * Returns the host paths that are visible in the container, omitting those hidden by the container's own
- * mounts.
+ * Filters `paths` down to the host paths that the container can see. A path is omitted if one of the
+ * container's own mounts covers it.
  */
 function uncovered({ root, mounts }: ContainerSpec, paths: readonly string[]): string[] {
   if (root.from !== 'host') return [];

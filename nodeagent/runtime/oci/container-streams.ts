@@ -1,7 +1,7 @@
 /**
- * In a container with a user namespace, the stdio pipes are owned by the host's root. This module changes
- * their owner to the container's user, as runc does without user namespaces, because many images reopen
- * /dev/stdout.
+ * Changes the owner of a container's stdio pipes to the container's user. Many images need this, because they
+ * reopen /dev/stdout. runc changes the owner itself only for containers without a user namespace. With a user
+ * namespace, the pipes would stay owned by the host's root.
  */
 import { chown, stat } from 'node:fs/promises';
 import type { ContainerSpec } from '../runtime.ts';

@@ -36,9 +36,9 @@ export interface ExecTerminal {
   /** The file that receives the path of the terminal device on the host, shortly after the command starts. */
   file: string;
   /**
-   * Sets the initial terminal size, and must be called before the command starts. The command then waits
-   * until it reads a line with that size (`<rows> <columns>`, or empty) from file descriptor 3. It exits if
-   * it reads EOF instead.
+   * Sets the initial terminal size. Must be called before the exec command starts. The command then waits for
+   * one line on file descriptor 3. That line is either the size (`<rows> <columns>`) or empty. If the command
+   * reads EOF instead, it exits.
    */
   prepare(size: TerminalSize | undefined): void;
 }
@@ -48,8 +48,8 @@ export type PrepareExec = (cid: string, order: ExecParams) => Promise<ExecComman
 
 /**
  * Builds `runc exec` command lines. The user, privileges, environment and working directory come from the
- * container's config.json in `<bundles>/<cid>`. `enter` is a command prefix that enters the namespaces in
- * which the container was created.
+ * container's config.json in `<bundles>/<cid>`. `enter` is an optional prefix for the command line. It
+ * switches to the namespaces in which the container was created.
  */
 export function runcExec(
   bundles: string,

@@ -1,9 +1,10 @@
 /**
- * Starts a created container like `runc start`, with a fifth of the CPU time. The container's init process
- * blocks until its exec FIFO is read, and runc treats the container as running once the FIFO is deleted.
+ * Starts a container that runc has created. This has the same effect as `runc start`, but takes a fifth of
+ * the CPU time. The container's init process blocks until its exec FIFO is read. runc treats the container as
+ * running once that FIFO is deleted.
  *
- * Invariant: a separate process reads the FIFO. The agent can be killed at any time, and an interrupted read
- * would make the container fail.
+ * Invariant: a child process reads the FIFO, not the agent itself. The agent can be killed at any time, and
+ * an interrupted read would make the container fail.
  */
 // Uses child_process instead of execa, whose extra CPU cost would slow every task start (docs/design/0008).
 import { spawn } from 'node:child_process';

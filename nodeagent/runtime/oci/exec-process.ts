@@ -23,7 +23,8 @@ const killed = 137;
 const pollMs = 10;
 /**
  * `startTimeoutMs` is how long runc may take to write the PID file. `endTimeoutMs` is how long runc may take
- * to exit after the command has exited; a background process that holds the output open can delay it.
+ * to exit after the command has exited. runc's exit can be delayed if a background process keeps the
+ * command's output open.
  */
 const startTimeoutMs = 10_000;
 const endTimeoutMs = 1000;

@@ -48,9 +48,9 @@ export async function readHostFacts(): Promise<HostFacts> {
 }
 
 /**
- * Returns the host facts with a list of private host files to hide from the container. Only a container
- * without an image needs the list, because only such a container sees the host's files. The list is
- * recomputed for each container, because the files can change.
+ * Returns a copy of `host` with `privatePaths` set to the private host files that must be hidden from the
+ * container. Only a container without an image needs this list, because only such a container sees the host's
+ * files. The list is recomputed for each container, because the files can change.
  */
 export async function withPrivatePaths(
   host: HostFacts,

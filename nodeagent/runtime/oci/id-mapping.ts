@@ -1,10 +1,10 @@
 /**
- * Creates idmapped mounts for containers with a user namespace, so that files owned by UID 0 on disk appear
- * owned by the container's root, and vice versa. No files are copied or chowned. Requires mount_setattr(2):
- * Linux 5.12, or 5.19 for overlay layers and 6.3 for tmpfs (Secrets).
+ * Creates idmapped mounts for containers that have a user namespace. Through such a mount, files owned by UID
+ * 0 on disk appear to be owned by the container's root user, and vice versa. No files are copied or chowned.
  *
- * Neither Node.js nor older versions of mount(8) support that system call, so a short Perl script makes it.
- * Perl is part of the distributions' base system.
+ * This requires the mount_setattr(2) system call and Linux 5.12. Overlay layers need Linux 5.19, and tmpfs
+ * (used for Secrets) needs 6.3. Neither Node.js nor older versions of mount(8) support that system call, so a
+ * short Perl script calls it. Linux distributions include Perl in their base system.
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,6 +1,7 @@
 /**
- * Creates the volumes that an image declares with VOLUME. Each is a directory that is writable even with a
- * read-only root, starts with the image's content at that path and is deleted with the container.
+ * Creates the volumes that an image declares with VOLUME. Each volume is a directory that starts as a copy of
+ * the image's content at that path. It is writable even if the root file system is read-only, and it is
+ * deleted with the container.
  */
 import { chmod, chown, mkdir, readdir, stat } from 'node:fs/promises';
 import { join, posix } from 'node:path';

@@ -1,7 +1,7 @@
 /**
- * Defines the host files that are visible to a container without an image, in the oci and cri drivers. Such a
- * container usually runs as the host's root, so file modes protect nothing: private files are either not
- * mounted or masked.
+ * Defines which host files a container can see if it has no image. This applies to the `oci` and `cri`
+ * drivers. Such a container usually runs as the host's root user, so file permissions do not restrict it.
+ * Private files must therefore be masked, or not be mounted at all.
  */
 import { lstatSync, readdirSync, type Stats } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -29,8 +29,9 @@ export interface SearchRoot {
 }
 
 /**
- * The mounted directories where administrators usually put keys and configuration. Searching the rest of /usr
- * takes seconds, so private-file-scan.ts does that in the background.
+ * The directories that are searched for private files at each container start. Administrators usually put
+ * keys and configuration here. Searching the rest of /usr takes seconds, so private-file-scan.ts does that in
+ * the background.
  */
 const searchRoots: readonly SearchRoot[] = [
   { path: '/usr', depth: 1 },
@@ -41,10 +42,12 @@ const searchRoots: readonly SearchRoot[] = [
 ];
 
 /**
- * Returns the files and directories that an ordinary user of the node cannot read. A private directory is
- * listed without its contents. `scanned` holds the paths that an earlier background scan found; those that
- * are still private are included. The function runs at each container start, and is synchronous because its
- * few hundred system calls cost less than waiting for the thread pool.
+ * Returns the private files and directories: those that an ordinary user of the node cannot read. A private
+ * directory is listed without its contents. `scanned` holds the paths that an earlier background scan found.
+ * Each of those is included if it is still private.
+ *
+ * The function runs at each container start. It is synchronous, because its few hundred system calls cost
+ * less than waiting for the thread pool.
  */
 export function findPrivatePaths(
   scanned: readonly string[],

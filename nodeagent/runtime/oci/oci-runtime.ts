@@ -60,8 +60,9 @@ export interface OciRuntimeOptions {
   runc?: string;
   conmon?: string;
   /**
-   * The background scan for host files that ordinary users cannot read, which must be hidden from containers.
-   * The scan stops when the runtime closes. If unset, only the files that node-files.ts finds are hidden.
+   * A background scan that finds the host files that ordinary users cannot read. These files must be hidden
+   * from containers. The scan stops when the runtime closes. If unset, the runtime hides only the files that
+   * node-files.ts finds.
    */
   privateFiles?: PrivateFileScan;
 }
@@ -212,8 +213,8 @@ export class OciRuntime implements Runtime {
 
   async state(cid: string): Promise<ContainerState> {
     const identity = this.#identity(cid);
-    // conmon writes the exit file shortly after the container exits, so treat the container as running while
-    // conmon is alive.
+    // conmon, the container's supervisor, writes the exit code to a file shortly after the container exits.
+    // Until that file exists, treat the container as running as long as conmon is alive.
     const isWatched = (identity && isRunning(identity)) || this.#wakeConmon(cid);
     const exit = this.#exits.read(cid);
     if (exit) return { status: 'exited', ...exit, oomKilled: await this.#wasOomKilled(cid, exit.exitCode) };
@@ -311,8 +312,9 @@ export class OciRuntime implements Runtime {
   }
 
   /**
-   * Reports whether the main process was OOM-killed. conmon's marker is set for any process, so exit code 137
-   * is also required.
+   * Reports whether the container's main process was OOM-killed. conmon creates an `oom` file when any
+   * process in the container is OOM-killed. The file alone is therefore not enough: the exit code must also
+   * be 137.
    */
   async #wasOomKilled(cid: string, exitCode: number): Promise<boolean> {
     if (exitCode !== 137) return false;
@@ -340,8 +342,9 @@ export class OciRuntime implements Runtime {
 }
 
 /**
- * Waits for an exec command's PID and kills it; killing runc too early would leave the command running.
- * Checks the process's cgroup first, in case the PID was reused.
+ * Kills an exec command inside a container. First waits for runc to write the command's PID file, because
+ * killing runc before that would leave the command running. The process is killed only if it is in the
+ * container's cgroup, in case the PID was reused.
  */
 async function killInside(
   cid: string,

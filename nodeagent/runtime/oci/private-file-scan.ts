@@ -1,7 +1,8 @@
 /**
- * Searches all of /usr for files that an ordinary user cannot read. That takes a second or more, so it runs in the background,
- * and a container start only checks the paths of the last result. The result is saved in /run, where a restarted agent and
- * the other agents of the machine find it.
+ * Searches all of /usr for files that an ordinary user cannot read. The search takes a second or more, so it
+ * runs in the background. When a container starts, the agent only rechecks the paths that the last search
+ * found. The result is saved in /run, so that it survives an agent restart and other agents on the machine
+ * can use it.
  */
 import { randomUUID } from 'node:crypto';
 import { readFile, rename, writeFile } from 'node:fs/promises';

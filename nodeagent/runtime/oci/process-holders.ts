@@ -1,10 +1,12 @@
 /**
- * Implements `shareProcessNamespace` with a small "holder" container, like the Kubernetes pause container. It
- * owns the task's PID namespace, so that other containers can exit independently, and it reaps orphans.
+ * Implements `shareProcessNamespace` with a small "holder" container, like the Kubernetes pause container.
+ * The holder owns the task's PID namespace, so that the other containers can exit independently. It also
+ * reaps orphaned processes.
  *
- *   <bundle>/holder   in each sharing container's bundle: the ID of the holder
+ * Each container that shares the namespace stores the holder's ID in the file `<bundle>/holder`.
  *
- * Invariant: a holder exists while any container references it, and is deleted with the last one.
+ * Invariant: a holder exists as long as any container references it. It is deleted with the last such
+ * container.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
@@ -68,8 +70,8 @@ export class ProcessHolders {
   }
 
   /**
-   * Filters a list of container IDs. Removes each pause container (a "holder") whose PID namespace is still
-   * used by another container in the list.
+   * Returns the container IDs without the pause containers ("holders") that are still in use. A pause
+   * container is in use if another container in the list shares its PID namespace.
    */
   withoutHolders(cids: readonly string[]): string[] {
     const named = new Set(cids.map((cid) => this.of(cid)));

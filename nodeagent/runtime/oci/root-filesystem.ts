@@ -1,6 +1,8 @@
 /**
- * Builds a container's root file system: an overlay on an image, or a skeleton into which host directories
- * are bind-mounted. Written files go to the bundle; mount points are under the run directory.
+ * Builds a container's root file system. For a container with an image, the root is an overlay on that image.
+ * Otherwise it is a minimal directory tree into which host directories are bind-mounted. Files that the
+ * container writes are stored in its OCI bundle directory. Mount points are under the agent's directory for
+ * runtime state.
  */
 import { chmodSync, lstatSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { chown, mkdir, stat, writeFile } from 'node:fs/promises';
@@ -31,8 +33,8 @@ export interface ContainerFiles {
 }
 
 /**
- * Prepares a container's root and mounts. All idmapped mounts are created in one call, because each call
- * spawns three processes.
+ * Prepares a container's root file system and mounts. The idmapped mounts are all created in a single batch,
+ * because each batch spawns three processes.
  */
 export async function prepareContainerFiles(
   { root, mounts }: { root: ContainerRoot; mounts: readonly BindMount[] },
@@ -69,8 +71,8 @@ async function makeRoot(root: ContainerRoot, places: RootfsOptions): Promise<str
 }
 
 /**
- * Creates an empty file or directory under `place` as a mount point for each mount. Returns copies of the
- * mounts whose `source` is the new mount point.
+ * Creates a mount point under `place` for each mount. A mount point is an empty file or directory. Returns a
+ * copy of each mount, with `source` set to its new mount point.
  */
 async function mountPoints(mounts: readonly BindMount[], place: string): Promise<BindMount[]> {
   const points = mounts.map((mount, index) => ({ ...mount, source: join(place, `${index}`) }));

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { type CommandOptions, type CommandOutcome, runCommand, tryCommand } from '../../command.ts';
 
 /**
- * The first runc version that reads the ID mappings from a user namespace it joins, and warns if the config
- * has them too.
+ * From this version on, runc reads the ID mappings from the user namespace that it joins. It warns if
+ * config.json specifies the mappings too.
  */
 const readsJoinedIds = [1, 1, 11];
 

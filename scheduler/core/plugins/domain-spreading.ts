@@ -17,8 +17,9 @@ interface Level {
   /** The number of the job's tasks in each domain. */
   holders: Tally;
   /**
-   * Precomputed scores, indexed by domain number plus 1: 0 for the domain with the most tasks and 1 for a
-   * domain with none. Scoring a node is then a single lookup.
+   * The precomputed score of each topology domain, so that scoring a node is a single lookup. The domain with
+   * the most tasks of the job scores 0, and a domain with none scores 1. The array index is the domain number
+   * plus 1.
    */
   room: Float64Array;
 }

@@ -72,9 +72,9 @@ function machineScore(snapshot: Snapshot, slot: number, joinedMs: number): numbe
   const firstMs = Math.min(...starts);
   let jobs = jobsPerService * snapshot.longLived[slot]!;
   for (const startMs of starts) jobs += 2 ** ((firstMs - startMs) / doublingMs);
-  // Each job has a weight that doubles at a fixed interval as the job ages. Compute when a single job would
-  // have had to start to weigh as much as all of the machine's jobs together, and score the machine by that
-  // time. The resulting order of machines does not depend on the current time.
+  // A job's weight doubles at a fixed interval as the job ages. Treat all of the machine's jobs as one
+  // imaginary job with the same total weight. Score the machine by that job's start time, where an earlier
+  // start scores higher. The resulting order of machines does not depend on the current time.
   return 98 - lateness(firstMs - doublingMs * Math.log2(jobs));
 }
 

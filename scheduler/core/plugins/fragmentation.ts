@@ -1,13 +1,15 @@
 /**
- * Prefers the node on which the task increases expected GPU fragmentation least, or reduces it most
- * (fragmentation gradient descent, FGD; Weng et al., USENIX ATC'23). GPU tasks go where the remaining GPU
- * capacity stays usable, and other tasks avoid the CPU that idle GPUs need. The cluster's current GPU tasks
- * serve as the forecast (gpu-demand.ts).
+ * Prefers the node where placing the task leaves the least additional GPU capacity unusable. This is
+ * fragmentation gradient descent (FGD; Weng et al., USENIX ATC'23). GPU tasks go where the remaining GPU
+ * capacity stays usable. Other tasks avoid taking CPU that would be needed to use idle GPUs. Future demand is
+ * forecast from the cluster's current GPU tasks (gpu-demand.ts).
  *
- * A node scores 50 if fragmentation is unchanged, and about 26 if a whole GPU becomes unusable. The integer
- * part of the score is the gradient, and the fraction breaks ties. The fraction is 0 for GPU tasks, so the
- * first node by name fills up and the others stay empty. For other tasks, it favors fewer idle GPUs and then
- * a tighter fit (docs/design/0005).
+ * The integer part of the score reflects the change in expected fragmentation, which can also decrease. A
+ * node scores 50 if fragmentation is unchanged, and about 26 if a whole GPU becomes unusable.
+ *
+ * The fractional part breaks ties. It is 0 for GPU tasks, so the first node by name fills up and the others
+ * stay empty. For other tasks, it favors nodes with fewer idle GPUs, and then a tighter fit
+ * (docs/design/0005).
  */
 import { chooseDevices, gpuMilli, wholeDevice } from '../../../api/kinds/tasks/devices.ts';
 import type { Plugin } from '../plugin.ts';
@@ -29,9 +31,10 @@ interface ScoreState {
   fit: ScoredResource[];
   typicals: readonly Typical[];
   /**
-   * Two caches of the objects that compute a node's expected GPU fragmentation. `kinds` is keyed by which of
-   * the common GPU task types a node accepts. `bySlot` is indexed by the node's row in the node table. An
-   * entry of `bySlot` is valid only for the node generation stored in `asOf`.
+   * Two caches of ExpectedFragmentation objects, which compute a node's expected GPU fragmentation.
+   * - `kinds` has one entry for each set of common GPU task types that some node can run.
+   * - `bySlot` has one entry for each row of the node table. `asOf` records the node's generation, and the
+   *   entry is stale once that generation changes.
    */
   kinds: Map<string, ExpectedFragmentation>;
   bySlot: (ExpectedFragmentation | undefined)[];

@@ -1,9 +1,10 @@
 /**
- * Implements inter-task affinity and anti-affinity (kube-scheduler's InterPodAffinity). It applies both the
- * incoming task's terms and the terms of placed tasks, so anti-affinity is symmetric.
+ * Implements inter-task affinity and anti-affinity (kube-scheduler's InterPodAffinity). It applies the terms
+ * of the pending task and also the terms of placed tasks, so anti-affinity is symmetric.
  *
- * If a task requires affinity to tasks like itself and none exists yet, it may go to any node that has the
- * topology label. Otherwise the first task could never be scheduled.
+ * A task can match its own required affinity terms. If no matching task has been placed yet, that task may go
+ * to any node that has the topology label. Without this exception, the first such task could never be
+ * scheduled.
  */
 
 import { type Dimension, DomainLedger } from '../domain-ledger.ts';
@@ -21,8 +22,10 @@ import {
 
 interface FilterState {
   /**
-   * Per-domain counts, in this order: tasks that match the required affinity, tasks that match the required
-   * anti-affinity, and tasks whose own anti-affinity selects this task.
+   * Three sets of task counts per topology domain, in this order:
+   * - Placed tasks that match the pending task's required affinity.
+   * - Placed tasks that match the pending task's required anti-affinity.
+   * - Placed tasks whose own anti-affinity selects the pending task.
    */
   ledger: DomainLedger;
   near: number;

@@ -21,7 +21,10 @@ export interface Need {
 export const nodeResourcesFit = {
   name: 'NodeResourcesFit',
 
-  /** Skips tasks that may use a reservation, which the ReservedRoom plugin filters instead. */
+  /**
+   * Skips a task that may use capacity held by a Reservation. The ReservedRoom plugin (reserved-capacity.ts)
+   * checks the resources of such a task instead.
+   */
   preFilter: ({ requests, reservation }, snapshot) =>
     reservation === undefined ? needsOf(requests, snapshot) : undefined,
 

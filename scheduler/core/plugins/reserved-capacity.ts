@@ -1,7 +1,7 @@
 /**
- * Schedules tasks that may use a Reservation. Capacity that the Reservation's placeholder tasks hold and no
- * task uses counts as free for these tasks, and is preferred over other capacity. For these tasks the plugin
- * replaces NodeResourcesFit. It ignores all other tasks.
+ * Schedules tasks that may use a Reservation. A Reservation holds capacity on nodes through placeholder
+ * tasks. This plugin treats the unused part of that capacity as free for the Reservation's tasks, and prefers
+ * it over other capacity. It replaces NodeResourcesFit for those tasks, and ignores all other tasks.
  */
 
 import { feasible, type Plugin } from '../plugin.ts';
@@ -13,11 +13,14 @@ interface Reserved {
   reservation: string;
   requests: SchedulingTask['requests'];
   /**
-   * The resources that the task needs from the node's unreserved capacity if it does not fit in the capacity
-   * that its Reservation holds.
+   * The resources that must be free on the node outside the Reservation. They are needed only if the task
+   * does not fit in its Reservation's capacity.
    */
   needs: readonly Need[];
-  /** The `pods` resource, which the task needs from the node even if it runs on a Reservation's capacity. */
+  /**
+   * The task's request for the `pods` resource. A task counts against the node's pod limit even if it runs on
+   * capacity that a Reservation holds.
+   */
   places: readonly Need[];
 }
 

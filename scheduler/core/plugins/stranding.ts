@@ -1,7 +1,9 @@
 /**
- * Minimizes stranded resources: free capacity that is unusable because another resource on the node has run
- * out (the aim of Borg's hybrid score, EuroSys'15 section 3.2). The score is 100 minus the mean percentage
- * that would be free in excess of the scarcest resource. Combined with BestFit, this gives the hybrid score.
+ * Minimizes stranded resources. Free capacity is stranded if it cannot be used because another resource on
+ * the node has run out.
+ * For each resource, the plugin computes the percentage that would be free, and subtracts that of the
+ * scarcest resource. The score is 100 minus the mean of these differences. Together with BestFit, this gives
+ * Borg's hybrid score, which has the same aim (EuroSys'15 section 3.2).
  */
 import type { Plugin } from '../plugin.ts';
 import { bestFit, describeUtilization, type ScoredResource } from './best-fit.ts';

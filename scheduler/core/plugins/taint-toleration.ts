@@ -13,7 +13,10 @@ import type { Snapshot } from '../snapshot/snapshot.ts';
 /** The prefix of taints that reflect a node's condition, as opposed to dedicating it to certain workloads. */
 export const stateTaintPrefix = 'node.kubernetes.io/';
 
-/** The number of taints that the task does not tolerate, indexed by taint set. */
+/**
+ * The number of taints that the task does not tolerate, for each distinct combination of node taints. The
+ * indexes are those of the snapshot's `taintSets`.
+ */
 type Intolerable = Float64Array;
 
 interface FilterState {
@@ -95,8 +98,8 @@ export function admitsByTaints(
 }
 
 /**
- * Counts the untolerated taints in each taint set. Returns undefined in the common case that the task
- * tolerates all of them.
+ * Counts the taints that the task does not tolerate in each entry of `taintSets`. Each entry is a distinct
+ * combination of node taints. Returns undefined in the common case that the task tolerates every taint.
  */
 function countIntolerable(
   taintSets: readonly (readonly Taint[])[],

@@ -1,8 +1,9 @@
 /**
- * Restricts a task to the node that holds the volumes of its PersistentVolumeClaims. An unbound claim needs a
- * node with enough disk space, where the API server provisions the volume when it binds the task. Corresponds
- * to kube-scheduler's VolumeBinding for WaitForFirstConsumer volumes, and to the ReadWriteOncePod check of
- * VolumeRestrictions.
+ * Restricts a task to the node that holds the volumes of its PersistentVolumeClaims. If a claim is still
+ * unbound, the task needs a node with enough disk space. The API server provisions the volume on that node
+ * when it binds the task.
+ * This corresponds to two kube-scheduler plugins: VolumeBinding for WaitForFirstConsumer volumes, and the
+ * ReadWriteOncePod check of VolumeRestrictions.
  */
 
 import { feasible, type Plugin, type Rejection } from '../plugin.ts';

@@ -1,6 +1,7 @@
 /**
- * Indexes the affinity terms of placed tasks, with reference counts, to quickly find the terms that select a
- * new task. Most terms require one label to have one value, so that label is the index key.
+ * Indexes the affinity terms of placed tasks, to quickly find the terms that select a new task. Most terms
+ * require a specific label value, so terms are indexed by that label. Tasks can share a term, so each entry
+ * has a reference count.
  */
 import type { Labels } from '../../../api/meta/label-selector.ts';
 import { type PlacedTaskTerm, selects, type TaskIdentity } from './task-identity.ts';

@@ -1,10 +1,10 @@
 /**
- * Tracks the PersistentVolumeClaims that tasks mount and the nodes that hold their volumes. Part of the node
+ * Tracks the PersistentVolumeClaims that tasks mount, and the nodes that hold their volumes. Part of the node
  * table.
  *
- * Invariant: an unbound claim is tied to the node of the first task placed with it, because the API server
- * provisions the volume there during the bind. Its disk space counts as allocated even before the scheduler
- * sees the volume.
+ * Invariant: when the first task that uses an unbound claim is placed, the claim is tied to that task's node.
+ * The API server provisions the volume on that node when it binds the task. The volume's disk space counts as
+ * allocated even before the scheduler sees the volume.
  */
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../api/kinds/resources.ts';
 import {

@@ -1,7 +1,11 @@
 /**
- * Returns the key of the task's equivalence class. Tasks in one class get the same scheduling decision: they
- * have the same signature, match the same affinity terms of placed tasks, and have claims in the same state.
- * The key is only valid for the current snapshot.
+ * Returns the key of the task's equivalence class. Tasks in one class get the same scheduling decision. They
+ * have three things in common:
+ * - Their own scheduling requirements (`signature`).
+ * - The affinity terms of placed tasks that select them.
+ * - The state of their PersistentVolumeClaims.
+ *
+ * The key is valid only for the current snapshot.
  */
 import type { SchedulingTask } from './scheduling-task.ts';
 import type { Snapshot } from './snapshot.ts';

@@ -1,10 +1,11 @@
 /**
- * Computes expected fragmentation (Weng et al., USENIX ATC'23): the amount of a node's free GPU capacity that
- * a random task from the workload could not use. Amounts are in thousandths of a GPU.
+ * Computes expected fragmentation (Weng et al., USENIX ATC'23). This is the amount of a node's free GPU
+ * capacity that a random task from the workload could not use. Amounts are in thousandths of a GPU.
  *
- * For one typical task, this is all free capacity if the task does not fit on the node, and otherwise the
- * free capacity of the GPUs that are too full for it. The node's value is the mean over the typical tasks,
- * weighted by frequency.
+ * The workload is modeled as a list of typical tasks, which represent its most common resource requests. If a
+ * typical task does not fit on the node, all free GPU capacity is unusable for it. If it fits, only the free
+ * capacity of GPUs that are too full for it is unusable. The result is the mean over the typical tasks,
+ * weighted by their frequency.
  */
 
 export interface TypicalTask {
@@ -42,7 +43,10 @@ export function typicalShares<T extends { count: number }>(shapes: Iterable<T>):
   return typical.map((shape) => [shape, shape.count / total]);
 }
 
-/** Computes expected fragmentation for nodes that accept the same set of typical tasks. */
+/**
+ * Computes how much of a node's free GPU capacity the workload's most common tasks (`typicals`) could not
+ * use. Nodes can share one instance if they accept the same subset of those tasks.
+ */
 export class ExpectedFragmentation {
   readonly #typicals: readonly (TypicalTask & { size: number })[];
   readonly #useless: number;

@@ -1,6 +1,6 @@
 /**
- * Counts, for each key (such as a host port or a job), the tasks on each node that have that key. A port's
- * count can exceed 1 if a node agent reports conflicting tasks.
+ * Counts how many tasks on each node have a given key, such as a host port or a job name. The count for a
+ * host port can exceed 1 if a node agent reports tasks whose ports conflict.
  */
 import { emptyTally, RunningTally, type Tally } from './tally.ts';
 

@@ -35,7 +35,11 @@ export class PresenceTable {
     return this.#known.values();
   }
 
-  /** Applies the change and returns it with the interned identity object. */
+  /**
+   * Updates the node's count of tasks that have the same namespace, labels and affinity terms
+   * (`change.identity`). Returns the change, with `identity` replaced by the single instance that all such
+   * tasks share.
+   */
   change(slot: number, change: TaskChange): TaskChange {
     const { count, ending } = change;
     const { identity, places } = this.#entryOf(change.identity);

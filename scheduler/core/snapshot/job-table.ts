@@ -20,8 +20,8 @@ interface Counted {
 
 export class JobTable {
   /**
-   * The jobs whose tasks have become cheaper or more expensive to preempt, and whose nodes have not been
-   * added to the node table's change log yet.
+   * The jobs whose preemption cost has changed. A job stays in this set until the nodes that run its tasks
+   * have been recorded as changed in the node table.
    */
   readonly changed = new Set<string>();
   readonly #holders = new HolderTable();

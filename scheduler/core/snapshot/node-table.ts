@@ -1,10 +1,13 @@
 /**
- * Stores all nodes as a structure of arrays, with one row (slot) per node and one typed array per attribute.
- * The cluster state writes it from watch events and assumed binds, and plugins read it as a Snapshot.
+ * Stores all nodes as a structure of arrays, with one typed array per attribute. Each node has one row, whose
+ * index is called its slot. The scheduler's cluster state updates the table from watch events and from binds
+ * that are still in flight. Plugins read the table through the Snapshot interface.
  *
- * Invariants: a node keeps its slot until it is removed; `used` is the sum of the task footprints currently
- * charged; free = allocatable − used. A task can be charged to a node that has not been seen yet (its watch
- * event arrived first) or was removed. The slot then exists but is not `present`.
+ * A task's resources can be counted against a node that does not exist. Either the node was removed, or the
+ * task's watch event arrived before the node's. Such a node has a slot but is not marked as `present`.
+ *
+ * Invariants: a node keeps its slot until it is removed; `used` is the sum of the resources of the tasks
+ * counted against the node; free = allocatable − used.
  */
 
 import {
@@ -38,7 +41,8 @@ import { Topology } from './topology.ts';
 const firstCapacity = 64;
 
 /**
- * The length of the change log. For a reader that falls further behind, rereading the whole table is cheaper.
+ * The number of recent changes that the node table retains, so that caches can update incrementally. If a
+ * cache falls further behind, rereading the whole table is cheaper.
  */
 const changesKept = (capacity: number): number => 2 * Math.max(1024, capacity);
 
@@ -280,9 +284,10 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Marks a task on the node as terminating, or clears the mark. The counter of capacity-freeing changes
-   * (`reliefs`) is not incremented, because a terminating task still holds its resources. Topology spreading
-   * ignores terminating tasks, and learns of the change from the change log.
+   * Marks a task on the node as terminating, or clears the mark. The change is logged because topology
+   * spreading ignores terminating tasks.
+   * This does not increment `reliefs`, which counts changes that free capacity. A terminating task still
+   * holds its resources.
    */
   markEnding(name: string, { identity }: Footprint, ending: boolean): void {
     this.#touch(this.#slotFor(name), { identity, count: 0, ending: ending ? 1 : -1 });
@@ -316,8 +321,9 @@ export class NodeTable implements Snapshot {
   }
 
   /**
-   * Adds to the change log every node that runs a job whose preemption cost has changed (see `noteJob`). Each
-   * job is processed once, however often it changed.
+   * Processes the jobs whose preemption cost has changed (see `noteJob`). Every node that runs such a job is
+   * recorded as changed, which invalidates its cached results. Each job is processed once, however often it
+   * changed.
    */
   settleJobs(): void {
     for (const job of this.#jobs.changed)

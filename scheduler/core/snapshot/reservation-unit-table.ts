@@ -1,10 +1,10 @@
 /**
- * Tracks the placeholder tasks of Reservations (called units in the code), each of which holds capacity on a
- * node, and the resources used by the tasks that run on that capacity. Part of the node table.
+ * Tracks the capacity that Reservations hold on each node, and how much of it tasks use. A Reservation holds
+ * capacity through placeholder tasks, which the code calls units. Part of the node table.
  *
- * Invariant: a node is charged either the placeholder's size or the total requests of the tasks that use it,
- * whichever is larger. If a task is seen before its placeholder or outlives it, the node is charged the
- * task's own requests.
+ * Invariant: a placeholder and the tasks that use its capacity are not counted twice. The node's usage
+ * includes the placeholder's size or the tasks' total requests, whichever is larger. A task can be seen
+ * before its placeholder, or outlive it. The task's own requests are then counted.
  */
 import {
   chooseUnit,
@@ -15,11 +15,11 @@ import {
 import { addAmounts, type ResourceAmounts } from '../../../api/meta/quantity.ts';
 
 /**
- * Identifies a placeholder task of a Reservation. It is set both on the placeholder itself and on the tasks
- * that use its capacity.
+ * Identifies a placeholder task, which only holds capacity for a Reservation. This reference is set on the
+ * placeholder itself, and on each task that uses the placeholder's capacity.
  */
 export interface UnitUse {
-  /** The `namespace/name` of the Reservation's placeholder task. */
+  /** The `namespace/name` of the placeholder task that holds capacity for the Reservation. */
   unit: string;
   /**
    * The `namespace/name` of the Reservation. Set only on the placeholder task itself, not on the tasks that
@@ -30,8 +30,8 @@ export interface UnitUse {
 
 interface Unit extends UnitCapacity {
   /**
-   * The Reservation that owns this placeholder task, or undefined if tasks refer to a placeholder that does
-   * not exist.
+   * The Reservation for which this placeholder task holds capacity. Undefined if the placeholder does not
+   * exist but other tasks still refer to it.
    */
   reservation: string | undefined;
 }
@@ -67,8 +67,8 @@ export class UnitTable {
   }
 
   /**
-   * Returns the Reservation's placeholder task on this node whose capacity a task with these requests would
-   * use. The API server makes the same choice.
+   * Chooses the reserved capacity that a task with these requests would use on this node. Returns the key of
+   * the placeholder task that holds this capacity for the Reservation. The API server makes the same choice.
    */
   choose(slot: number, reservation: string, requests: ResourceAmounts): string | undefined {
     const units = this.#bySlot.get(slot);
@@ -80,8 +80,8 @@ export class UnitTable {
   }
 
   /**
-   * Returns the unused capacity of a Reservation's placeholder task, or undefined if the placeholder does not
-   * exist.
+   * Returns the unused part of the capacity that a placeholder task holds for a Reservation. Returns
+   * undefined if the placeholder does not exist.
    */
   left(slot: number, key: string): ResourceAmounts | undefined {
     const unit = this.#bySlot.get(slot)?.get(key);

@@ -41,8 +41,8 @@ export interface Footprint {
   /** The `namespace/name` of each PersistentVolumeClaim that the task mounts. */
   claims?: readonly string[];
   /**
-   * The Reservation placeholder task whose capacity this task uses, or the task itself if it is a
-   * placeholder.
+   * Set if this task uses capacity that a Reservation holds. It identifies the placeholder task that holds
+   * the capacity. On a placeholder task, it identifies the task itself.
    */
   unitUse?: UnitUse;
   /** The GPU task's requests and node constraints, which are used to forecast GPU demand. */
@@ -85,9 +85,9 @@ export interface SchedulingTask extends Footprint {
   /** A key shared by all attempts of this task index, used to look up earlier failures (crash-record.ts). */
   work?: string;
   /**
-   * The equivalence class of the task, as in Borg and kube-scheduler. Tasks with the same signature get the
-   * same filter results and scores, except for scores that depend on where the rest of their job runs, so
-   * results can be shared.
+   * The key of the task's equivalence class, as in Borg and kube-scheduler. Tasks with the same key get the
+   * same filter results and scores, so they can share cached results. The exception is scores that depend on
+   * where the other tasks of the job run.
    */
   signature: string;
 }

@@ -52,7 +52,10 @@ export interface Snapshot {
   /** The number of service tasks on each node. `shortLived` counts batch tasks. */
   readonly longLived: Int32Array;
   readonly shortLived: Int32Array;
-  /** Each node's index into `taintSets`. Nodes with the same taints share an entry. */
+  /**
+   * `taintSets` lists the distinct combinations of taints that nodes have. `taintSet` holds each node's index
+   * into that list, so nodes with the same taints share an entry.
+   */
   readonly taintSet: Int32Array;
   readonly taintSets: readonly (readonly Taint[])[];
   /** The total number of changes to the table, which is also the sequence number of the latest change. */
@@ -62,8 +65,9 @@ export interface Snapshot {
   /** The sequence number of the latest change to each Node object, ignoring changes to its tasks. */
   readonly factsGeneration: Float64Array;
   /**
-   * Incremented when columns are replaced or added, or a taint set is added. Plugin state computed earlier is
-   * then invalid.
+   * A version number for the structure of the node table. It is incremented when a column array is added or
+   * replaced, or when a node has a new combination of taints. State that plugins computed for an earlier
+   * version is invalid.
    */
   readonly layout: number;
   /** Changes up to and including this sequence number have been dropped from the change log. */
@@ -81,8 +85,8 @@ export interface Snapshot {
    */
   changedSlot(number: number): number;
   /**
-   * Returns the change in a node's task counts for this entry of the change log. Returns undefined if the
-   * entry changed no count, for example because only the Node object changed.
+   * Returns the change in a node's task counts that the table change with this sequence number caused.
+   * Returns undefined if no count changed, for example because only the Node object was updated.
    */
   taskChange(number: number): TaskChange | undefined;
   /** The columns of every resource that any node offers or any task uses, by resource name. */

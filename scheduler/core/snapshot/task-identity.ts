@@ -1,7 +1,7 @@
 /**
- * The attributes of a task that affect the scheduling of other tasks: its namespace and labels, which their
- * selectors match, and its own affinity terms, which keep attracting or repelling tasks while it runs.
- * Computed once per task. Tasks with the same key are interchangeable.
+ * The attributes of a task that affect the scheduling of other tasks. Its namespace and labels determine
+ * which selectors match it. Its own affinity terms attract or repel other tasks for as long as it runs.
+ * The attributes are computed once per task. Tasks with the same `key` have the same effect on other tasks.
  */
 import type { Task } from '../../../api/kinds/tasks/task.ts';
 import type { Affinity, SpreadConstraint } from '../../../api/kinds/tasks/task-spec.ts';
@@ -50,7 +50,10 @@ export interface PlacedTaskTerm extends WeightedTerm {
 
 /** A task's inter-task affinity, anti-affinity and topology spread rules. */
 export interface TaskRelations {
-  /** Required affinity: the node's domain for each term must contain a task that matches all of the terms. */
+  /**
+   * The required affinity terms. A node qualifies if, for each term's topology key, the node's domain runs a
+   * task that matches all of the terms.
+   */
   near: readonly AffinityTerm[];
   /** Required anti-affinity: the node's domain for each term must contain no task that matches the term. */
   far: readonly AffinityTerm[];
@@ -71,8 +74,8 @@ export interface SpreadRule extends AffinityTerm {
 }
 
 /**
- * The score weight of a placed task's required affinity, which attracts matching tasks (kube-scheduler's
- * hardPodAffinityWeight).
+ * A placed task's required affinity also raises the node score for pending tasks that match it. This is the
+ * weight of that effect (kube-scheduler's hardPodAffinityWeight).
  */
 const weightOfRequired = 1;
 

@@ -16,8 +16,8 @@ const slack = 1e-6;
 const maxCachedSolutions = 200;
 
 /**
- * A cached cheapest set of machines. It stays the cheapest for any demand that is at least `needed` and at
- * most the total capacity of the machines (`room`).
+ * A cached result: the cheapest set of machines for the resource amounts in `needed`. `room` is the total
+ * capacity of those machines. The same set is also the cheapest for any amounts between `needed` and `room`.
  */
 interface CachedSolution {
   needed: ResourceAmounts;
@@ -92,8 +92,8 @@ function modelOf(kinds: readonly MachineKind[], needed: ResourceAmounts) {
     return { cost, [`kind ${kind}`]: 1 };
   });
   for (const [resource, amount] of Object.entries(needed)) {
-    // Scale to fractions of the largest machine. Otherwise the solver would treat CPU counts as zero next to
-    // byte counts.
+    // Express each resource as a fraction of the largest machine's capacity. Byte counts are so much larger
+    // than CPU counts that the solver would otherwise treat the CPU counts as zero.
     const most = Math.max(...kinds.map(({ room }) => room[resource] ?? 0));
     constraints[`room ${resource}`] = { min: amount / most - slack };
     for (const [kind, { room }] of kinds.entries())

@@ -34,8 +34,8 @@ export interface ElasticOptions {
   policy: (fork: ClusterCopy, profile: Profile) => ScalingPolicy;
   profile: Profile;
   /**
-   * Whether to omit the node pool label, so that the scheduler treats the machines as permanent nodes, as
-   * schedulers of other clusters do.
+   * Whether to omit the node pool label from the machines. Without the label, the scheduler treats them as
+   * permanent nodes rather than autoscaled nodes. This models the schedulers of other cluster managers.
    */
   areUnmarked?: boolean;
   /** The trace time at which the simulation stops. Nothing after it is measured. */
@@ -51,7 +51,10 @@ export interface ElasticOptions {
 
 export interface ElasticResult {
   fates: TaskHistory[];
-  /** The total time from joining to deprovisioning of all machines, weighted by their cost. */
+  /**
+   * The total uptime of all machines in seconds, with each machine's uptime multiplied by its cost. Uptime
+   * runs from when a machine joins until it is deprovisioned.
+   */
   machineSeconds: number;
   fetched: number;
   mostMachines: number;
@@ -113,8 +116,8 @@ class ElasticSimulation {
   #fetched = 0;
   #most = 0;
   /**
-   * Whether anything has changed since the policy last ran. If not, the policy next runs after
-   * `#quietSeconds`.
+   * Whether the simulated cluster has changed since the autoscaling policy last ran. If it has not, the
+   * simulation waits `#quietSeconds` before it runs the policy again.
    */
   #hasChanges = true;
   #quietSeconds = policyIntervalSeconds;

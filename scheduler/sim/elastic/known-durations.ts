@@ -1,10 +1,10 @@
 /**
- * Computes the machine time of an idealized scheduler that knows when each task finishes, and places it where
- * it extends a machine's lifetime the least. Tasks cannot move. Machines are provisioned instantly and
- * removed when their last task finishes.
+ * Computes the total machine uptime for an idealized scheduler that knows when each task finishes. That
+ * scheduler places each task where it extends a machine's lifetime the least, and never moves a task.
+ * Machines are provisioned instantly, and are removed when their last task finishes.
  *
- * This is not a lower bound, because a better schedule may exist. It shows how much of the gap to the lower
- * bound (lower-bound.ts) is caused by tasks that cannot move.
+ * The result is not a lower bound, because a better schedule may exist. Comparing it with the true lower
+ * bound (lower-bound.ts) shows how much extra uptime results from being unable to move tasks.
  */
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/quantity.ts';
@@ -79,7 +79,8 @@ function endRuns({ runs, free }: Machine, at: number): void {
 }
 
 /**
- * Returns the machine whose lifetime the task extends the least, or undefined if a new machine costs no more.
+ * Returns the existing machine that would need the least extra uptime to run the task. Returns undefined if a
+ * new machine would be at least as cheap.
  */
 function bestFor({ endsAt, requests }: Run, at: number, machines: readonly Machine[]): Machine | undefined {
   let best: Machine | undefined;

@@ -94,8 +94,8 @@ function batch({ hours, cores, seed }: LoadOptions): SimTask[] {
 }
 
 /**
- * Generates a job about every two hours whose tasks together request `cores` CPUs at once and have similar
- * durations.
+ * Generates bursts of batch tasks, about one burst every two hours. Each burst is one job. Its tasks arrive
+ * at the same time, have similar durations, and request `cores` CPUs in total.
  */
 function bursts({ hours, cores, seed }: LoadOptions): SimTask[] {
   const random = seededRandom(seed + 2);

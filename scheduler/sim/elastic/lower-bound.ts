@@ -1,7 +1,9 @@
 /**
- * Computes a lower bound on machine time for any autoscaling policy, even one that knows the future. At every
- * instant it charges for the cheapest whole machines that cover the total requests, as if tasks could be
- * split and moved for free and machines were provisioned and removed instantly.
+ * Computes a lower bound on total machine uptime. No autoscaling policy can do better, even one that knows
+ * the future.
+ * At every instant, it counts the cheapest set of whole machines that covers the total resource requests.
+ * This assumes that tasks can be split and moved at no cost, and that machines are provisioned and removed
+ * instantly.
  */
 import { taskRequests } from '../../../api/kinds/tasks/task-request.ts';
 import { addAmounts, isWithin, type ResourceAmounts } from '../../../api/meta/quantity.ts';
@@ -49,7 +51,10 @@ class RunningCosts {
   readonly #kinds: readonly MachineKind[];
   readonly #room: CheapestCapacity;
   readonly #used: ResourceAmounts = {};
-  /** The number of running tasks, keyed by the cost of the cheapest machine that fits the task. */
+  /**
+   * A histogram of the running tasks. Each task is counted under the cost of the cheapest machine that could
+   * run it.
+   */
   readonly #singles = new Map<number, number>();
 
   constructor(kinds: readonly MachineKind[]) {

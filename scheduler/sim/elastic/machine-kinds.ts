@@ -1,6 +1,6 @@
 /**
- * Derives simulated node pools from a list of nodes: one pool per node type, whose maximum size is the number
- * of such nodes.
+ * Derives simulated node pools from a list of nodes. Each node type becomes one pool. The pool's maximum size
+ * is the number of nodes of that type in the list.
  */
 import { hostnameLabel } from '../../../api/kinds/names.ts';
 import type { Node } from '../../../api/kinds/resources.ts';

@@ -1,12 +1,14 @@
 /**
- * Models the documented rules of other autoscalers as simulation policies. All of them scale up with Gantry's
- * algorithm, which is the best case of their documented behavior, and scale down by their own default rules:
+ * Models other autoscalers as simulation policies, based on their documentation. Every model scales up with
+ * Gantry's algorithm, which is the best case of the documented behavior. Each scales down by its own default
+ * rules:
  *
- * - Fenzo removes idle machines above a threshold, five minutes after the last change (AutoScaleRule).
- * - Cluster Autoscaler removes machines below 50% utilization that were unneeded for ten minutes, at least
- *   ten minutes after a scale-up (its FAQ).
- * - Karpenter immediately removes machines whose tasks fit elsewhere, up to 10% of the nodes at a time (its
- *   disruption documentation).
+ * - Fenzo removes idle machines when their number exceeds a threshold. It waits five minutes after the last
+ *   change (source: AutoScaleRule).
+ * - Cluster Autoscaler removes machines that are below 50% utilization and have been unneeded for ten
+ *   minutes. It also waits ten minutes after a scale-up (source: its FAQ).
+ * - Karpenter immediately removes machines whose tasks fit elsewhere. It removes up to 10% of the nodes at a
+ *   time (source: its disruption documentation).
  */
 import type { Task } from '../../../api/kinds/resources.ts';
 import type { ClusterCopy } from '../../cluster-autoscaler/cluster-copy.ts';
@@ -144,8 +146,9 @@ export class KarpenterPolicy extends PeerPolicy {
   }
 
   /**
-   * Removes empty machines first. Otherwise removes as many machines as can be drained together, starting
-   * with the machine that has the fewest tasks.
+   * Returns the machines that the Karpenter model removes. If any machines are empty, it removes only those.
+   * Otherwise it removes as many machines as can be drained together, starting with the machine that has the
+   * fewest tasks.
    */
   protected override going(pool: Pool, { resting, emptying }: ScaleDownContext): string[] {
     const budget = Math.ceil(membersOf(pool).length / 10) - pool.leaving.length;

@@ -26,8 +26,8 @@ export interface PolicyRow {
   above: number;
   waitingSeconds: { p50: number; p95: number };
   /**
-   * The number of service tasks evicted by scale-down, which continue elsewhere. `ended` counts evicted batch
-   * tasks, which start over.
+   * `moved` is the number of service tasks that scale-down evicted. They continue on another node. `ended` is
+   * the number of evicted batch tasks, which must restart their work from the beginning.
    */
   moved: number;
   ended: number;

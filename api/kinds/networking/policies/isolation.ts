@@ -1,6 +1,7 @@
 /**
- * Computes the allow list that network policies give a task. Policies are additive: once a policy selects a
- * task for a direction, only the listed traffic is allowed in that direction. Pure functions.
+ * Computes which traffic the network policies allow for a task. Ingress and egress are handled separately.
+ * Once a policy selects the task for a direction, traffic in that direction is denied unless a rule allows
+ * it. The rules of all such policies are combined into one allow list. Pure functions.
  */
 import { matchesLabels, requirementsOf } from '../../../meta/label-selector.ts';
 import { keyOf } from '../../../meta/object-meta.ts';
@@ -64,7 +65,10 @@ export function selects({ metadata, spec }: NetworkPolicy, task: Pick<Task, 'met
   );
 }
 
-/** Returns the peer groups whose addresses are needed to enforce the policy, indexed by ID. */
+/**
+ * Returns the policy's peer groups, keyed by group ID. A peer group is a set of pods that a rule selects by
+ * label. Enforcing the policy requires the addresses of those pods.
+ */
 export function groupsOf(policy: NetworkPolicy): Map<string, PeerGroup> {
   const groups = (['Ingress', 'Egress'] as const)
     .filter((direction) => isAbout(policy, direction))
@@ -78,7 +82,8 @@ function isAbout({ spec }: NetworkPolicy, direction: Direction): boolean {
 }
 
 /**
- * Converts a policy's rules to allow list entries. Named ports in ingress rules are resolved against `task`.
+ * Converts a policy's rules to allow list entries. If an ingress rule refers to a port by name, the number is
+ * looked up in the container ports of `task`.
  */
 function allowancesOf(policy: NetworkPolicy, direction: Direction, task?: Selected): Allowance[] {
   const { ingress = [], egress = [] } = policy.spec ?? {};

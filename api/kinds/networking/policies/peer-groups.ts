@@ -1,7 +1,10 @@
 /**
- * A peer group is the set of pods that a network policy rule selects by label; identical selectors have the
- * same group ID. A controller (controllers/network-policy) publishes each group's addresses in EndpointSlices
- * that all node agents watch, because agents may not read the labels of tasks on other nodes.
+ * A peer group is the set of pods that a network policy rule selects by label. Identical selectors have the
+ * same group ID.
+ *
+ * Node agents cannot compute the groups themselves, because they may not read the labels of tasks on other
+ * nodes. A controller (controllers/network-policy) therefore publishes each group's addresses in
+ * EndpointSlices. All node agents watch those EndpointSlices.
  */
 import { createHash } from 'node:crypto';
 import {
@@ -17,8 +20,8 @@ import type { Task } from '../../tasks/task-schema.ts';
 import type { PolicyPeer, Protocol } from './network-policy.ts';
 
 /**
- * The label that holds the group ID on a peer group's EndpointSlices. They are in the system namespace so
- * that ordinary users cannot write them.
+ * Label on the EndpointSlices that list a peer group's addresses. The value is the group ID. These
+ * EndpointSlices are in the system namespace, so that ordinary users cannot write them.
  */
 export const peersLabel = 'gantry.dev/network-peers';
 
@@ -28,7 +31,10 @@ export interface PeerGroup {
   namespace?: string;
   namespaceSelector?: LabelSelector;
   podSelector: LabelSelector;
-  /** Limits the group to pods that have this named port, and to that port. */
+  /**
+   * If set, the group includes only pods that declare this named port. Only traffic to that port matches the
+   * group.
+   */
   port?: NamedPort;
 }
 

@@ -15,7 +15,10 @@ export interface ConnectionAttempt {
   protocol: Protocol;
   /** The destination port, regardless of which side the isolated task is on. */
   port: number;
-  /** Reports whether an address, or address and port, belongs to the peer group (peer-groups.ts). */
+  /**
+   * Reports whether `element` belongs to a peer group, which is a set of pods that a policy rule selects
+   * (peer-groups.ts). `element` is an address, or an address with a port.
+   */
   isIn: (group: PeerGroup, element: string) => boolean;
 }
 

@@ -1,10 +1,10 @@
 /**
- * The signing keys (JWKS) of an OIDC issuer. They are located through the issuer's discovery document and
- * fetched when the first token arrives, and again when a token refers to an unknown key. Cached keys remain
- * valid while the issuer is unreachable.
+ * The signing keys (JWKS) of an OIDC issuer. The issuer's discovery document gives their location. The keys
+ * are fetched when the first token arrives, and again when a token refers to an unknown key. Cached keys
+ * remain valid while the issuer is unreachable.
  *
- * Invariant: an unreachable issuer is retried only after a backoff period, and delays only requests that use
- * its own tokens.
+ * Invariant: an unreachable issuer is retried only after a backoff period. Only requests with tokens from
+ * that issuer are delayed.
  */
 import {
   createLocalJWKSet,

@@ -124,8 +124,9 @@ export class TokenIssuers {
 }
 
 /**
- * Returns an authenticator that also accepts the token in `authorization`, if that is a valid token from a
- * configured issuer. All other credentials are passed to `authenticator`.
+ * Verifies the token in the header value `authorization` against the configured OIDC issuers. If the token is
+ * valid, returns an authenticator that accepts it and passes all other credentials to `authenticator`.
+ * Otherwise returns `authenticator` unchanged.
  */
 export async function withIssuerToken(
   authenticator: Authenticator,

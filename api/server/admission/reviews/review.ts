@@ -39,8 +39,8 @@ export class Review {
   }
 
   /**
-   * Runs all webhooks and policies for a request whose object cannot be mutated: a deletion, or a subresource
-   * request whose body is not stored.
+   * Runs all admission webhooks and policies for a request that webhooks may reject but not modify. This
+   * applies to deletions, and to subresource requests whose body is not stored, such as an Eviction.
    */
   async checkFixed(objects: Objects): Promise<void> {
     await runMutatingWebhooks(this.#concerned.changing, this.#subject, objects);
@@ -108,10 +108,12 @@ const components: readonly string[] = Object.values(componentNames);
 const vital = new Set([names.Lease, names.Event, names.Node].map(({ plural }) => plural as string));
 
 /**
- * Returns whether a request bypasses webhooks and policies. An unavailable webhook must not block its own
- * removal, or stop the cluster from restarting it. The exempt requests are therefore: writes to the admission
- * configurations themselves, all writes by node agents, and the Leases, Events, Nodes and statuses that
- * control plane components write.
+ * Returns whether a request bypasses admission webhooks and policies. If a webhook is down, it must still be
+ * possible to remove the webhook or restart its server. These requests are therefore exempt:
+ *
+ * - Writes to the admission configurations themselves.
+ * - All writes by node agents.
+ * - Writes by control plane components to Leases, Events, Nodes and status subresources.
  */
 function isExempt({ served: { kind }, user, path: { subresource } }: Call): boolean {
   if (kind.group === names.MutatingWebhookConfiguration.group || nodeNameOf(user) !== undefined) return true;

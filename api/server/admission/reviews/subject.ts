@@ -1,8 +1,10 @@
 /**
- * The input to admission webhooks and policies: a request, and every representation (`Form`) in which its
- * objects can be sent. There is one form per API version of the kind, and one per kind that is served by
- * converting it. For example, Pods are served by converting Tasks, so a webhook for pods is called for every
- * task.
+ * Defines the input to admission webhooks and policies. The input consists of a request and the
+ * representations (`Form`) in which its object can be sent.
+ *
+ * Each API version of the object's kind is one representation. So is any other kind that exposes the same
+ * objects. For example, the API serves each Gantry Task as a Pod too, so a webhook for pods is called for
+ * every task.
  */
 
 import type { Operation } from '../../../kinds/admission/request-rules.ts';
@@ -58,10 +60,7 @@ export interface Subject {
   namespace: string | undefined;
   options: object | null;
   dryRun: boolean;
-  /**
-   * Whether mutating webhooks have nothing to change, because the request carries no object that they may
-   * modify.
-   */
+  /** Whether the request has no object that mutating webhooks may modify, as in a deletion. */
   isFixed: boolean;
 }
 
@@ -85,9 +84,9 @@ export function formsOf(call: Call, part: GroupVersionKind | undefined): Subject
 const identityForm: Pick<Form, 'show' | 'take'> = { show: (object) => object, take: (changed) => changed };
 
 /**
- * Returns the kind of a subresource's request body as a webhook for the kind `other` sees it. For example, a
- * webhook for pods sees `TaskExecOptions` as `PodExecOptions`. A kind such as Eviction is the same for pods
- * and tasks.
+ * Translates the kind of a subresource's request body for a webhook that is registered for the kind `other`.
+ * For example, a webhook for pods receives `PodExecOptions` instead of `TaskExecOptions`. Some body kinds,
+ * such as Eviction, are the same for pods and tasks and are returned unchanged.
  */
 function partKind(part: GroupVersionKind, own: AnyKind, other: AnyKind): GroupVersionKind {
   if (part.group !== own.group || !part.kind.startsWith(own.kind)) return part;

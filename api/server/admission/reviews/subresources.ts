@@ -1,8 +1,8 @@
 /**
- * Runs admission webhooks and policies for subresource requests that do not write an object directly:
- * connections (exec, attach, port-forward, proxy) and posted objects such as an Eviction. The connection
- * options or the posted body take the place of the object. Admission can reject such a request but cannot
- * modify it.
+ * Runs admission webhooks and policies for subresource requests that do not write an object directly. There
+ * are two types: connections (exec, attach, port-forward, proxy), and POSTs of a body such as an Eviction.
+ * Admission receives the connection options or the posted body as the request's object. It can reject such a
+ * request but cannot modify it.
  */
 import { apiVersionOf } from '../../../kinds/names.ts';
 import type { AnyObject } from '../../../meta/object-meta.ts';
@@ -14,8 +14,9 @@ import type { GroupVersionKind } from './subject.ts';
 type ReadOptions = (query: URLSearchParams, path: Call['path']) => object;
 
 /**
- * For each connection subresource: the suffix of its options kind (as in PodExecOptions), and a function that
- * reads the options from the request.
+ * The subresources that open a connection, such as exec. `suffix` is the end of the kind name of the
+ * connection's options, such as `ExecOptions` in `PodExecOptions`. `read` extracts those options from the
+ * request.
  */
 const connections: Readonly<Record<string, { suffix: string; read: ReadOptions }>> = {
   exec: { suffix: 'ExecOptions', read: (query) => ({ ...execRequestOf(query), ...containerIn(query) }) },
