@@ -71,7 +71,7 @@ describe.each(stores)('a task created with spec.nodeName, on %s,', (_name, open)
     const metadata = { name: 'guest', labels: { 'gantry.dev/reservation': 'mine' } };
     const { status, body } = await server.post(tasks, { ...draft, metadata });
     expect(status).toBe(409);
-    expect(body.message).toContain('the task uses a reservation');
+    expect(body.message).toContain('the task uses a Reservation');
   });
 
   it('is placed atomically with the other tasks of its transaction', async () => {
