@@ -9,8 +9,8 @@ export interface UntilOptions {
 }
 
 /**
- * A minute of virtual time passes in a fraction of a second. On a busy machine, real work such as reading a
- * file or importing a module can take longer than that.
+ * The real time that `until` waits for pending I/O before it gives up. Virtual time passes so quickly that a
+ * file read or an import may still be running when the virtual timeout expires.
  */
 const realGraceMs = 5_000;
 
