@@ -1,6 +1,6 @@
 /** Runs the whole CLI against a real, in-process API server, and captures its output and exit code. */
 
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { commandTable } from '../../cli/command-table.ts';
 import { runProgram } from '../../cli/program.ts';
@@ -13,7 +13,8 @@ import {
 } from '../../cluster/testing/test-cluster.ts';
 import { processTerminal } from '../../lib/terminal/terminal.ts';
 import { Discovery } from '../../operations/objects/discovery.ts';
-import { root, sourceFiles, textOf } from '../structure/source-tree.ts';
+import { imports } from '../structure/source-imports.ts';
+import { root } from '../structure/source-tree.ts';
 
 export interface CommandResult {
   code: number;
@@ -116,12 +117,6 @@ async function* oneChunk(text: string): AsyncGenerator<Buffer> {
  * Preloads lazily imported modules. An import takes real time, during which virtual time would race ahead.
  */
 async function loadEverything(): Promise<void> {
-  const lazy = sourceFiles
-    .filter((file) => /^(cli|operations)\//.test(file))
-    .flatMap((file) =>
-      [...textOf(file).matchAll(/\bimport\('(\.[^']+)'\)/g)].map(([, path = '']) =>
-        join(root, dirname(file), path),
-      ),
-    );
-  await Promise.all(lazy.map((path) => import(path)));
+  const lazy = imports.filter(({ from, loaded }) => loaded === 'call' && /^(cli|operations)\//.test(from));
+  await Promise.all(lazy.map(({ to }) => import(join(root, to))));
 }
