@@ -18,7 +18,7 @@ import { withIssuerToken } from './access/issuers/token-issuers.ts';
 import type { LimitedRequest, RequestLimits } from './access/request-limits.ts';
 import { evaluateReview, type ReviewKind, reviewKindOf, tokenIn } from './access/reviews.ts';
 import { isDashboardPath } from './aggregation/dashboard-proxy.ts';
-import { proxyToAggregatedServer as passToServer, remoteServiceOf } from './aggregation/proxy.ts';
+import { proxyToAggregatedServer, remoteServiceOf } from './aggregation/proxy.ts';
 import type { Backend } from './call.ts';
 import { decodeYaml, yamlMediaType } from './http/decode-yaml.ts';
 import { type ApiRequest, type ApiResponse, jsonResponse } from './http/request.ts';
@@ -113,7 +113,7 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
   if (path.type === 'other') {
     if (remote) {
       requireAuthorized({ user, verb: facts.verb, path: path.path }, backend.grants);
-      return proxyToAggregatedServer(pipeline, remote, { request, path, user });
+      return proxyWithinLimits(pipeline, remote, { request, path, user });
     }
     const type = request.method === 'GET' ? 'read' : 'write';
     return limits.run({ request, path, user, type }, () =>
@@ -122,7 +122,7 @@ async function runPipeline(pipeline: Pipeline, facts: RequestFacts, rawPath: str
   }
   if (!verb) throw methodNotAllowed(request.method);
   authorizeResource(pipeline, { user, verb, path, query });
-  if (remote) return proxyToAggregatedServer(pipeline, remote, { request, path, user });
+  if (remote) return proxyWithinLimits(pipeline, remote, { request, path, user });
   // Check whether the request creates a review object, such as a TokenReview. The lookup takes the namespace
   // into account, so that a namespaced path never matches a cluster-scoped review. Otherwise a RoleBinding in
   // one namespace could grant access to that review.
@@ -177,13 +177,13 @@ function beingRestored(): ApiError {
  * Proxies an authorized request to an aggregated API server. The request counts as long-running, so that a
  * slow server cannot use up the concurrency limit of ordinary requests.
  */
-function proxyToAggregatedServer(
+function proxyWithinLimits(
   { backend, limits }: Pipeline,
   remote: APIService,
   { request, path, user }: Omit<LimitedRequest, 'type'>,
 ): Promise<ApiResponse> {
   return limits.run({ request, path, user, type: 'long-running' }, () =>
-    passToServer(backend, request, { ...remote, user }),
+    proxyToAggregatedServer(backend, request, { ...remote, user }),
   );
 }
 

@@ -92,4 +92,3 @@ export interface Plan extends RequestModifiers {
 }
 
 export const planName = (name: string): string => `?${name}`;
-export const isPlan = (target: string): boolean => target.startsWith('?');

@@ -13,7 +13,7 @@ import {
 } from '../../client/controller.ts';
 import { isWritten } from '../ignoring-changes.ts';
 import { type OutgoingOptions, outgoing, outgoingCachedKinds } from '../outgoing/outgoing.ts';
-import { runCheck as askService, type CheckContext, type CheckResult } from './check.ts';
+import { type CheckContext, type CheckResult, runCheck } from './check.ts';
 import { type ProbeStatus, statusAfterCheck } from './status.ts';
 
 export interface ProbeOptions extends Pick<OutgoingOptions, 'allowed'> {
@@ -33,7 +33,7 @@ interface ProbeState {
 const concurrency = 256;
 const writeMs = 60_000;
 
-export function probeController({ allowed, ask = askService }: ProbeOptions = {}): ControllerDefinition {
+export function probeController({ allowed, ask = runCheck }: ProbeOptions = {}): ControllerDefinition {
   const memory = new Map<string, ProbeState>();
   const definition = controller(Probe).when(generationChanged).options({ name: 'probe', concurrency });
   for (const kind of outgoingCachedKinds) definition.reads(kind);

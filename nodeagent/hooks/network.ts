@@ -26,8 +26,8 @@ export const networkHook: StartHook = async ({ node, record, spec, tasks }) => {
   const userRange = hasUsers ? userRangeOf(record, tasks) : undefined;
   try {
     const rates = networkRates(record.task);
-    const wish = { ports, userRange, rates, offline };
-    const { namespace, ...addresses } = await node.networks.ensure(record.uid, wish);
+    const request = { ports, userRange, rates, offline };
+    const { namespace, ...addresses } = await node.networks.ensure(record.uid, request);
     spec.networkNamespace = namespace;
     await node.policies?.protect(record, addresses);
     // Store the addresses in the task's record only after its network policy rules are installed. Later

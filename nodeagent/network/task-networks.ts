@@ -158,10 +158,10 @@ export class TaskNetworks {
   }
 
   /** Returns the task's network, creating it if needed. */
-  async ensure(uid: string, wish: NetworkRequest): Promise<TaskNetwork> {
+  async ensure(uid: string, request: NetworkRequest): Promise<TaskNetwork> {
     const before = this.#inProgress.get(uid);
     if (before) return before;
-    const making = this.#ensure(uid, wish).finally(() => this.#inProgress.delete(uid));
+    const making = this.#ensure(uid, request).finally(() => this.#inProgress.delete(uid));
     this.#inProgress.set(uid, making);
     return making;
   }

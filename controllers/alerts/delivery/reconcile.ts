@@ -16,7 +16,7 @@ import {
   type Result,
 } from '../../../client/controller.ts';
 import type { AddressGuardOptions } from '../../../lib/address-guard.ts';
-import { messageOf as wordsOfError } from '../../../lib/errors.ts';
+import { messageOf } from '../../../lib/errors.ts';
 import { isWritten } from '../../ignoring-changes.ts';
 import { sanitizeOutput } from '../../node-pool/provider/request.ts';
 import { outgoing, outgoingCachedKinds } from '../../outgoing/outgoing.ts';
@@ -130,7 +130,7 @@ async function deliver(
     };
     const outcome: DeliveryResult = await send(known, buildAlertMessage(told), sendContext).then(
       (error) => ({ isSent: true, error }),
-      (thrown: unknown) => ({ isSent: false, error: sanitizeOutput(wordsOfError(thrown)) }),
+      (thrown: unknown) => ({ isSent: false, error: sanitizeOutput(messageOf(thrown)) }),
     );
     // The reconcile was cancelled, so this does not count as a failed attempt.
     if (!outcome.isSent && signal.aborted) return undefined;
