@@ -10,8 +10,8 @@ import { finished } from 'node:stream/promises';
 import { type Extract, extract, type Header } from 'tar-stream';
 import { messageOf } from '../errors.ts';
 import { type ArchiveEntry, ArchiveError } from './entry.ts';
+import { blockBytes, withSizesChecked } from './tar-size-check.ts';
 
-const blockBytes = 512;
 const maxNameBytes = 64 * 1024;
 const typesWithoutBody: readonly string[] = ['link', 'symlink', 'character-device', 'block-device', 'fifo'];
 
@@ -20,7 +20,7 @@ export async function* readTar(source: AsyncIterable<Buffer>): AsyncGenerator<Ar
   // `allowUnknownFormat` is missing from the typings. It accepts the V7 tar format, whose headers have no
   // magic number.
   const parser = extract({ allowUnknownFormat: true } as object);
-  const input = Readable.from(source);
+  const input = Readable.from(withSizesChecked(source));
   let received = 0;
   let lastBodyEnd: number | undefined;
   input.on('data', (chunk: Buffer) => {
