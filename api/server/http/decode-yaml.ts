@@ -24,8 +24,9 @@ export async function decodeYaml(body: Buffer): Promise<unknown> {
       `a YAML request body must be at most ${maxYamlBytes} bytes; send JSON instead`,
     );
   const text = body.toString();
-  if (nesting(text) > maxDepth) throw malformed(`it is nested deeper than ${maxDepth} levels`);
   const { default: yaml } = await import('yaml');
+  if (nesting(text, new yaml.Lexer().lex(text)) > maxDepth)
+    throw malformed(`it is nested deeper than ${maxDepth} levels`);
   // Disable the parser's duplicate key check, which takes quadratic time. Duplicates are detected below.
   const document = yaml.parseDocument(text, {
     uniqueKeys: false,
@@ -56,14 +57,14 @@ function plain(document: { toJS(options: { maxAliasCount: number }): unknown }):
 }
 
 /**
- * Estimates the nesting depth of YAML from brackets and from repeated dashes on one line. Characters inside
- * strings count too, which can only overestimate.
+ * Estimates the nesting depth of YAML from brackets and from repeated dashes on one line. Brackets are
+ * counted in the lexer's tokens, so that closing brackets inside a string or comment cannot hide open ones.
  */
-function nesting(text: string): number {
+function nesting(text: string, tokens: Iterable<string>): number {
   let [deepest, brackets] = [0, 0];
-  for (const character of text) {
-    if (character === '[' || character === '{') deepest = Math.max(deepest, ++brackets);
-    else if (character === ']' || character === '}') brackets--;
+  for (const token of tokens) {
+    if (token === '[' || token === '{') deepest = Math.max(deepest, ++brackets);
+    else if (token === ']' || token === '}') brackets = Math.max(0, brackets - 1);
   }
   for (const [indicators] of text.matchAll(/(?:[-?:] +)+/g))
     deepest = Math.max(deepest, indicators.replaceAll(' ', '').length);
