@@ -8,12 +8,12 @@ import { names } from '../names.ts';
 import { cellOrNone, messageKind } from './message-kind.ts';
 
 interface FlowSchema extends KubeObject {
-  spec: {
+  spec?: {
     priorityLevelConfiguration: { name: string };
     matchingPrecedence: number;
     distinguisherMethod?: { type: string };
   };
-  status: { conditions?: { type?: string; status?: string }[] };
+  status?: { conditions?: { type?: string; status?: string }[] };
 }
 
 export const flowSchemaKind = messageKind<FlowSchema>(names.FlowSchema, {
@@ -22,28 +22,28 @@ export const flowSchemaKind = messageKind<FlowSchema>(names.FlowSchema, {
     [
       'PriorityLevel',
       'The priority level of matching requests.',
-      ({ spec }) => spec.priorityLevelConfiguration.name,
+      ({ spec }) => spec?.priorityLevelConfiguration.name,
     ],
     [
       'MatchingPrecedence',
       'The order in which FlowSchemas are matched, lowest first.',
-      ({ spec }) => spec.matchingPrecedence,
+      ({ spec }) => spec?.matchingPrecedence,
     ],
     [
       'DistinguisherMethod',
       'How requests are divided into flows.',
-      ({ spec }) => cellOrNone(spec.distinguisherMethod?.type),
+      ({ spec }) => cellOrNone(spec?.distinguisherMethod?.type),
     ],
     [
       'MissingPL',
       'Whether the referenced priority level is missing.',
-      ({ status }) => status.conditions?.find(({ type }) => type === 'Dangling')?.status ?? '?',
+      ({ status }) => status?.conditions?.find(({ type }) => type === 'Dangling')?.status ?? '?',
     ],
   ],
 });
 
 interface PriorityLevel extends KubeObject {
-  spec: {
+  spec?: {
     type: 'Exempt' | 'Limited';
     limited?: {
       nominalConcurrencyShares: number;
@@ -52,16 +52,16 @@ interface PriorityLevel extends KubeObject {
   };
 }
 
-const queuing = ({ spec }: PriorityLevel) => spec.limited?.limitResponse?.queuing;
+const queuing = ({ spec }: PriorityLevel) => spec?.limited?.limitResponse?.queuing;
 
 export const priorityLevelKind = messageKind<PriorityLevel>(names.PriorityLevelConfiguration, {
   description: 'Limits the concurrent API requests of a priority level. It has no effect in Gantry.',
   columns: [
-    ['Type', 'Whether the level is Limited or Exempt.', ({ spec }) => spec.type],
+    ['Type', 'Whether the level is Limited or Exempt.', ({ spec }) => spec?.type],
     [
       'NominalConcurrencyShares',
       "The level's share of the API server's concurrency.",
-      ({ spec }) => cellOrNone(spec.limited?.nominalConcurrencyShares),
+      ({ spec }) => cellOrNone(spec?.limited?.nominalConcurrencyShares),
     ],
     ['Queues', 'The number of queues.', (level) => cellOrNone(queuing(level)?.queues)],
     [
