@@ -13,7 +13,7 @@ import { ApiError } from '../../meta/api-error.ts';
 import { keyBytes, type SecretKey, secretKey } from './encrypted-value.ts';
 
 const head =
-  '# Keys that the Secrets of this cluster are encrypted with. Whoever loses this file loses the Secrets.\n';
+  '# The encryption keys of the Secrets of this cluster. Without this file, the Secrets cannot be read.\n';
 
 export function printKeys(keys: readonly SecretKey[]): string {
   return head + keys.map(({ id, made, bytes }) => `${id} ${made} ${bytes.toString('base64')}\n`).join('');

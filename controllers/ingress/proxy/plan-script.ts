@@ -13,7 +13,7 @@ export const planScript = ({ plans, hosts }: { plans: string; hosts: string }): 
 local plans = Map.new("${plans}", Map._str)
 local hosts = Map.new("${hosts}", Map._str)
 
--- What has been read, by its text: reading takes longer than doing.
+-- Parsed plans, keyed by their text. Parsing a plan takes longer than executing it.
 local known, count = {}, 0
 
 local function decoded(value)
@@ -81,7 +81,7 @@ end
 local function changed_path(path, change)
   if not change then return path end
   if not change.instead then return change.path end
-  -- A slash may have come as %2F.
+  -- The client may have encoded a slash as %2F.
   if path:sub(1, #change.instead) ~= change.instead then path = path:gsub("%%2F", "/") end
   local rest = change.path:gsub("/$", "") .. path:sub(#change.instead + 1)
   return rest:sub(1, 1) == "/" and rest or "/" .. rest
@@ -95,7 +95,7 @@ local function change(http, kind, changes)
   end
 end
 
--- No backend gets it. It is answered once it has been counted for its rule.
+-- Prepares a response from the proxy itself. HAProxy sends it after counting the request for its rule.
 local function answer(txn, plan, status, headers)
   txn:set_var("txn.backend", plan.rule)
   txn:set_priv({ status = status, headers = headers })
@@ -117,7 +117,7 @@ local function send_elsewhere(txn, plan, redirect)
   answer(txn, plan, redirect.status, { { "s", "location", place .. (query and query ~= "" and "?" .. query or "") } })
 end
 
--- Whether the page's site is one of those that may ask; "*" is for what a host begins with.
+-- Returns whether the CORS policy allows the origin. In an allowed origin, "*" matches the start of the host.
 local function is_shared(sharing, origin)
   for at = 6, #sharing do
     local first, last = sharing[at]:match("^(.-)%*(.*)$")
@@ -127,13 +127,13 @@ local function is_shared(sharing, origin)
   return false
 end
 
--- With cookies, browsers take no "*" for an answer.
+-- Browsers reject "*" in a CORS header if credentials are allowed, so echo the requested names.
 local function named(sharing, names, asked)
   if names == "*" and sharing[2] ~= "" then return asked or "" end
   return names
 end
 
--- What a browser is told, and whether that is all it has asked for.
+-- Returns the CORS response headers, and whether the request is a preflight request.
 local function share_with_pages(txn, sharing)
   local origin, wish = txn.f:req_fhdr("origin"), txn.f:req_fhdr("access-control-request-method")
   if not origin then return {} end
@@ -200,7 +200,7 @@ core.register_action("follow_plan", { "http-req" }, function(txn)
   if target then txn:set_var("txn.backend", target) else txn:unset_var("txn.backend") end
 end)
 
--- Others are passed on alone: that is all HAProxy's own client can say.
+-- The methods that HAProxy's HTTP client supports. Other requests are forwarded without being mirrored.
 local copied = { GET = "get", HEAD = "head", POST = "post", PUT = "put", DELETE = "delete" }
 
 local function send_copy(server, request)
@@ -214,7 +214,7 @@ core.register_action("send_copies", { "http-req" }, function(txn)
     headers[name] = {}
     for at, value in pairs(values) do headers[name][at + 1] = value end
   end
-  -- Only whole ones: what does not fit in memory at once has come in part.
+  -- Mirror only complete requests. A body that exceeds HAProxy's buffer has arrived only in part.
   local length = headers["content-length"] and tonumber(headers["content-length"][1]) or 0
   if not method or headers["transfer-encoding"] or length ~= #body then return end
   headers["connection"] = nil
@@ -231,14 +231,14 @@ core.register_action("change_answer", { "http-res" }, function(txn)
   for _, changes in ipairs(txn:get_priv() or {}) do change(txn.http, "res", changes) end
 end)
 
--- Of a connection: who gets it.
+-- Chooses the backend of a TCP connection by weight.
 core.register_action("share_connection", { "tcp-req" }, function(txn)
   local plan = plan_called(txn:get_var("txn.backend"))
   local share = plan and share_of(txn, plan)
   txn:set_var("txn.backend", share and share.backend or "refused")
 end)
 
--- *.example.com of a Gateway stands for any number of labels.
+-- In a Gateway, the wildcard of *.example.com matches any number of labels.
 core.register_action("find_site", { "tcp-req", "http-req" }, function(txn, port)
   local rest = txn:get_var("txn.host") or ""
   while rest do

@@ -1,5 +1,5 @@
-# What `gantry up --monitoring` runs in place of the StatefulSet beside this file: the programs of Debian's packages prometheus
-# and prometheus-alertmanager, as jobs without an image.
+# `gantry up --monitoring` applies these jobs instead of the StatefulSet in prometheus.yaml. They have no image, and run the
+# programs of the Debian packages prometheus and prometheus-alertmanager.
 apiVersion: gantry.dev/v1
 kind: Job
 metadata: {name: prometheus, namespace: monitoring}

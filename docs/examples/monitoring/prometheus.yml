@@ -1,10 +1,10 @@
-# Prometheus as a task of the cluster: it reads with its service account, which may get what the ClusterRole beside this file names.
+# The configuration of a Prometheus that runs in the cluster. It scrapes with its service account, whose permissions are in prometheus.yaml.
 global:
   scrape_interval: 30s
 rule_files: [rules.yml]
 alerting:
   alertmanagers:
-    # Where there is none, alerts are only shown.
+    # Without an Alertmanager, Prometheus only displays the alerts.
     - kubernetes_sd_configs: [{role: endpoints, namespaces: {names: [monitoring]}}]
       relabel_configs:
         - {source_labels: [__meta_kubernetes_service_name], regex: alertmanager, action: keep}
@@ -17,7 +17,7 @@ scrape_configs:
     relabel_configs:
       - {source_labels: [__meta_kubernetes_service_name], regex: kubernetes, action: keep}
 
-  # What kube-state-metrics tells elsewhere; every API server says the same, so one is enough.
+  # The equivalent of kube-state-metrics. All API servers report the same values, so one target is enough.
   - job_name: kube-state-metrics
     scheme: https
     metrics_path: /metrics/state
@@ -38,7 +38,7 @@ scrape_configs:
         target_label: __metrics_path__
         replacement: /api/v1/nodes/$1/proxy/metrics/cadvisor
 
-  # Pods that ask for it by annotations, as most charts do.
+  # Pods with prometheus.io annotations, which most Helm charts set.
   - job_name: pods
     kubernetes_sd_configs: [{role: pod}]
     relabel_configs:

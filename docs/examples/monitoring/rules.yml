@@ -1,4 +1,4 @@
-# Alerts for who is on call: each says what is wrong, and which command tells more. `promtool test rules rules-test.yml` tries them.
+# Alerting rules. Each alert says what is wrong and which command shows details. Test them with `promtool test rules rules-test.yml`.
 groups:
   - name: gantry
     rules:
