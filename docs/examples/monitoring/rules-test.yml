@@ -17,7 +17,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: shop, job_name: web}
             exp_annotations:
-              summary: shop/web has lacked tasks for ten minutes
+              summary: shop/web has had too few ready tasks for ten minutes
               command: gantry why job/web -n shop
       - eval_time: 9m
         alertname: NodeNotReady
@@ -29,19 +29,19 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: shop, pod: web-0-0, container: main}
             exp_annotations:
-              summary: container main of shop/web-0-0 is restarted again and again
+              summary: container main of shop/web-0-0 keeps restarting
               command: gantry logs task/web-0-0 -n shop --previous
       - {eval_time: 5m, alertname: ProbeDown, exp_alerts: []}
       - eval_time: 6m
         alertname: ProbeDown
         exp_alerts:
           - exp_labels: {severity: critical, namespace: shop, probe: cart}
-            exp_annotations: {summary: shop/cart does not answer, command: gantry describe probe/cart -n shop}
+            exp_annotations: {summary: shop/cart is not responding, command: gantry describe probe/cart -n shop}
       - {eval_time: 9m, alertname: ProbeBudgetSpent, exp_alerts: []}
       - eval_time: 10m
         alertname: ProbeBudgetSpent
         exp_alerts:
           - exp_labels: {severity: warning, namespace: shop, probe: cart}
             exp_annotations:
-              summary: shop/cart has missed its objective of 30 days
+              summary: shop/cart has missed its 30-day availability objective
               command: gantry describe probe/cart -n shop

@@ -7,13 +7,13 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.job_name }} has lacked tasks for ten minutes"
+          summary: "{{ $labels.namespace }}/{{ $labels.job_name }} has had too few ready tasks for ten minutes"
           command: "gantry why job/{{ $labels.job_name }} -n {{ $labels.namespace }}"
       - alert: UpdateStuck
         expr: gantry_job_condition{condition="Progressing", status="false"} == 1
         labels: {severity: critical}
         annotations:
-          summary: "the update of {{ $labels.namespace }}/{{ $labels.job_name }} makes no step forward"
+          summary: "the update of {{ $labels.namespace }}/{{ $labels.job_name }} is not making progress"
           command: "gantry undo job/{{ $labels.job_name }} -n {{ $labels.namespace }}"
       - alert: BatchFailed
         expr: gantry_job_condition{condition="Failed", status="true"} == 1
@@ -25,7 +25,7 @@ groups:
         expr: increase(kube_pod_container_status_restarts_total[15m]) > 3
         labels: {severity: warning}
         annotations:
-          summary: "container {{ $labels.container }} of {{ $labels.namespace }}/{{ $labels.pod }} is restarted again and again"
+          summary: "container {{ $labels.container }} of {{ $labels.namespace }}/{{ $labels.pod }} keeps restarting"
           command: "gantry logs task/{{ $labels.pod }} -n {{ $labels.namespace }} --previous"
       - alert: NodeNotReady
         expr: kube_node_status_condition{condition="Ready", status="true"} == 0
@@ -39,17 +39,17 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.probe }} does not answer"
+          summary: "{{ $labels.namespace }}/{{ $labels.probe }} is not responding"
           command: "gantry describe probe/{{ $labels.probe }} -n {{ $labels.namespace }}"
       - alert: ProbeBudgetSpent
         expr: gantry_probe_budget_left < 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.probe }} has missed its objective of 30 days"
+          summary: "{{ $labels.namespace }}/{{ $labels.probe }} has missed its 30-day availability objective"
           command: "gantry describe probe/{{ $labels.probe }} -n {{ $labels.namespace }}"
       - alert: CertificateEnds
         expr: min by (certificate) (certificate_not_after_seconds) - time() < 7 * 86400
         labels: {severity: critical}
         annotations:
-          summary: "certificate {{ $labels.certificate }} ends within a week"
+          summary: "certificate {{ $labels.certificate }} expires within a week"
           command: "gantry status"
