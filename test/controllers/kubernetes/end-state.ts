@@ -4,6 +4,7 @@
  */
 import { type KindNames, names } from '../../../api/kinds/names.ts';
 import { resource } from '../../../api/kinds/resources.ts';
+import type { Condition } from '../../../api/meta/conditions.ts';
 import type { AnyObject, KubeObject } from '../../../api/meta/object-meta.ts';
 import type { Client } from '../../../client/client.ts';
 
@@ -82,8 +83,22 @@ function workloadOf({ kind, metadata, spec, status }: AnyObject): unknown {
     annotations: metadata.annotations,
     owners: metadata.ownerReferences,
     isObserved: observedGeneration && observes(kind) ? observedGeneration === metadata.generation : undefined,
-    status: rest,
+    status: kind === 'Deployment' ? withSettledProgress(rest) : rest,
   });
+}
+
+/**
+ * During a rollout, Kubernetes reports that it created or found the new ReplicaSet until it next sees progress.
+ * If a rollout gets stuck, whether it saw any depends on the order of its writes. All three reasons mean the
+ * same state, which Gantry always reports as ReplicaSetUpdated.
+ */
+function withSettledProgress(status: { conditions?: Condition[] }): object {
+  const conditions = status.conditions?.map((condition) => {
+    const [, name] = /^(?:Created|Found) new replica set (".+")$/.exec(condition.message ?? '') ?? [];
+    if (name === undefined) return condition;
+    return { ...condition, reason: 'ReplicaSetUpdated', message: `ReplicaSet ${name} is progressing.` };
+  });
+  return { ...status, conditions };
 }
 
 function podOf({ metadata, spec, status }: AnyObject): unknown {
