@@ -1,7 +1,6 @@
 /**
- * A controller for a custom resource. For each CronTab (manifests/06-crontab.yaml), it creates a job that
- * runs the CronTab's image. The job scales with the CronTab and is deleted with it. The CronTab's status
- * reports the job's replicas.
+ * A controller for a custom resource. For each CronTab, it creates a job that runs the CronTab's image. The
+ * job scales with the CronTab and is deleted with it. The CronTab's status reports the job's replicas.
  */
 import { controller, Job, type KubeObject, ownerReference, resource } from '../../client/index.ts';
 
@@ -27,11 +26,13 @@ export const cronTabController = controller(CronTab)
     if (cronTab.metadata.deletionTimestamp) return;
     const [job] = cache(Job).ownedBy(cronTab);
     const { name, namespace = 'default' } = cronTab.metadata;
-    const { image, replicas } = cronTab.spec;
+    const { cronSpec, image, replicas } = cronTab.spec;
     if (!job) {
+      const command = ['sh', '-c', 'echo "schedule: $SCHEDULE"; trap exit TERM; sleep 86400 & wait'];
+      const containers = [{ name: 'main', image, command, env: [{ name: 'SCHEDULE', value: cronSpec }] }];
       await client.create(Job, {
         metadata: { name, namespace, ownerReferences: [ownerReference(cronTab)] },
-        spec: { type: 'Service', replicas, template: { spec: { containers: [{ name: 'main', image }] } } },
+        spec: { type: 'Service', replicas, template: { spec: { containers } } },
       });
     } else if (job.spec.replicas !== replicas) {
       await client.patch(

@@ -1,4 +1,4 @@
-/** Runs the first example framework of docs/frameworks.md as a separate process. */
+/** Runs the first example framework of docs/extending/mesos-frameworks.md as a separate process. */
 import { execa } from 'execa';
 import { expect, it } from 'vitest';
 import { FakeMaster } from '../client/framework/fake-master.ts';

@@ -46,9 +46,9 @@ it('the example controller creates a missing ConfigMap and recreates it after de
   expect(second.metadata.uid).not.toBe(first.metadata.uid);
 });
 
-it('the README quotes the example controller exactly', () => {
+it('the SDK page quotes the example controller exactly', () => {
   const [, code = ''] = readFileSync('docs/examples/settings-controller.ts', 'utf8').split(
     "client/index.ts';\n",
   );
-  expect(readFileSync('README.md', 'utf8')).toContain(code.trim());
+  expect(readFileSync('docs/extending/sdk.md', 'utf8')).toContain(code.trim());
 });

@@ -1,6 +1,6 @@
 /**
  * Tests the npm package as users get it: packed, installed by npm in an empty folder, and used there. The
- * controller is read from the README and compiled in a project created by `tsc --init`.
+ * controller is read from docs/extending/sdk.md and compiled in a project created by `tsc --init`.
  */
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -104,8 +104,10 @@ describe.each([
   });
 });
 
-/** Returns the first TypeScript code block of a document that starts with an import. */
-const codeOf = (document: string): string => /```ts\n(import [\s\S]*?)```/.exec(textOf(document))?.[1] ?? '';
+/** The first two TypeScript code blocks of the SDK page are a controller and the program that runs it. */
+const [source = '', program = ''] = [
+  ...textOf('docs/extending/sdk.md').matchAll(/```ts\n(import [\s\S]*?)```/g),
+].map(([, code]) => code);
 
 const testOfController = `
 import { ConfigMap, ControllerRuntime, Job } from 'gantry';
@@ -128,11 +130,10 @@ await runtime.stop({ graceMs: 0 });
 await cluster.stop();
 `;
 
-describe("the README's controller in a project created by tsc --init", () => {
+describe("the SDK page's controller in a project created by tsc --init", () => {
   const project = folder('controller');
   const cluster = new LocalCluster('sdk');
   const compiler = join(root, 'node_modules/.bin/tsc');
-  const source = codeOf('README.md');
   let running: ResultPromise | undefined;
 
   beforeAll(async () => {
@@ -152,8 +153,8 @@ describe("the README's controller in a project created by tsc --init", () => {
     await execa(compiler, ['--noEmit'], { cwd: project });
   });
 
-  it("compiles with the guide's program and a test, with all types checked", async () => {
-    writeFileSync(join(project, 'main.ts'), codeOf('docs/user-guide.md'));
+  it("compiles with the page's program and a test, with all types checked", async () => {
+    writeFileSync(join(project, 'main.ts'), program);
     writeFileSync(join(project, 'controller-test.ts'), testOfController);
     const flags = ['--types', 'node', '--skipLibCheck', 'false', '--outDir', 'built'];
     await execa(compiler, flags, { cwd: project });
