@@ -1,5 +1,5 @@
 # Alerts for a failing job. The receiver here is a job that prints each notification. Receivers can also be Slack,
-# email or Alertmanager (docs/monitoring.md).
+# email or Alertmanager (docs/operations/alerting.md).
 #   gantry logs job/inbox          gantry describe job/sinks
 apiVersion: gantry.dev/v1
 kind: Job

@@ -1,4 +1,4 @@
-/** Runs the user guide's commands for a multi-machine cluster, all on the local machine. */
+/** Runs the commands of the manual installation page, all on the local machine. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,8 +12,7 @@ import { eventually } from '../kit/eventually.ts';
 import { freePorts } from '../kit/free-port.ts';
 import { root, textOf } from '../structure/source-tree.ts';
 
-const [, section = ''] = textOf('docs/user-guide.md').split('\n## On several machines\n');
-const lines = (section.split('\n## ')[0] ?? '').replaceAll('\\\n', '').split('\n');
+const lines = textOf('docs/operations/manual-installation.md').replaceAll('\\\n', '').split('\n');
 const certificates = lines.find((line) => line.startsWith('sh docs/examples/certificates.sh')) ?? '';
 const processes = lines.filter((line) => line.startsWith('node dist/'));
 
@@ -21,7 +20,7 @@ const directory = mkdtempSync(join(tmpdir(), 'gantry-machines-'));
 const running: ResultPromise[] = [];
 let client: HttpClient;
 
-/** Rewrites a command from the guide to run locally, on free ports and without root. */
+/** Rewrites a command from the page to run locally, on free ports and without root. */
 function localizeCommand(command: string, [apiPort, agentPort]: readonly number[]): string {
   const isAgent = command.includes('nodeagent');
   const flags = isAgent ? '--driver unconfined --dns-port 0 --service-proxy none' : '';
@@ -59,7 +58,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-it('the commands of the user guide start a cluster that runs a job', async () => {
+it('the commands of the manual installation start a cluster that runs a job', async () => {
   expect(processes).toHaveLength(5);
   await eventually('node n1 is ready', async () =>
     isConditionTrue((await client.get(Node, { name: 'n1' })).status.conditions, 'Ready'),
