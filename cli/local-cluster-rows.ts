@@ -58,7 +58,10 @@ export const localClusterRows: readonly CommandRow[] = [
         default: '60s',
       },
       { ...driver, default: 'auto' },
-      { flags: '--port <number>', description: 'port of the API server (default: any free port)' },
+      {
+        flags: '--port <number>',
+        description: 'port of the API server (default 7443, or the next free port)',
+      },
       {
         flags: '--scheduler <name=profile>',
         description:

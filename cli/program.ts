@@ -22,7 +22,8 @@ export const globalFlags: readonly CommandFlag[] = [
   { flags: '-n, --namespace <name>', description: 'namespace to use for this command' },
 ];
 
-const groups: Record<string, string> = {
+/** The summary of each command that only groups subcommands. */
+export const groups: Record<string, string> = {
   image: 'manage the images on the nodes',
   rollout: 'manage the rollout of jobs and workloads',
   set: 'update the images, environment or resources of containers',

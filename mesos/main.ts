@@ -2,52 +2,17 @@
  * The Mesos master process: serves the Mesos API to framework schedulers and makes resource offers. Several
  * replicas may run; standbys redirect requests to the leader.
  */
-import { Command } from 'commander';
-import { defaultNamespace } from '../api/kinds/names.ts';
+
 import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { connect } from '../client/http-client.ts';
 import { runProcess, terminated } from '../lib/process-lifecycle.ts';
 import { processLogger } from '../lib/process-logger.ts';
-import { type MesosFlags, serveMesos } from './serve.ts';
+import { type MesosProcessFlags, mesosCommand } from './flags.ts';
+import { serveMesos } from './serve.ts';
 
 const component = 'gantry-mesos';
 
-interface Flags extends MesosFlags {
-  kubeconfig: string;
-  namespace: string;
-}
-
-const flags = new Command(component)
-  .description('Serves the Mesos API, so that existing Mesos frameworks can run on this cluster.')
-  .requiredOption(
-    '--kubeconfig <file>',
-    'kubeconfig file with the API server address and credentials (required)',
-  )
-  .option('--listen <ip:port>', 'address to listen on for schedulers', '127.0.0.1:5050')
-  .option(
-    '--advertise <host>',
-    'host name or IP address to advertise to schedulers and other masters (default: the --listen address)',
-  )
-  .option('--tls-cert <file>', 'TLS certificate file; required unless --listen is a loopback address')
-  .option('--tls-key <file>', 'private key file for --tls-cert')
-  .option('--credentials <file>', 'Mesos credentials file with the principals and secrets of schedulers')
-  .option(
-    '--trust-loopback',
-    'when --credentials is not set, also accept requests from tasks and from other users on this machine',
-  )
-  .option('--acls <file>', 'Mesos ACL file that specifies which principals may use which roles')
-  .option(
-    '--operators <principals>',
-    'principals that may see all frameworks and change agents (comma-separated)',
-  )
-  .option('--namespace <name>', 'namespace in which to create frameworks and their tasks', defaultNamespace)
-  .option(
-    '--region <name>',
-    "the master's region; nodes in other regions are offered only to REGION_AWARE frameworks",
-  )
-  .option('--identity <id>', 'identity for leader election (default: a generated ID)')
-  .parse()
-  .opts<Flags>();
+const flags = mesosCommand().parse().opts<MesosProcessFlags>();
 
 async function main(): Promise<void> {
   const logger = processLogger(component);

@@ -345,7 +345,7 @@ export function parseFlags(args: readonly string[]): AgentFlags {
   return flagsOf(command.parse(args, { from: 'user' }).opts());
 }
 
-function agentCommand(): Command {
+export function agentCommand(): Command {
   const command = new Command('gantry-node').description(
     "Gantry's node agent. Registers this machine as a node and runs the tasks scheduled to it.",
   );

@@ -69,7 +69,7 @@ const help: Record<keyof DebugSource['metrics'], string> = {
   evicted: 'Number of tasks evicted to free capacity for other tasks.',
 };
 
-function metricsText({ metrics, queue }: DebugSource): string {
+export function metricsText({ metrics, queue }: Pick<DebugSource, 'metrics' | 'queue'>): string {
   const counters = Object.entries(help).map(([name, text]) => {
     const full = `scheduler_${name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)}_total`;
     return metric(full, 'counter', [[{}, metrics[name as keyof typeof help]]], text);

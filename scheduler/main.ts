@@ -7,54 +7,20 @@ import { randomUUID } from 'node:crypto';
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { Command, Option } from 'commander';
 import type { Logger } from 'pino';
-import { defaultScheduler, systemNamespace } from '../api/kinds/names.ts';
+import { systemNamespace } from '../api/kinds/names.ts';
 import { loadConfigFile } from '../client/access/kubeconfig.ts';
 import { connect } from '../client/http-client.ts';
 import { LeaderElection } from '../client/leader-election.ts';
 import { runProcess, terminated } from '../lib/process-lifecycle.ts';
 import { processLogger } from '../lib/process-logger.ts';
-import { pluginSets } from './core/profile.ts';
-import { chooseProfile, type ProfileFlags } from './profile-choice.ts';
+import { type SchedulerFlags, schedulerCommand } from './flags.ts';
+import { chooseProfile } from './profile-choice.ts';
 import { leaseNameOf, profileAnnotation, Scheduler } from './scheduler.ts';
 
 const component = 'gantry-scheduler';
 
-interface Flags extends ProfileFlags {
-  kubeconfig: string;
-  name: string;
-  identity?: string;
-  record?: string;
-  lending: string;
-  metricsAddress?: string;
-}
-
-const flags = new Command(component)
-  .description('Binds tasks to nodes.')
-  .requiredOption(
-    '--kubeconfig <file>',
-    'kubeconfig file with the API server address and credentials (required)',
-  )
-  .option('--name <name>', 'schedule the tasks that have this schedulerName', defaultScheduler)
-  .option('--identity <id>', 'identity for leader election (default: the hostname and a random suffix)')
-  .option(
-    '--profile <name>',
-    `scheduling profile: ${[...pluginSets.keys()].join(', ')}, or a YAML file`,
-    'pack',
-  )
-  .addOption(
-    new Option('--lending <name>', 'whether to place tasks on reclaimed resources (overcommit)')
-      .choices(['on', 'off'])
-      .default('on'),
-  )
-  .option(
-    '--record <file>',
-    "record the scheduler's input to this file, for replay with gantry sim --recording",
-  )
-  .option('--metrics-address <ip:port>', 'address on which to serve /metrics and /decisions')
-  .parse()
-  .opts<Flags>();
+const flags = schedulerCommand().parse().opts<SchedulerFlags>();
 
 async function main(): Promise<void> {
   const { name, identity = `${hostname()}_${randomUUID()}`, metricsAddress } = flags;

@@ -48,12 +48,15 @@ export const text = (
  */
 export const templateMetadata = (what: string) =>
   withDefault(
-    closedObject({
-      labels: optional(stringMap(`The labels to set on every ${what} that is created from this template.`)),
-      annotations: optional(
-        stringMap(`The annotations to set on every ${what} that is created from this template.`),
-      ),
-    }),
+    closedObject(
+      {
+        labels: optional(stringMap(`The labels to set on every ${what} that is created from this template.`)),
+        annotations: optional(
+          stringMap(`The annotations to set on every ${what} that is created from this template.`),
+        ),
+      },
+      { description: `The labels and annotations of each ${what}.` },
+    ),
     {},
   );
 
@@ -315,17 +318,25 @@ export function objectShape<P extends Properties>(kindNames: KindNames, properti
 }
 
 export const labelSelectorShape = atomic(
-  closedObject({
-    matchLabels: optional(stringMap('Labels that an object must have, with exactly these values.')),
-    matchExpressions: optional(
-      list(
-        closedObject({
-          key: Type.String(),
-          operator: oneOf(['In', 'NotIn', 'Exists', 'DoesNotExist'], 'How the key relates to the values.'),
-          values: optional(Type.Array(Type.String())),
-        }),
-        'Label requirements that an object must all satisfy.',
+  closedObject(
+    {
+      matchLabels: optional(stringMap('Labels that an object must have, with exactly these values.')),
+      matchExpressions: optional(
+        list(
+          closedObject({
+            key: text('The label key that the requirement applies to.'),
+            operator: oneOf(['In', 'NotIn', 'Exists', 'DoesNotExist'], 'How the key relates to the values.'),
+            values: optional(
+              Type.Array(Type.String(), { description: 'The label values, for the operators In and NotIn.' }),
+            ),
+          }),
+          'Label requirements that an object must all satisfy.',
+        ),
       ),
-    ),
-  }),
+    },
+    {
+      description:
+        'A label selector. An object matches if it satisfies both matchLabels and matchExpressions.',
+    },
+  ),
 );

@@ -3,7 +3,6 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Command, Option } from 'commander';
 import { systemClock } from '../../lib/clock.ts';
 import { familyOf, parseRanges, rangeFamily } from '../../lib/ip-address.ts';
 import type { Loop } from '../../lib/loop.ts';
@@ -14,12 +13,7 @@ import { followFiles, rereadMs } from '../meta/certificates/certificate.ts';
 import { connectToEtcd, openStore } from '../store/open-store.ts';
 import { type AuditLog, fileAuditLog } from './access/audit.ts';
 import { type AuditPolicy, parseAuditPolicy } from './access/audit-policy.ts';
-import {
-  type IssuerConfig,
-  issuerOfFlags,
-  type OidcFlags,
-  readIssuers,
-} from './access/issuers/issuer-config.ts';
+import { type IssuerConfig, issuerOfFlags, readIssuers } from './access/issuers/issuer-config.ts';
 import { TokenIssuers } from './access/issuers/token-issuers.ts';
 import {
   callerIdentity,
@@ -33,80 +27,13 @@ import { readTokenKeys, writeTokenKeys } from './access/token-key-files.ts';
 import { createAgentClient } from './agents/agent-client.ts';
 import { EtcdMaintenance } from './control-plane/etcd-maintenance.ts';
 import { KeyRing } from './encryption/key-ring.ts';
+import { type ApiServerFlags, apiServerCommand } from './flags.ts';
 import { addLimitFlags, type ServerLimits } from './limit-flags.ts';
-import { defaultServiceCidr } from './reconcilers/kubernetes-service-names.ts';
 import { createApiServer } from './server.ts';
 
-interface Flags extends OidcFlags {
-  oidcCaFile?: string;
-  authenticationConfig?: string;
-  store: string;
-  etcdDataDir?: string;
-  bind?: string[];
-  port: string;
-  advertiseAddress?: string;
-  pkiDir: string;
-  tokenFile?: string;
-  auditLog?: string;
-  auditPolicyFile?: string;
-  dashboardSocket?: string;
-  serviceCidr: string;
-}
-
-const append = (value: string, previous: string[] = []): string[] => [...previous, value];
-
-const command = new Command('gantry-apiserver')
-  .requiredOption(
-    '--store <url>',
-    'memory, embedded:<dir> or etcd://host:port[,host:port…][?prefix=/gantry/&ca=<file>&cert=<file>&key=<file>]; the files are for TLS (required)',
-  )
-  .addOption(
-    new Option(
-      '--etcd-data-dir <dir>',
-      'data directory of the etcd member on this machine: the server then reports a full disk, defragments etcd and clears its NOSPACE alarm',
-    ).env('GANTRY_ETCD_DATA_DIR'),
-  )
-  .option('--bind <ip>', 'address to listen on; may be repeated (default: 127.0.0.1)', append)
-  .option('--port <n>', 'port to listen on; 0 picks a free port', '6443')
-  .option(
-    '--advertise-address <ip>',
-    'IP address at which nodes and tasks reach this server; the "kubernetes" Service routes to it',
-  )
-  .requiredOption(
-    '--pki-dir <dir>',
-    'directory with ca.crt, apiserver.crt/.key, apiserver-client.crt/.key, sa.key and optionally sa.pub; secrets.keys is created there (required)',
-  )
-  .option('--token-file <file>', 'file of hashed static bearer tokens')
-  .option('--oidc-issuer-url <url>', 'HTTPS URL of the OpenID Connect provider whose tokens are accepted')
-  .option('--oidc-client-id <id>', 'client ID that OIDC tokens must have as their audience')
-  .option('--oidc-username-claim <claim>', 'OIDC claim to use as the user name', 'sub')
-  .option(
-    '--oidc-username-prefix <text>',
-    'prefix for OIDC user names; "-" disables the prefix (default: "<issuer URL>#", or no prefix if the user name claim is email)',
-  )
-  .option('--oidc-groups-claim <claim>', "OIDC claim to use as the user's groups")
-  .option('--oidc-groups-prefix <text>', 'prefix for OIDC group names')
-  .option(
-    '--oidc-required-claim <claim=value>',
-    'claim that OIDC tokens must contain; may be repeated',
-    append,
-  )
-  .option('--oidc-signing-algs <names>', 'allowed signing algorithms for OIDC tokens', 'RS256')
-  .option('--oidc-ca-file <file>', 'CA certificate of the OIDC provider, if it does not use a public CA')
-  .option(
-    '--authentication-config <file>',
-    'AuthenticationConfiguration file with token issuers and their rules (default: authentication.yaml in --pki-dir, if it exists)',
-  )
-  .option('--audit-log <file>', 'path of the audit log')
-  .option('--audit-policy-file <file>', 'audit.k8s.io/v1 Policy file that selects which requests are logged')
-  .option('--dashboard-socket <file>', 'Unix socket of the dashboard process, which serves /ui')
-  .option(
-    '--service-cidr <range>',
-    'CIDR range from which Service IPs are allocated; for dual-stack, one range per IP family: 10.96.0.0/16,fd96::/112',
-    defaultServiceCidr,
-  );
+const command = apiServerCommand();
 const readLimits = addLimitFlags(command);
-const flags = command.parse().opts<Flags>();
+const flags = command.parse().opts<ApiServerFlags>();
 
 const logger = processLogger('apiserver');
 
@@ -205,7 +132,7 @@ function outageAdvice(): string | undefined {
  * Validates --advertise-address. The `kubernetes` Service needs a cluster IP of the same family, so
  * --service-cidr must include that family.
  */
-function validateAdvertiseAddress({ advertiseAddress, serviceCidr }: Flags): void {
+function validateAdvertiseAddress({ advertiseAddress, serviceCidr }: ApiServerFlags): void {
   if (advertiseAddress === undefined) return;
   const family = familyOf(advertiseAddress);
   if (family === undefined) throw new RangeError('--advertise-address must be an IP address');

@@ -9,6 +9,7 @@
 import { join } from 'node:path';
 import { parseStoreAddress } from '../../api/store/open-store.ts';
 import { hostAndPort } from '../../lib/ip-address.ts';
+import { etcdClientPort, etcdPeerPort } from '../default-ports.ts';
 
 export interface StoreMember {
   /** The member name, which is the name of its machine. */
@@ -36,9 +37,9 @@ export interface MemberSetting {
   forceNewCluster?: boolean;
 }
 
-export const peerUrl = ({ address, peerPort = 2380 }: StoreMember): string =>
+export const peerUrl = ({ address, peerPort = etcdPeerPort }: StoreMember): string =>
   `https://${hostAndPort(address, peerPort)}`;
-export const clientEndpoint = ({ address, clientPort = 2379 }: Omit<StoreMember, 'name'>): string =>
+export const clientEndpoint = ({ address, clientPort = etcdClientPort }: Omit<StoreMember, 'name'>): string =>
   hostAndPort(address, clientPort);
 
 /** The loopback client endpoint of this machine's etcd member. */
@@ -58,7 +59,7 @@ export function endpointsInUrl(url: string): string[] {
 /** Returns the etcd command-line arguments for a member. Requires etcd 3.4 or newer. */
 export function memberArgs(member: StoreMember, setting: MemberSetting): string[] {
   const { directory, pki, joining, forceNewCluster } = setting;
-  const { name, clientPort = 2379 } = member;
+  const { name, clientPort = etcdClientPort } = member;
   const flags = {
     name,
     'data-dir': directory,

@@ -7,6 +7,7 @@ import { defaultClusterRange } from '../../controllers/node-ipam/cluster-range.t
 import { allAddresses, familySyntax } from '../../nodeagent/network/ip-family.ts';
 import { apiServerSettingsArgs } from '../api-server-settings.ts';
 import { type Component, type Installation, type Program, processOf } from '../component.ts';
+import { agentPort } from '../default-ports.ts';
 import { memberArgs } from '../etcd/store-member.ts';
 import { kubeconfigIn, type MachineHome, type MachineRecord, type ServerRecord } from './machine-home.ts';
 
@@ -163,7 +164,7 @@ export function agentArgs(home: MachineHome, machine: MachineRecord, isRoot: boo
     // its own node agent locally, without the API.
     ...(server ? [] : ['--rotate-certificates']),
     ...['--name', name],
-    ...['--address', allAddresses(machine).join(','), '--port', '10250'],
+    ...['--address', allAddresses(machine).join(','), '--port', String(agentPort)],
     ...['--cell', cluster],
     ...['--root-dir', home.nodeRoot],
     ...['--run-dir', home.nodeRun],

@@ -9,7 +9,7 @@ import { ApiError } from '../../api/meta/api-error.ts';
 import { type Clock, sleep } from '../../lib/clock.ts';
 import { claimUdpPort } from '../host/ports.ts';
 
-const lockPort = 7442;
+export const lockPort = 7442;
 const retryMs = 20;
 /** How long to wait for the lock. It is normally held for only a second or two. */
 const timeoutMs = 60_000;

@@ -12,6 +12,7 @@ import { parseFlags } from '../../nodeagent/flags.ts';
 import { pluginSets } from '../../scheduler/core/profile.ts';
 import { chooseProfile } from '../../scheduler/profile-choice.ts';
 import { checkApiServerSettings, planApiServer } from '../api-server-settings.ts';
+import { agentPort, localPorts } from '../default-ports.ts';
 import type { Driver } from '../host/driver.ts';
 import type { ReservedPorts } from '../host/ports.ts';
 import {
@@ -26,12 +27,6 @@ import { agentArgs } from './components.ts';
 import { type Bridge, chooseBridge, ipv6AddressOf } from './network.ts';
 import { chooseServiceRange, ipv6TaskRangeOf, taskRangeOf } from './routes.ts';
 import type { UpOptions } from './up-options.ts';
-
-const defaultApiPort = 7443;
-const agentPort = 10250;
-const firstEtcdPort = 7500;
-const schedulerMetricsPort = 10259;
-const defaultMesosPort = 5050;
 
 export interface Plan {
   home: ClusterHome;
@@ -188,15 +183,15 @@ async function planEtcd(options: UpOptions, ports: ReservedPorts): Promise<EtcdM
   const count = memberCount(options, 1);
   const members: EtcdMember[] = [];
   for (let index = 0; index < count; index++) {
-    const clientPort = await ports.reserve(firstEtcdPort);
-    const peerPort = await ports.reserve(firstEtcdPort);
+    const clientPort = await ports.reserve(localPorts.firstEtcd);
+    const peerPort = await ports.reserve(localPorts.firstEtcd);
     members.push({ name: `etcd-${index}`, clientPort, peerPort, peerTls: true });
   }
   return members;
 }
 
 async function planApiPort({ options, known, hasPort, ports }: Plan): Promise<number> {
-  const port = wholeNumber('--port', options.port, known?.apiPort ?? defaultApiPort, 65535);
+  const port = wholeNumber('--port', options.port, known?.apiPort ?? localPorts.api, 65535);
   if (port === known?.apiPort && (await hasPort('apiserver', port))) return port;
   if (options.port === undefined) return ports.reserve(port);
   if (await ports.tryReserve(port)) return port;
@@ -215,7 +210,7 @@ async function planMesosPort({ options, known, hasPort, ports }: Plan): Promise<
   if (!mesos && known?.mesosPort === undefined) return undefined;
   // Port 0 means any free port. Choose the port here, because frameworks need to know it.
   const given = typeof mesos === 'string' && !/^0+$/.test(mesos) ? mesos : undefined;
-  const port = wholeNumber('--mesos', given, known?.mesosPort ?? defaultMesosPort, 65535);
+  const port = wholeNumber('--mesos', given, known?.mesosPort ?? localPorts.mesos, 65535);
   if (port === known?.mesosPort && (await hasPort('mesos', port))) return port;
   if (given === undefined) return ports.reserve(port);
   if (await ports.tryReserve(port)) return port;
@@ -226,7 +221,7 @@ async function planMesosPort({ options, known, hasPort, ports }: Plan): Promise<
 }
 
 async function planMetricsPort({ known, hasPort, ports }: Plan): Promise<number> {
-  const port = known?.schedulerMetricsPort ?? schedulerMetricsPort;
+  const port = known?.schedulerMetricsPort ?? localPorts.schedulerMetrics;
   return (await hasPort('scheduler', port)) ? port : ports.reserve(port);
 }
 

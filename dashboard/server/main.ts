@@ -5,18 +5,12 @@
 import { setMaxListeners } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Command } from 'commander';
 import { systemClock } from '../../lib/clock.ts';
 import { processLogger } from '../../lib/process-logger.ts';
 import { serveClusterDashboard } from './cluster-dashboard.ts';
+import { dashboardCommand } from './flags.ts';
 
-const { server, caFile, socket } = new Command('gantry-dashboard')
-  .requiredOption('--server <url>', 'URL of the API server, such as https://127.0.0.1:6443 (required)')
-  .requiredOption('--ca-file <file>', 'CA certificate that verifies the API server (required)')
-  .requiredOption(
-    '--socket <file>',
-    "Unix socket to listen on; must match the API server's --dashboard-socket (required)",
-  )
+const { server, caFile, socket } = dashboardCommand()
   .parse()
   .opts<Record<'server' | 'caFile' | 'socket', string>>();
 

@@ -12,7 +12,7 @@ export interface Endpoint {
 }
 
 /** The default port of a Mesos agent. */
-const agentPort = 5051;
+export const firstExecutorPort = 5051;
 const addressesPerPort = 8;
 
 /**
@@ -25,5 +25,5 @@ export function endpointFor(uid: string, attempt: number): { address: string; po
   // Use the upper half of 127.0.0.0/8, because manually configured addresses tend to be in 127.0.0.0/16 and
   // nearby.
   const address = `127.${(one % 127) + 128}.${two}.${(three % 254) + 1}`;
-  return { address, port: agentPort + Math.floor(attempt / addressesPerPort) };
+  return { address, port: firstExecutorPort + Math.floor(attempt / addressesPerPort) };
 }

@@ -19,6 +19,13 @@ export interface FetchRequest {
   cache: boolean;
 }
 
+/** The options that take no value, with their descriptions. */
+export const fetchSwitches = {
+  executable: 'make the file executable',
+  extract: 'extract the file if its name has an archive extension',
+  cache: "use the node's cached copy of the file, if it has one",
+} satisfies Partial<Record<keyof FetchRequest, string>>;
+
 /** Parses the command-line arguments. Throws an Error if one is invalid. */
 export function parseFetchRequests(words: readonly string[]): FetchRequest[] {
   const requests: FetchRequest[] = [];
@@ -37,7 +44,7 @@ function optionOf(word: string): Partial<FetchRequest> {
   const [, output] = /^--output=(.+)$/s.exec(word) ?? [];
   if (output !== undefined) return { to: output };
   const flag = word.slice(2);
-  if (flag === 'executable' || flag === 'extract' || flag === 'cache') return { [flag]: true };
+  if (Object.hasOwn(fetchSwitches, flag)) return { [flag]: true };
   throw new Error(
     `unknown option ${word}; valid options are --executable, --extract, --cache and --output=PATH`,
   );

@@ -1,23 +1,17 @@
 /** The entry point of the process that acts as the agent for all simulated nodes. */
-import { Command } from 'commander';
+
 import { loadConfigFile } from '../../client/access/kubeconfig.ts';
 import { connect } from '../../client/http-client.ts';
 import { ControllerRuntime } from '../../client/runtime.ts';
 import { runProcess, terminated } from '../../lib/process-lifecycle.ts';
 import { processLogger } from '../../lib/process-logger.ts';
+import { simulatedNodesCommand } from './flags.ts';
 import { simulatedOvercommit } from './overcommit.ts';
 import { simulatedHeartbeats, simulatedTasks } from './simulated-nodes.ts';
 
 const component = 'gantry-simulated-nodes';
 
-const flags = new Command(component)
-  .description('Acts as the node agent for all simulated nodes.')
-  .requiredOption(
-    '--kubeconfig <file>',
-    "kubeconfig file with the API server's address and the credentials to use (required)",
-  )
-  .parse()
-  .opts<{ kubeconfig: string }>();
+const flags = simulatedNodesCommand().parse().opts<{ kubeconfig: string }>();
 
 async function main(): Promise<void> {
   const logger = processLogger(component);

@@ -19,19 +19,59 @@ export function agentMetrics(nodeName: string, records: readonly TaskRecord[]): 
   const { user, system } = process.cpuUsage();
   const one = (value: number) => [[{}, value]] as const;
   return joinMetrics(
-    metric('gantry_agent_tasks', 'gauge', one(records.length)),
-    metric('gantry_agent_containers_running', 'gauge', one(running)),
-    metric('gantry_agent_container_restarts', 'gauge', one(restarts)),
-    metric('kubelet_node_name', 'gauge', [[{ node: nodeName }, 1]]),
-    metric('kubelet_running_pods', 'gauge', one(runningTasks.length)),
-    metric('kubelet_running_containers', 'gauge', [
-      [{ container_state: 'running' }, running],
-      [{ container_state: 'created' }, count('waiting')],
-      [{ container_state: 'exited' }, count('ended')],
-    ]),
-    metric('kubelet_started_containers', 'gauge', one(starts)),
-    metric('process_cpu_seconds_total', 'counter', one((user + system) / 1e6)),
-    metric('process_resident_memory_bytes', 'gauge', one(process.memoryUsage.rss())),
-    metric('process_start_time_seconds', 'gauge', one(performance.timeOrigin / 1000)),
+    metric('gantry_agent_tasks', 'gauge', one(records.length), 'Number of tasks on the node.'),
+    metric('gantry_agent_containers_running', 'gauge', one(running), 'Number of running containers.'),
+    metric(
+      'gantry_agent_container_restarts',
+      'gauge',
+      one(restarts),
+      'Total restart count of the containers of the tasks on the node.',
+    ),
+    metric(
+      'kubelet_node_name',
+      'gauge',
+      [[{ node: nodeName }, 1]],
+      'The name of the node. The value is always 1.',
+    ),
+    metric(
+      'kubelet_running_pods',
+      'gauge',
+      one(runningTasks.length),
+      'Number of tasks that have a running container.',
+    ),
+    metric(
+      'kubelet_running_containers',
+      'gauge',
+      [
+        [{ container_state: 'running' }, running],
+        [{ container_state: 'created' }, count('waiting')],
+        [{ container_state: 'exited' }, count('ended')],
+      ],
+      'Number of containers, by state.',
+    ),
+    metric(
+      'kubelet_started_containers',
+      'gauge',
+      one(starts),
+      'Total number of starts of the containers of the tasks on the node.',
+    ),
+    metric(
+      'process_cpu_seconds_total',
+      'counter',
+      one((user + system) / 1e6),
+      'Total user and system CPU time in seconds.',
+    ),
+    metric(
+      'process_resident_memory_bytes',
+      'gauge',
+      one(process.memoryUsage.rss()),
+      'Resident memory size in bytes.',
+    ),
+    metric(
+      'process_start_time_seconds',
+      'gauge',
+      one(performance.timeOrigin / 1000),
+      'Start time of the process, in seconds since the Unix epoch.',
+    ),
   );
 }

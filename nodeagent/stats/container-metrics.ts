@@ -3,7 +3,7 @@
  * Kubernetes dashboards work. `container=""` is a whole task, and `id="/"` is the node. Pure functions.
  */
 
-import { joinMetrics, type Labels, metric } from '../../lib/prometheus-text.ts';
+import { joinMetrics, type Labels, type MetricType, metric } from '../../lib/prometheus-text.ts';
 import type { GroupUsage } from '../cgroup/cgroups.ts';
 import type { ContainerUsage, NodeUsage, TaskUsage } from './usage-sampler.ts';
 
@@ -17,14 +17,44 @@ interface Row {
   usage: GroupUsage;
 }
 
-const perGroup: readonly [string, 'counter' | 'gauge', (usage: GroupUsage) => number][] = [
-  ['container_cpu_usage_seconds_total', 'counter', ({ cpuNanos }) => cpuNanos / 1e9],
-  ['container_cpu_cfs_throttled_periods_total', 'counter', ({ throttledPeriods }) => throttledPeriods],
-  ['container_memory_usage_bytes', 'gauge', ({ memoryBytes }) => memoryBytes],
-  ['container_memory_working_set_bytes', 'gauge', ({ workingSetBytes }) => workingSetBytes],
-  ['container_memory_rss', 'gauge', ({ rssBytes }) => rssBytes],
-  ['container_processes', 'gauge', ({ pids }) => pids],
-  ['container_oom_events_total', 'counter', ({ oomKills }) => oomKills],
+const perGroup: readonly [
+  name: string,
+  type: MetricType,
+  read: (usage: GroupUsage) => number,
+  help: string,
+][] = [
+  [
+    'container_cpu_usage_seconds_total',
+    'counter',
+    ({ cpuNanos }) => cpuNanos / 1e9,
+    'Total CPU time used, in seconds.',
+  ],
+  [
+    'container_cpu_cfs_throttled_periods_total',
+    'counter',
+    ({ throttledPeriods }) => throttledPeriods,
+    'Number of periods in which the CPU limit throttled the processes.',
+  ],
+  [
+    'container_memory_usage_bytes',
+    'gauge',
+    ({ memoryBytes }) => memoryBytes,
+    'Memory usage in bytes, including the page cache.',
+  ],
+  [
+    'container_memory_working_set_bytes',
+    'gauge',
+    ({ workingSetBytes }) => workingSetBytes,
+    'Memory usage in bytes, excluding inactive file pages.',
+  ],
+  ['container_memory_rss', 'gauge', ({ rssBytes }) => rssBytes, 'Anonymous resident memory in bytes.'],
+  ['container_processes', 'gauge', ({ pids }) => pids, 'Number of processes and threads.'],
+  [
+    'container_oom_events_total',
+    'counter',
+    ({ oomKills }) => oomKills,
+    'Number of processes killed for lack of memory.',
+  ],
 ];
 
 export function containerMetrics(
@@ -41,25 +71,28 @@ export function containerMetrics(
     ...containers.map(({ labels, measured }) => ({ labels, usage: measured.usage })),
   ];
   return joinMetrics(
-    ...perGroup.map(([name, type, read]) =>
+    ...perGroup.map(([name, type, read, help]) =>
       metric(
         name,
         type,
         rows.map(({ labels, usage }) => [labels, read(usage)]),
+        help,
       ),
     ),
     metric(
       'container_fs_usage_bytes',
       'gauge',
       containers.map(({ labels, rootfs }) => [labels, rootfs?.usedBytes]),
+      'Disk space used by the writable layer of the container, in bytes.',
     ),
     metric(
       'container_start_time_seconds',
       'gauge',
       containers.map(({ labels, startedAtMs }) => [labels, startedAtMs / 1000]),
+      'Start time of the container, in seconds since the Unix epoch.',
     ),
-    metric('machine_cpu_cores', 'gauge', [[{}, machine.cores]]),
-    metric('machine_memory_bytes', 'gauge', [[{}, machine.memoryBytes]]),
+    metric('machine_cpu_cores', 'gauge', [[{}, machine.cores]], 'Number of CPU cores of the machine.'),
+    metric('machine_memory_bytes', 'gauge', [[{}, machine.memoryBytes]], 'Memory of the machine in bytes.'),
   );
 }
 

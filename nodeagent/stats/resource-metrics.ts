@@ -23,12 +23,18 @@ export function resourceMetrics(node: NodeUsage | undefined, tasks: readonly Tas
       'container_start_time_seconds',
       'gauge',
       containers.map(({ labels, startedAtMs }) => [labels, startedAtMs / 1000]),
+      'Start time of the container, in seconds since the Unix epoch.',
     ),
     cpu('node', node ? [{ labels: {}, measured: node.measured }] : []),
     memory('node', node ? [{ labels: {}, measured: node.measured }] : []),
     cpu('pod', pods),
     memory('pod', pods),
-    metric('resource_scrape_error', 'gauge', [[{}, node ? 0 : 1]]),
+    metric(
+      'resource_scrape_error',
+      'gauge',
+      [[{}, node ? 0 : 1]],
+      '1 if the agent has no usage sample for the node, and otherwise 0.',
+    ),
   );
 }
 
@@ -42,6 +48,7 @@ function cpu(of: string, rows: readonly Row[]): string {
     `${of}_cpu_usage_seconds_total`,
     'counter',
     rows.map(({ labels, measured }) => [labels, measured.usage.cpuNanos / 1e9]),
+    `Total CPU time used by the ${of}, in seconds.`,
   );
 }
 
@@ -50,5 +57,6 @@ function memory(of: string, rows: readonly Row[]): string {
     `${of}_memory_working_set_bytes`,
     'gauge',
     rows.map(({ labels, measured }) => [labels, measured.usage.workingSetBytes]),
+    `Memory working set of the ${of}, in bytes.`,
   );
 }

@@ -8,7 +8,7 @@ import { imports } from './source-imports.ts';
 const orders: Record<string, readonly string[]> = {
   'api/server': [
     'main',
-    'server limit-flags',
+    'server flags limit-flags',
     'handle-request',
     'non-resource-routes',
     'aggregation',

@@ -55,7 +55,7 @@ export const resourcesShape = closedObject(
 );
 
 const containerRecommendation = closedObject({
-  name: Type.String(),
+  name: text('The name of the container.'),
   target: quantities('The recommended requests for the container.'),
   lowerBound: quantities(
     'The lowest reasonable requests. A container that requests less is under-provisioned.',

@@ -43,21 +43,24 @@ const templateShape = closedObject(
   { description: 'The resources, labels and taints of each machine in the pool.' },
 );
 
-const webhookShape = closedObject({
-  url: text(
-    'The URL that receives the request as a JSON POST. Must use https://, or http:// with a loopback address of the machine that runs the controllers.',
-  ),
-  secret: optional(
-    text(
-      'The name of a Secret of type gantry.dev/machine-provider in kube-system. The `token` key holds the token that authenticates the request. The `host` key names the host that the token may be sent to.',
+const webhookShape = closedObject(
+  {
+    url: text(
+      'The URL that receives the request as a JSON POST. Must use https://, or http:// with a loopback address of the machine that runs the controllers.',
     ),
-  ),
-  caBundle: optional(
-    text(
-      "Base64-encoded PEM CA certificates used to verify the webhook's certificate. Defaults to the system trust roots.",
+    secret: optional(
+      text(
+        'The name of a Secret of type gantry.dev/machine-provider in kube-system. The `token` key holds the token that authenticates the request. The `host` key names the host that the token may be sent to.',
+      ),
     ),
-  ),
-});
+    caBundle: optional(
+      text(
+        "Base64-encoded PEM CA certificates used to verify the webhook's certificate. Defaults to the system trust roots.",
+      ),
+    ),
+  },
+  { description: 'An HTTP endpoint to call instead of running a command.' },
+);
 
 const callShape = (description: string) =>
   closedObject(

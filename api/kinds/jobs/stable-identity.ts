@@ -40,20 +40,28 @@ export const identityShape = closedObject(
     volumeClaimTemplates: optional(
       list(
         closedObject({
-          metadata: closedObject({
-            name: text(
-              'The volume name that containers use in volumeMounts. Each claim is named <name>-<task>.',
-            ),
-            labels: optional(stringMap('The labels to set on each claim.')),
-            annotations: optional(stringMap('The annotations to set on each claim.')),
-          }),
+          metadata: closedObject(
+            {
+              name: text(
+                'The volume name that containers use in volumeMounts. Each claim is named <name>-<task>.',
+              ),
+              labels: optional(stringMap('The labels to set on each claim.')),
+              annotations: optional(stringMap('The annotations to set on each claim.')),
+            },
+            { description: 'The name, labels and annotations of the claims.' },
+          ),
           spec: claimSpecShape,
         }),
         'Templates for the PersistentVolumeClaims of each index. A claim is created before its task, and is retained when the task is replaced.',
         { maxItems: 100 },
       ),
     ),
-    claimRetention: withDefault(closedObject(claimRetentionFields), {}),
+    claimRetention: withDefault(
+      closedObject(claimRetentionFields, {
+        description: 'When the claims created from volumeClaimTemplates are deleted.',
+      }),
+      {},
+    ),
   },
   {
     description:

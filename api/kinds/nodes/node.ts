@@ -30,7 +30,7 @@ export { taints } from './taints.ts';
 export const taintShape = closedObject(
   {
     key: text('Qualified name of the taint.'),
-    value: optional(Type.String()),
+    value: optional(text('The value of the taint.')),
     effect: oneOf(
       ['NoSchedule', 'PreferNoSchedule', 'NoExecute'],
       'The effect of the taint on tasks that do not tolerate it.',

@@ -46,32 +46,40 @@ export const volumeModeShape = withDefault(
 );
 
 /** The schema of a PersistentVolumeClaim's spec. */
-export const claimSpecShape = closedObject({
-  accessModes: accessModesShape,
-  resources: closedObject({
-    requests: quantities('The minimum size of the volume, under the key storage.'),
-    limits: optional(quantities('The maximum size of the volume. Stored but not used by Gantry.')),
-  }),
-  selector: optional(labelSelectorShape),
-  storageClassName: optional(
-    unsetDiffersFromEmpty(
-      text('The StorageClass of the volume. Defaults to the class that is marked as the default.'),
+export const claimSpecShape = closedObject(
+  {
+    accessModes: accessModesShape,
+    resources: closedObject(
+      {
+        requests: quantities('The minimum size of the volume, under the key storage.'),
+        limits: optional(quantities('The maximum size of the volume. Stored but not used by Gantry.')),
+      },
+      { description: 'The size of the volume.' },
     ),
-  ),
-  volumeMode: volumeModeShape,
-  volumeName: optional(text('The PersistentVolume that the claim is bound to.')),
-  dataSource: optional(
-    opaqueObject(
-      'The source to populate the volume from. The local provisioner does not support this, so the claim stays Pending.',
+    selector: optional(labelSelectorShape),
+    storageClassName: optional(
+      unsetDiffersFromEmpty(
+        text('The StorageClass of the volume. Defaults to the class that is marked as the default.'),
+      ),
     ),
-  ),
-  dataSourceRef: optional(opaqueObject('Like dataSource, and also not supported by the local provisioner.')),
-  volumeAttributesClassName: optional(
-    text(
-      'The VolumeAttributesClass requested for the volume. Gantry stores this field for external provisioners and does not use it.',
+    volumeMode: volumeModeShape,
+    volumeName: optional(text('The PersistentVolume that the claim is bound to.')),
+    dataSource: optional(
+      opaqueObject(
+        'The source to populate the volume from. The local provisioner does not support this, so the claim stays Pending.',
+      ),
     ),
-  ),
-});
+    dataSourceRef: optional(
+      opaqueObject('Like dataSource, and also not supported by the local provisioner.'),
+    ),
+    volumeAttributesClassName: optional(
+      text(
+        'The VolumeAttributesClass requested for the volume. Gantry stores this field for external provisioners and does not use it.',
+      ),
+    ),
+  },
+  { description: 'The storage that the claim requests.' },
+);
 
 export const claimStatusShape = withDefault(
   closedObject({

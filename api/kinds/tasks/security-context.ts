@@ -84,14 +84,19 @@ export const containerSecurityShape = closedObject(
       ),
     ),
     capabilities: optional(
-      closedObject({
-        add: optional(capabilityList('The Linux capabilities to add to the default set, such as NET_ADMIN.')),
-        drop: optional(
-          capabilityList(
-            'The Linux capabilities to remove from the default set. ALL removes every capability.',
+      closedObject(
+        {
+          add: optional(
+            capabilityList('The Linux capabilities to add to the default set, such as NET_ADMIN.'),
           ),
-        ),
-      }),
+          drop: optional(
+            capabilityList(
+              'The Linux capabilities to remove from the default set. ALL removes every capability.',
+            ),
+          ),
+        },
+        { description: 'The Linux capabilities to add to or remove from the default set.' },
+      ),
     ),
     procMount: optional(
       oneOf(

@@ -28,7 +28,11 @@ const nodeSelectorTermShape = closedObject(
             ['In', 'NotIn', 'Exists', 'DoesNotExist', 'Gt', 'Lt'],
             "How the label's value is compared with values. Gt and Lt compare integers.",
           ),
-          values: optional(Type.Array(Type.String())),
+          values: optional(
+            Type.Array(Type.String(), {
+              description: 'The values to compare the label with. Not used by Exists and DoesNotExist.',
+            }),
+          ),
         }),
         'Requirements on the labels of the node. All of them must match.',
       ),
@@ -38,7 +42,7 @@ const nodeSelectorTermShape = closedObject(
         closedObject({
           key: oneOf(['metadata.name'], 'The node field that the requirement applies to.'),
           operator: oneOf(['In', 'NotIn'], "How the field's value is compared with values."),
-          values: Type.Array(Type.String()),
+          values: Type.Array(Type.String(), { description: 'The values to compare the field with.' }),
         }),
         'Requirements on the fields of the node. All of them must match.',
       ),
@@ -53,20 +57,26 @@ export const nodeSelectorTermsShape = list(
   { minItems: 1 },
 );
 
-const nodeAffinityShape = closedObject({
-  requiredDuringSchedulingIgnoredDuringExecution: optional(
-    closedObject({ nodeSelectorTerms: nodeSelectorTermsShape }),
-  ),
-  preferredDuringSchedulingIgnoredDuringExecution: optional(
-    list(
-      closedObject({
-        weight: count('The weight of this term, from 1 to 100.', { minimum: 1, maximum: 100 }),
-        preference: withDefault(nodeSelectorTermShape, {}),
-      }),
-      'Scheduling preferences. Each term that a node matches adds its weight to the score of the node.',
+const nodeAffinityShape = closedObject(
+  {
+    requiredDuringSchedulingIgnoredDuringExecution: optional(
+      closedObject(
+        { nodeSelectorTerms: nodeSelectorTermsShape },
+        { description: 'Hard requirements. The task is scheduled only on a node that matches.' },
+      ),
     ),
-  ),
-});
+    preferredDuringSchedulingIgnoredDuringExecution: optional(
+      list(
+        closedObject({
+          weight: count('The weight of this term, from 1 to 100.', { minimum: 1, maximum: 100 }),
+          preference: withDefault(nodeSelectorTermShape, {}),
+        }),
+        'Scheduling preferences. Each term that a node matches adds its weight to the score of the node.',
+      ),
+    ),
+  },
+  { description: 'Constraints and preferences for the nodes that the task runs on.' },
+);
 
 const affinityTermShape = closedObject(
   {
@@ -104,25 +114,28 @@ const affinityTermShape = closedObject(
   },
 );
 
-const taskAffinityShape = closedObject({
-  requiredDuringSchedulingIgnoredDuringExecution: optional(
-    list(
-      affinityTermShape,
-      'Hard requirements. The task is scheduled only on a node that satisfies all of these terms.',
-      { maxItems: 32 },
+const taskAffinityShape = closedObject(
+  {
+    requiredDuringSchedulingIgnoredDuringExecution: optional(
+      list(
+        affinityTermShape,
+        'Hard requirements. The task is scheduled only on a node that satisfies all of these terms.',
+        { maxItems: 32 },
+      ),
     ),
-  ),
-  preferredDuringSchedulingIgnoredDuringExecution: optional(
-    list(
-      closedObject({
-        weight: count('The weight of this term, from 1 to 100.', { minimum: 1, maximum: 100 }),
-        podAffinityTerm: affinityTermShape,
-      }),
-      "Scheduling preferences. Each matching term raises (affinity) or lowers (anti-affinity) a node's score by its weight.",
-      { maxItems: 32 },
+    preferredDuringSchedulingIgnoredDuringExecution: optional(
+      list(
+        closedObject({
+          weight: count('The weight of this term, from 1 to 100.', { minimum: 1, maximum: 100 }),
+          podAffinityTerm: affinityTermShape,
+        }),
+        "Scheduling preferences. Each matching term raises (affinity) or lowers (anti-affinity) a node's score by its weight.",
+        { maxItems: 32 },
+      ),
     ),
-  ),
-});
+  },
+  { description: 'The tasks that this task runs near (podAffinity) or away from (podAntiAffinity).' },
+);
 
 export const affinityShape = closedObject(
   {

@@ -32,10 +32,13 @@ const executorShape = closedObject(
     ),
     info: text('The Mesos TaskInfo, as JSON, that is passed to the executor.'),
     group: optional(
-      closedObject({
-        name: text("The name of the task group, unique among the executor's groups.", { minLength: 1 }),
-        size: count('The number of tasks in the group.', { minimum: 1 }),
-      }),
+      closedObject(
+        {
+          name: text("The name of the task group, unique among the executor's groups.", { minLength: 1 }),
+          size: count('The number of tasks in the group.', { minimum: 1 }),
+        },
+        { description: 'The Mesos task group that the task belongs to.' },
+      ),
     ),
   },
   {
@@ -129,24 +132,40 @@ export const taskSpecShape = closedObject(
 
 const containerStateShape = closedObject(
   {
-    waiting: optional(closedObject({ reason: optional(Type.String()), message: optional(Type.String()) })),
+    waiting: optional(
+      closedObject(
+        {
+          reason: optional(text('The reason for waiting, such as CrashLoopBackOff.')),
+          message: optional(text('A human-readable explanation of why the container is waiting.')),
+        },
+        { description: 'Set while the container is waiting to start or restart.' },
+      ),
+    ),
     running: optional(
-      closedObject({ startedAt: optional(time('The time at which the container started.')) }),
+      closedObject(
+        { startedAt: optional(time('The time at which the container started.')) },
+        { description: 'Set while the container is running.' },
+      ),
     ),
     terminated: optional(
-      closedObject({
-        exitCode: Type.Integer(),
-        signal: optional(Type.Integer()),
-        reason: optional(
-          text(
-            'The reason for the termination, such as Completed, Error, OOMKilled, ContainerCannotRun or ContainerStatusUnknown.',
+      closedObject(
+        {
+          exitCode: Type.Integer({ description: "The exit code of the container's main process." }),
+          signal: optional(
+            Type.Integer({ description: 'The number of the signal that terminated the container.' }),
           ),
-        ),
-        message: optional(Type.String()),
-        startedAt: optional(time('The time at which the container started.')),
-        finishedAt: optional(time('The time at which the container terminated.')),
-        containerID: optional(Type.String()),
-      }),
+          reason: optional(
+            text(
+              'The reason for the termination, such as Completed, Error, OOMKilled, ContainerCannotRun or ContainerStatusUnknown.',
+            ),
+          ),
+          message: optional(text('A human-readable explanation of the termination.')),
+          startedAt: optional(time('The time at which the container started.')),
+          finishedAt: optional(time('The time at which the container terminated.')),
+          containerID: optional(text('The ID of the container that terminated.')),
+        },
+        { description: 'Set if the container has terminated.' },
+      ),
     ),
   },
   { description: 'The state of a container. Only one of waiting, running and terminated is set.' },
@@ -154,7 +173,7 @@ const containerStateShape = closedObject(
 
 const containerStatusShape = closedObject(
   {
-    name: Type.String(),
+    name: text('The name of the container.'),
     ready: flag('Whether the container is running and passes its readiness probe, if it has one.'),
     started: optional(
       flag('Whether the container is running and has passed its startup probe, if it has one.'),
@@ -177,9 +196,9 @@ const containerStatusShape = closedObject(
         "The CPU cores assigned exclusively to the container, such as 2-3. Requires the node agent's --cpu-policy static.",
       ),
     ),
-    image: optional(Type.String()),
-    imageID: optional(Type.String()),
-    containerID: optional(Type.String()),
+    image: optional(text('The image that the container runs.')),
+    imageID: optional(text('The ID of the image that the container runs.')),
+    containerID: optional(text('The ID of the container.')),
     pid: optional(
       Type.Integer({ description: "The PID of the container's main process, in the node's PID namespace." }),
     ),
@@ -194,23 +213,29 @@ const pendingShape = closedObject(
     message: text('A human-readable, one-line explanation.'),
     since: time('The time since which the task has been pending for this reason.'),
     nodes: optional(
-      closedObject({
-        total: count('The number of nodes that the scheduler evaluated.'),
-        rejected: list(
-          closedObject({
-            filter: text('The scheduler filter plugin that rejected the nodes.'),
-            reason: text('The reason that the plugin gave.'),
-            count: count('The number of nodes rejected for this reason.'),
-          }),
-          'The rejections, grouped by plugin and reason, with the most frequent first.',
-        ),
-      }),
+      closedObject(
+        {
+          total: count('The number of nodes that the scheduler evaluated.'),
+          rejected: list(
+            closedObject({
+              filter: text('The scheduler filter plugin that rejected the nodes.'),
+              reason: text('The reason that the plugin gave.'),
+              count: count('The number of nodes rejected for this reason.'),
+            }),
+            'The rejections, grouped by plugin and reason, with the most frequent first.',
+          ),
+        },
+        { description: 'How many nodes the scheduler evaluated, and why it rejected them.' },
+      ),
     ),
     closest: optional(
-      closedObject({
-        node: text('The node that comes closest to fitting the task.'),
-        short: stringMap('The amount of each resource that the node is short of.'),
-      }),
+      closedObject(
+        {
+          node: text('The node that comes closest to fitting the task.'),
+          short: stringMap('The amount of each resource that the node is short of.'),
+        },
+        { description: 'The node that comes closest to fitting the task, and what it lacks.' },
+      ),
     ),
   },
   { description: 'Explains why the task is still pending.' },
@@ -227,7 +252,7 @@ const usageShape = closedObject(
     containers: optional(
       list(
         closedObject({
-          name: Type.String(),
+          name: text('The name of the container.'),
           p50: quantities('The median usage of the container.'),
           p95: quantities("The 95th percentile of the container's usage."),
           peak: quantities('The highest measured usage of the container.'),
@@ -246,7 +271,7 @@ export const taskStatusShape = closedObject(
     reason: optional(
       text('A machine-readable CamelCase reason for the phase, such as NodeLost, OOMKilled or Evicted.'),
     ),
-    message: optional(Type.String()),
+    message: optional(text('A human-readable explanation of the phase.')),
     conditions: optional(conditionsShape),
     containerStatuses: optional(
       list(containerStatusShape, 'The status of each container.', { mapKeys: ['name'] }),
@@ -289,7 +314,9 @@ export const taskStatusShape = closedObject(
     ),
     startTime: optional(time('The time at which the node agent accepted the task.')),
     finishTime: optional(time("The time at which the task's last container terminated.")),
-    observedGeneration: optional(Type.Integer()),
+    observedGeneration: optional(
+      Type.Integer({ description: 'The metadata.generation that the status is based on.' }),
+    ),
     executorStatus: optional(
       text(
         "The last Mesos TaskStatus, as JSON, that the task's executor reported, or that the node agent reported on its behalf.",

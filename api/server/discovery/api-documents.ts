@@ -31,6 +31,11 @@ export interface ApiDocument {
   etag: string;
 }
 
+/** Returns the kinds in the table, and the kinds that the server computes on request. */
+export function servedKinds(table: KindTable): AnyKind[] {
+  return [...table.all().map(({ kind }) => kind), componentStatusKind, ...metricsKinds];
+}
+
 export class ApiDocuments {
   readonly #table: KindTable;
   readonly #documents = new Map<string, ApiDocument>();
@@ -72,7 +77,7 @@ export class ApiDocuments {
 
   #kinds(): AnyKind[] {
     // List computed kinds last, so that clients resolve an ambiguous resource name to the stored kind.
-    return [...this.#table.all().map(({ kind }) => kind), componentStatusKind, ...metricsKinds];
+    return servedKinds(this.#table);
   }
 
   /**

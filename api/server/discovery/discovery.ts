@@ -46,7 +46,8 @@ export interface DiscoveredResource {
 /** A kind that this server serves, or a resource of an aggregated API server. */
 export type Discovered = AnyKind | DiscoveredResource;
 
-function resourcesOf(kinds: readonly Discovered[]): DiscoveredResource[] {
+/** Returns every resource that discovery lists for the kinds, including the create-only resources. */
+export function resourcesOf(kinds: readonly Discovered[]): DiscoveredResource[] {
   const stored = kinds.map((kind) =>
     'subresources' in kind ? kind : { verbs: objectVerbs, ...kind, subresources: subresourcesOf(kind) },
   );

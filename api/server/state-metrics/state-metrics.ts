@@ -3,7 +3,7 @@
  * other requests are not blocked.
  */
 
-import { metricHeader } from '../../../lib/prometheus-text.ts';
+import { type Labels, metricHeader } from '../../../lib/prometheus-text.ts';
 import { type KindNames, names } from '../../kinds/names.ts';
 import { splitKey } from '../../meta/object-meta.ts';
 import type { WatchCache } from '../watch/watch-cache.ts';
@@ -38,7 +38,7 @@ interface KindMetrics {
   families: readonly Family<never>[];
 }
 
-const kindMetrics: readonly KindMetrics[] = [
+export const kindMetrics: readonly KindMetrics[] = [
   { kind: names.Task, label: 'pod', families: podFamilies },
   { kind: names.Node, label: 'node', families: nodeFamilies },
   { kind: names.Job, label: 'job_name', families: jobFamilies },
@@ -57,6 +57,20 @@ const kindMetrics: readonly KindMetrics[] = [
   { kind: names.ResourceQuota, label: 'resourcequota', families: quotaFamilies },
 ];
 
+/** Returns the labels that identify an object in all of its series. */
+export function objectLabels(
+  { kind, label }: Omit<KindMetrics, 'families'>,
+  key: string,
+  uid?: string,
+): Labels {
+  const { namespace, name } = splitKey(key);
+  return {
+    ...(namespace === undefined ? {} : { namespace }),
+    [label]: name,
+    ...(kind === names.Task ? { uid } : {}),
+  };
+}
+
 const objectsAtOnce = 100;
 
 export async function* stateMetrics(cache: Pick<WatchCache, 'kind'>): AsyncGenerator<Buffer> {
@@ -66,13 +80,8 @@ export async function* stateMetrics(cache: Pick<WatchCache, 'kind'>): AsyncGener
     let count = 0;
     for (const cached of [...cache.kind(kind).list()]) {
       const object = cached.parse() as never;
-      const { namespace, name } = splitKey(cached.key);
       const { uid } = (object as { metadata: { uid?: string } }).metadata;
-      const common = {
-        ...(namespace === undefined ? {} : { namespace }),
-        [label]: name,
-        ...(kind === names.Task ? { uid } : {}),
-      };
+      const common = objectLabels({ kind, label }, cached.key, uid);
       for (const [at, family] of families.entries()) texts[at] += linesOf(family, object, common);
       if (++count % objectsAtOnce === 0) await new Promise((resolve) => setImmediate(resolve));
     }

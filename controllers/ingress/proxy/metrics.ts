@@ -34,12 +34,38 @@ backend ${rulesTable}
 
 `;
 
+/** The counters at `/metrics/routes`. `column` is the stick table column that holds the value. */
+export const routeCounters = [
+  {
+    name: 'gantry_route_requests_total',
+    column: 'http_req_cnt',
+    help: 'Number of requests that matched the rule.',
+  },
+  {
+    name: 'gantry_route_client_errors_total',
+    column: 'http_err_cnt',
+    help: 'Number of requests that got a 4xx response.',
+  },
+  {
+    name: 'gantry_route_server_errors_total',
+    column: 'http_fail_cnt',
+    help: 'Number of requests for which the Service returned a 5xx response or timed out.',
+  },
+  {
+    name: 'gantry_route_response_bytes_total',
+    column: 'bytes_out_cnt',
+    help: 'Number of bytes sent to clients.',
+  },
+];
+
+/** The labels of each counter, in the order of the parts of a rule name. */
+export const routeLabels = ['kind', 'route_namespace', 'route', 'rule'];
+
+const labelTemplate = routeLabels.map((label, index) => `${label}="%${index + 1}"`).join(',');
+
 export const metricsScript = `
 local counters = {
-  { "requests", "http_req_cnt", "Requests that the rule has taken." },
-  { "client_errors", "http_err_cnt", "Those of them that were answered with 4xx." },
-  { "server_errors", "http_fail_cnt", "Those that the service answered with 5xx, or not in time." },
-  { "response_bytes", "bytes_out_cnt", "What was sent to clients." },
+${routeCounters.map(({ name, column, help }) => `  { "${name}", "${column}", "${help}" },`).join('\n')}
 }
 
 core.register_service("metrics", "http", function(applet)
@@ -48,10 +74,10 @@ core.register_service("metrics", "http", function(applet)
   applet:start_response()
   local rules = core.backends["${rulesTable}"].stktable:dump()
   for _, counter in ipairs(counters) do
-    local metric = "gantry_route_" .. counter[1] .. "_total"
+    local metric = counter[1]
     applet:send("# HELP " .. metric .. " " .. counter[3] .. "\\n# TYPE " .. metric .. " counter\\n")
     for rule, counts in pairs(rules) do
-      local labels = rule:gsub("^(.-)/(.-)/(.-)/(.*)$", '{kind="%1",route_namespace="%2",route="%3",rule="%4"} ')
+      local labels = rule:gsub("^(.-)/(.-)/(.-)/(.*)$", '{${labelTemplate}} ')
       applet:send(metric .. labels .. counts[counter[2]] .. "\\n")
     end
   end

@@ -1,0 +1,79 @@
+/** The command line of the API server. limit-flags.ts adds the flags for limits. */
+import { Command, Option } from 'commander';
+import type { OidcFlags } from './access/issuers/issuer-config.ts';
+import { defaultServiceCidr } from './reconcilers/kubernetes-service-names.ts';
+
+export interface ApiServerFlags extends OidcFlags {
+  oidcCaFile?: string;
+  authenticationConfig?: string;
+  store: string;
+  etcdDataDir?: string;
+  bind?: string[];
+  port: string;
+  advertiseAddress?: string;
+  pkiDir: string;
+  tokenFile?: string;
+  auditLog?: string;
+  auditPolicyFile?: string;
+  dashboardSocket?: string;
+  serviceCidr: string;
+}
+
+const append = (value: string, previous: string[] = []): string[] => [...previous, value];
+
+export function apiServerCommand(): Command {
+  return new Command('gantry-apiserver')
+    .description('Serves the API, and stores objects in etcd or in the embedded store.')
+    .requiredOption(
+      '--store <url>',
+      'where to store objects: memory, embedded:<dir> or etcd://host:port[,host:port…][?prefix=/gantry/&ca=<file>&cert=<file>&key=<file>]; the files are for TLS (required)',
+    )
+    .addOption(
+      new Option(
+        '--etcd-data-dir <dir>',
+        'data directory of the etcd member on this machine: the server then reports a full disk, defragments etcd and clears its NOSPACE alarm',
+      ).env('GANTRY_ETCD_DATA_DIR'),
+    )
+    .option('--bind <ip>', 'address to listen on; may be repeated (default: 127.0.0.1)', append)
+    .option('--port <n>', 'port to listen on; 0 picks a free port', '6443')
+    .option(
+      '--advertise-address <ip>',
+      'IP address at which nodes and tasks reach this server; the "kubernetes" Service routes to it',
+    )
+    .requiredOption(
+      '--pki-dir <dir>',
+      'directory with ca.crt, apiserver.crt/.key, apiserver-client.crt/.key, sa.key and optionally sa.pub; secrets.keys is created there (required)',
+    )
+    .option('--token-file <file>', 'file of hashed static bearer tokens')
+    .option('--oidc-issuer-url <url>', 'HTTPS URL of the OpenID Connect provider whose tokens are accepted')
+    .option('--oidc-client-id <id>', 'client ID that OIDC tokens must have as their audience')
+    .option('--oidc-username-claim <claim>', 'OIDC claim to use as the user name', 'sub')
+    .option(
+      '--oidc-username-prefix <text>',
+      'prefix for OIDC user names; "-" disables the prefix (default: "<issuer URL>#", or no prefix if the user name claim is email)',
+    )
+    .option('--oidc-groups-claim <claim>', "OIDC claim to use as the user's groups")
+    .option('--oidc-groups-prefix <text>', 'prefix for OIDC group names')
+    .option(
+      '--oidc-required-claim <claim=value>',
+      'claim that OIDC tokens must contain; may be repeated',
+      append,
+    )
+    .option('--oidc-signing-algs <names>', 'allowed signing algorithms for OIDC tokens', 'RS256')
+    .option('--oidc-ca-file <file>', 'CA certificate of the OIDC provider, if it does not use a public CA')
+    .option(
+      '--authentication-config <file>',
+      'AuthenticationConfiguration file with token issuers and their rules (default: authentication.yaml in --pki-dir, if it exists)',
+    )
+    .option('--audit-log <file>', 'path of the audit log')
+    .option(
+      '--audit-policy-file <file>',
+      'audit.k8s.io/v1 Policy file that selects which requests are logged',
+    )
+    .option('--dashboard-socket <file>', 'Unix socket of the dashboard process, which serves /ui')
+    .option(
+      '--service-cidr <range>',
+      'CIDR range from which Service IPs are allocated; for dual-stack, one range per IP family: 10.96.0.0/16,fd96::/112',
+      defaultServiceCidr,
+    );
+}
