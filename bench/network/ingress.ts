@@ -37,7 +37,7 @@ const alike = { name: 'alike', port: 8083 };
 /** A proxy deployed like a Gateway's: in its own network namespace, behind a load balancer address. */
 const balanced = { name: 'balanced', port: 8084, hostNetwork: false };
 
-/** HAProxy rules for the request processing that docs/networking.md guarantees. */
+/** HAProxy rules for the request processing that docs/networking/ingress.md guarantees. */
 const sameWork = `http-request set-header X-Forwarded-For %[src]
   http-request set-header X-Real-IP %[src]
   http-request set-header X-Forwarded-Host %[req.hdr(host)]

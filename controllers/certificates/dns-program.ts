@@ -1,6 +1,7 @@
 /**
  * Manages DNS-01 TXT records by running a program that the cluster operator supplies (see
- * docs/networking.md). The program exits once the record is visible to the ACME server, or has been removed.
+ * docs/networking/tls-certificates.md). The program exits once the record is visible to the ACME server, or
+ * has been removed.
  */
 import { ApiError } from '../../api/meta/api-error.ts';
 import { programProblem, runProgram } from '../operator-program.ts';

@@ -22,7 +22,7 @@ describe('Traefik', needs(program('traefik')), () => {
   let running: Promise<unknown> | undefined;
   let port = 0;
 
-  /** Starts Traefik with the permissions and IngressClass described in docs/networking.md. */
+  /** Starts Traefik with the permissions and IngressClass described in docs/networking/ingress.md. */
   beforeAll(async () => {
     await cluster.up('--nodes', '1', '-f', 'docs/examples/traefik.yaml');
     const { stdout: token } = await cluster.kubectl('create', 'token', 'traefik', '-n', 'kube-system');
