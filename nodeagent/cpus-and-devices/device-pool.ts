@@ -76,7 +76,7 @@ export class DevicePool {
     { resources }: Container,
     { devices = {} }: Pick<TaskSpec, 'devices'>,
   ): Device[] | undefined {
-    if (!resourceAmounts(resources.limits ?? resources.requests)[gpuMilli]) return [];
+    if (!resourceAmounts({ ...resources.requests, ...resources.limits })[gpuMilli]) return [];
     const names = Object.keys(devices);
     const found = named(this.#shared, names);
     return found.length === names.length ? found : undefined;
@@ -88,7 +88,7 @@ export class DevicePool {
    */
   #requested({ resources }: Container): Record<string, number> {
     const known = new Set(this.#whole.map(({ resource }) => resource));
-    const amounts = Object.entries(resourceAmounts(resources.limits ?? resources.requests));
+    const amounts = Object.entries(resourceAmounts({ ...resources.requests, ...resources.limits }));
     return Object.fromEntries(amounts.filter(([name]) => known.has(name)));
   }
 

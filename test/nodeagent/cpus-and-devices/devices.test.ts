@@ -110,4 +110,18 @@ describe('devices', () => {
     expect(pool.assign(container(), own, { devices: { 'example.com/gpu=b': 300 } })).toEqual([]);
     expect(pool.assign(part, own, { devices: { 'example.com/gpu=gone': 300 } })).toBeUndefined();
   });
+
+  it('assigns a device that is named only under requests, beside other limits', () => {
+    const requesting = (requests: Record<string, string>) =>
+      container({ resources: { requests, limits: { memory: '1Gi' } } });
+    const whole = new DevicePool([gpu('a')], () => []);
+    expect(whole.assign(requesting({ 'example.com/gpu': '1' }), record().containers[0]!, {})).toEqual([
+      { env: ['GPU=a'] },
+    ]);
+    const shared = new DevicePool([gpu('a')], () => [], ['example.com/gpu']);
+    const part = requesting({ 'gantry.dev/gpu-milli': '300' });
+    expect(shared.assign(part, record().containers[0]!, { devices: { 'example.com/gpu=a': 300 } })).toEqual([
+      { env: ['GPU=a'] },
+    ]);
+  });
 });
