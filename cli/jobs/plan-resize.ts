@@ -3,75 +3,30 @@
  * resizing them would free.
  */
 import { sizingPolicy } from '../../api/kinds/autoscaling/apply-recommendation.ts';
-import { Job, Node } from '../../api/kinds/resources.ts';
-import { ApiError } from '../../api/meta/api-error.ts';
 import {
-  addAmounts,
   formatAmount,
   formatMebibytes,
   type ResourceAmounts,
-  resourceAmounts,
   resourceList,
 } from '../../api/meta/quantity.ts';
 import { age } from '../../lib/terminal/age.ts';
 import { formatTable } from '../../lib/terminal/table.ts';
-import { checkName } from '../../operations/objects/target.ts';
+import { type ResizeGain, scaledBy, workloadName } from '../../operations/plan/resize-gains.ts';
+import { planResize, type ResizePlan, type ResizeQuery } from '../../operations/plan/resize-plan.ts';
 import type { CommandContext } from '../command.ts';
-import type { Session } from '../session.ts';
-import {
-  hasActiveTasks,
-  isMeasured,
-  type ResizeGain,
-  resizeGains,
-  scaledBy,
-  totalOf,
-  workloadName,
-} from './resize-gains.ts';
 
-export interface PlanResizeOptions {
-  names: readonly string[];
-  allNamespaces: boolean;
+export interface PlanResizeOptions extends ResizeQuery {
   json: boolean;
 }
 
-export async function planResize(context: CommandContext, options: PlanResizeOptions): Promise<number> {
-  const session = await context.session();
-  const jobs = await chosenJobs(session, options);
-  const { items: nodes } = await session.client.list(Node);
-  const cell: ResourceAmounts = {};
-  for (const { status } of nodes) addAmounts(cell, resourceAmounts(status.allocatable));
-  const gains = resizeGains(jobs, cell);
-  const unmeasured = jobs.filter((job) => hasActiveTasks(job) && !isMeasured(job));
+export async function printResizePlan(context: CommandContext, options: PlanResizeOptions): Promise<number> {
+  const plan = await planResize(await context.session(), options);
   const nowMs = context.clock.now();
   const text = options.json
-    ? `${JSON.stringify(asJson(gains, { cell, unmeasured }), null, 2)}\n`
-    : tableOf(gains, { ...options, nowMs }) + summaryOf({ gains, cell, jobs, unmeasured });
+    ? `${JSON.stringify(asJson(plan), null, 2)}\n`
+    : tableOf(plan.gains, { ...options, nowMs }) + summaryOf(plan);
   context.io.out(text);
   return 0;
-}
-
-/**
- * Returns the Jobs that the given names refer to. A name may be that of a Job, or that of the workload that
- * owns the Job. Returns all Jobs if no names are given. Throws ApiError NotFound for an unknown name.
- */
-async function chosenJobs(session: Session, { names, allNamespaces }: PlanResizeOptions): Promise<Job[]> {
-  const { client, discovery, namespace } = session;
-  const { items } = await client.list(Job, allNamespaces ? {} : { namespace });
-  if (names.length === 0) return items;
-  const chosen = new Set<Job>();
-  for (const text of names) {
-    const [type, name] = text.includes('/') ? text.split('/', 2) : [undefined, text];
-    checkName(name ?? '');
-    const kind = type === undefined ? undefined : (await discovery.one(type)).kind.toLowerCase();
-    const found = items.filter((job) => {
-      const isOwn = job.metadata.name === name && (kind === undefined || kind === 'job');
-      return isOwn || workloadName(job) === `${kind ?? 'job'}/${name}`;
-    });
-    if (found.length === 0)
-      throw new ApiError('NotFound', `job ${JSON.stringify(text)} not found in this namespace`);
-    for (const job of found) chosen.add(job);
-  }
-  return [...chosen];
 }
 
 function tableOf(
@@ -98,24 +53,14 @@ function tableOf(
   return formatTable([allNamespaces ? ['NAMESPACE', ...header] : header, ...rows]);
 }
 
-interface Findings {
-  gains: readonly ResizeGain[];
-  cell: ResourceAmounts;
-  jobs: readonly Job[];
-  unmeasured: readonly Job[];
-}
-
-function summaryOf({ gains, cell, jobs, unmeasured }: Findings): string {
-  const fitting = jobs.filter((job) => hasActiveTasks(job) && isMeasured(job)).length - gains.length;
+function summaryOf({ gains, frees, allocatable, rightSized, autoscaled, unmeasured }: ResizePlan): string {
   const lines = [
-    ...(gains.length > 0 ? [`\nIn total, resizing ${totalText(totalOf(gains), cell)}.`] : []),
-    ...jobs
-      .filter((job) => hasActiveTasks(job) && scaledBy(job).length > 0)
-      .map(
-        (job) =>
-          `${workloadName(job)} keeps its ${scaledBy(job).join(' and ')} requests, which its horizontal autoscaling is based on.`,
-      ),
-    ...(fitting > 0 ? [`${counted(fitting)} the right size.`] : []),
+    ...(gains.length > 0 ? [`\nIn total, resizing ${totalText(frees, allocatable)}.`] : []),
+    ...autoscaled.map(
+      (job) =>
+        `${workloadName(job)} keeps its ${scaledBy(job).join(' and ')} requests, which its horizontal autoscaling is based on.`,
+    ),
+    ...(rightSized > 0 ? [`${counted(rightSized)} the right size.`] : []),
     ...(unmeasured.length > 0 ? [`No usage data yet for ${unmeasured.map(workloadName).join(', ')}.`] : []),
   ];
   return lines.length === 0 ? 'No jobs with tasks found.\n' : `${lines.join('\n')}\n`;
@@ -125,11 +70,13 @@ function summaryOf({ gains, cell, jobs, unmeasured }: Findings): string {
  * Formats the total, such as `frees 1180m of cpu (12% of the cluster) and takes 32Mi of memory (0% of the
  * cluster)`.
  */
-function totalText(total: ResourceAmounts, cell: ResourceAmounts): string {
+function totalText(total: ResourceAmounts, allocatable: ResourceAmounts): string {
   const verbOf = (name: string): string => ((total[name] ?? 0) < 0 ? 'takes' : 'frees');
   const [cpu, memory] = ['cpu', 'memory'].map((name) => {
     const amount = Math.abs(total[name] ?? 0);
-    const share = cell[name] ? ` (${Math.round((100 * amount) / cell[name])}% of the cluster)` : '';
+    const share = allocatable[name]
+      ? ` (${Math.round((100 * amount) / allocatable[name])}% of the cluster)`
+      : '';
     return `${amountText(name, amount)} of ${name}${share}`;
   });
   const then = verbOf('cpu') === verbOf('memory') ? '' : `${verbOf('memory')} `;
@@ -148,8 +95,8 @@ function amountText(resource: string, amount = 0): string {
   return formatAmount(resource, amount);
 }
 
-function asJson(gains: readonly ResizeGain[], { cell, unmeasured }: Pick<Findings, 'cell' | 'unmeasured'>) {
-  const { cpu = 0, memory = 0 } = cell;
+function asJson({ gains, frees: total, allocatable, unmeasured }: ResizePlan) {
+  const { cpu = 0, memory = 0 } = allocatable;
   return {
     jobs: gains.map(({ job, name, tasks, requests, target, frees, share }) => ({
       namespace: job.metadata.namespace,
@@ -165,7 +112,7 @@ function asJson(gains: readonly ResizeGain[], { cell, unmeasured }: Pick<Finding
       since: job.status.recommendation?.since,
       enoughSince: job.status.recommendation?.enoughSince,
     })),
-    frees: signed(totalOf(gains)),
+    frees: signed(total),
     cell: resourceList({ cpu, memory }),
     unmeasured: unmeasured.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`),
   };

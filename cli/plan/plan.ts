@@ -37,8 +37,12 @@ export const plan: CommandFunction<PlanOptions> = async (context, args, options)
     return printRebalancePlan(context, { ...options, json });
   }
   if (args[0] === 'resize') {
-    const { planResize } = await import('../jobs/plan-resize.ts');
-    return planResize(context, { names: args.slice(1), allNamespaces: options.allNamespaces === true, json });
+    const { printResizePlan } = await import('../jobs/plan-resize.ts');
+    return printResizePlan(context, {
+      names: args.slice(1),
+      allNamespaces: options.allNamespaces === true,
+      json,
+    });
   }
   if (args.length > 0) {
     const { client } = await context.session();

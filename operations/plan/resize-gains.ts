@@ -37,10 +37,10 @@ const leastChange = 0.1;
  * Returns the possible savings per job, largest first. Omits jobs that are correctly sized or have no
  * recommendation yet.
  */
-export function resizeGains(jobs: readonly Job[], cell: ResourceAmounts): ResizeGain[] {
+export function resizeGains(jobs: readonly Job[], allocatable: ResourceAmounts): ResizeGain[] {
   return jobs
     .filter(isMeasured)
-    .map((job) => gainOf(job, cell))
+    .map((job) => gainOf(job, allocatable))
     .filter(
       ({ tasks, requests, target }) =>
         tasks > 0 && sizedResources.some((name) => differs(requests, target, name)),
@@ -74,7 +74,7 @@ export function totalOf(gains: readonly ResizeGain[]): ResourceAmounts {
   return total;
 }
 
-function gainOf(job: Job, cell: ResourceAmounts): ResizeGain {
+function gainOf(job: Job, allocatable: ResourceAmounts): ResizeGain {
   const spec = sizedSpec(job, job.spec.template.spec);
   const targets = new Map(job.status.recommendation?.containers.map(({ name, target }) => [name, target]));
   const needed = withSizes(spec, ({ name }) => {
@@ -87,7 +87,7 @@ function gainOf(job: Job, cell: ResourceAmounts): ResizeGain {
   addAmounts(frees, requests, tasks);
   addAmounts(frees, target, -tasks);
   const share = sizedResources.reduce(
-    (sum, name) => sum + (cell[name] ? (frees[name] ?? 0) / cell[name] : 0),
+    (sum, name) => sum + (allocatable[name] ? (frees[name] ?? 0) / allocatable[name] : 0),
     0,
   );
   return { job, name: workloadName(job), tasks, requests, target, frees, share };
